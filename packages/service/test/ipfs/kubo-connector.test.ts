@@ -187,6 +187,19 @@ describe('createKuboConnector', () => {
     await connector.stop()
   })
 
+  it('removes the pins of many uploads in one call, and one by one if that fails', async () => {
+    const connector = createKuboConnector({
+      nodeMultiaddress: await daemon({ 'dag/import': { body: '' }, 'pin/rm': notPinned, 'repo/gc': { body: '' } }),
+      logger: quiet
+    })
+    const uploads = await Promise.all([1, 2, 3].map(() => connector.putBlocks(streamOf([randomBlock()]))))
+    for (const { release } of uploads) release()
+    await collect(connector.repoGc())
+    const counts = requests.filter((path) => path.includes('pin/rm')).map((path) => path.split('arg=').length - 1)
+    assert.deepEqual(counts, [3, 1, 1, 1])
+    await connector.stop()
+  })
+
   it('removes the pins of an interrupted upload after a day', async ({ mock }) => {
     const { root } = withRoot([randomBlock()])
     const nodeMultiaddress = await daemon({

@@ -5,6 +5,7 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
+import { errorMessage } from '@quorate/wire'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { AbortOptions, IpfsBlock, IpfsConnector, IpfsPinOptions, Logger, RepoStat } from '../../ports.ts'
@@ -20,10 +21,16 @@ const MAX_ORIGINS = 10
 const CONNECT_TIMEOUT_MS = 10_000
 /** Most pins are complete by then. */
 const EMPTY_BLOCK_DELAY_MS = 200
+/** A garbage collection may delete the empty block again. */
+const EMPTY_BLOCK_INTERVAL_MS = 5_000
+/** How many pins of uploads are removed in one call. */
+const RELEASED_AT_ONCE = 100
 /** How often the connections to the nodes of the other members are checked. */
 const SWARM_INTERVAL_MS = 30_000
 /** Other peers may use the same Kubo, so a pin of an upload that this peer does not know is removed only after this time. */
 const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
+
+const pinModes = ['recursive', 'direct'] as const
 
 export interface KuboConnectorInit {
   /** The address of the RPC API, e.g. `/ip4/127.0.0.1/tcp/5001`. */
@@ -53,8 +60,12 @@ class KuboConnector implements IpfsConnector {
   readonly #stopped = new AbortController()
   /** The pins that protect the blocks of unreleased uploads. */
   readonly #uploadPins = new Set<CidString>()
+  /** Those of them that are to be removed. */
+  readonly #unneeded = new Set<CidString>()
   /** Resolves when the pins of all released uploads are removed. */
   #released = Promise.resolve()
+  /** When each empty block was stored, by `performance.now()`. */
+  readonly #emptyStoredMs = new Map<CidString, number>()
   #swarm: readonly MultiaddrString[] = []
   #swarmTimer: NodeJS.Timeout | undefined
 
@@ -90,20 +101,30 @@ class KuboConnector implements IpfsConnector {
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     parseCid(cid)
     const { signal, mode, origins = [] } = options
-    const current = await this.pinLsCid(cid, options)
     // A recursive pin may have been made without the cluster, and its blocks would then be lost with it. It includes the direct one.
-    if (current === mode || current === 'recursive') return
+    const modes = mode === 'recursive' ? [mode] : pinModes
+    if ((await this.#pinModeOf(cid, modes, options)) !== undefined) return
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
     // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
-    const timer = setTimeout(() => {
-      this.#import([emptyBlockLike(cid)], options).catch((error: Error) =>
-        this.#logger.debug({ cid, error: error.message }, 'cannot store the empty block in Kubo')
-      )
-    }, EMPTY_BLOCK_DELAY_MS)
+    const timer = setInterval(() => void this.#storeEmptyBlock(cid, options), EMPTY_BLOCK_DELAY_MS)
     try {
       await this.#fetchAndPin(cid, options)
     } finally {
-      clearTimeout(timer)
+      clearInterval(timer)
+    }
+  }
+
+  /** Does nothing if another pin has just stored the block. Never rejects. */
+  async #storeEmptyBlock(cid: CidString, options: AbortOptions): Promise<void> {
+    const empty = emptyBlockLike(cid)
+    const nowMs = performance.now()
+    if (nowMs < (this.#emptyStoredMs.get(empty.cid) ?? Number.NEGATIVE_INFINITY) + EMPTY_BLOCK_INTERVAL_MS) return
+    this.#emptyStoredMs.set(empty.cid, nowMs)
+    try {
+      await this.#import([empty], options)
+    } catch (error) {
+      if (options.signal?.aborted === true) this.#emptyStoredMs.delete(empty.cid)
+      this.#logger.debug({ cid, error: errorMessage(error) }, 'cannot store the empty block in Kubo')
     }
   }
 
@@ -137,22 +158,20 @@ class KuboConnector implements IpfsConnector {
       throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')
     }
     parseCid(cid)
-    await this.#unpin(cid, options?.signal)
+    await this.#unpin([cid], options?.signal).catch((error: unknown) => {
+      if (!isNotPinned(error)) throw error
+    })
   }
 
-  async #unpin(cid: CidString, signal?: AbortSignal): Promise<void> {
+  async #unpin(cids: readonly CidString[], signal?: AbortSignal): Promise<void> {
     const timeoutMs = this.#init.unpinTimeoutMs ?? 3 * 3_600_000
-    try {
-      await this.#rpc.run('pin/rm', { args: [cid], signal, timeoutMs })
-    } catch (error) {
-      if (!isNotPinned(error)) throw error
-    }
+    await this.#rpc.run('pin/rm', { args: cids, signal, timeoutMs })
   }
 
   /** Also removes the pins of uploads that were interrupted, for example because this peer was killed. */
   async *pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }> {
     const interrupted: CidString[] = []
-    for (const mode of ['recursive', 'direct'] as const) {
+    for (const mode of pinModes) {
       const params = { type: mode, stream: 'true' }
       for await (const line of this.#rpc.lines('pin/ls', {
         params,
@@ -171,8 +190,16 @@ class KuboConnector implements IpfsConnector {
 
   async pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined> {
     parseCid(cid)
+    return await this.#pinModeOf(cid, pinModes, options)
+  }
+
+  async #pinModeOf(
+    cid: CidString,
+    modes: readonly PinMode[],
+    options: AbortOptions | undefined
+  ): Promise<PinMode | undefined> {
     // `type=all` would be slow, because Kubo would search the DAGs of all pins for this CID.
-    for (const mode of ['recursive', 'direct'] as const) {
+    for (const mode of modes) {
       try {
         await this.#rpc.run('pin/ls', { ...this.#limited(options), args: [cid], params: { type: mode } })
         return mode
@@ -216,12 +243,22 @@ class KuboConnector implements IpfsConnector {
 
   /** Removes pins of uploads. Those that cannot be removed now count as interrupted. */
   #release(pins: readonly CidString[]): void {
+    for (const pin of pins) this.#unneeded.add(pin)
     this.#released = this.#released.then(async () => {
-      for (const pin of pins) {
-        await this.#unpin(pin).catch((error: Error) =>
-          this.#logger.debug({ error: error.message }, 'cannot release the blocks of an upload in Kubo yet')
-        )
-        this.#uploadPins.delete(pin)
+      while (this.#unneeded.size > 0) {
+        const some = [...this.#unneeded].slice(0, RELEASED_AT_ONCE)
+        // If another peer has removed one of them, Kubo keeps those after it.
+        await this.#unpin(some).catch(async () => {
+          for (const pin of some) {
+            await this.#unpin([pin]).catch((error: Error) =>
+              this.#logger.debug({ error: error.message }, 'cannot release the blocks of an upload in Kubo yet')
+            )
+          }
+        })
+        for (const pin of some) {
+          this.#unneeded.delete(pin)
+          this.#uploadPins.delete(pin)
+        }
       }
     })
   }
