@@ -5,7 +5,7 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
-import { StreamSocket } from '@quorate/wire'
+import { boundedYamux, StreamSocket } from '@quorate/wire'
 import { createLibp2p } from 'libp2p'
 
 /** The protocol of IPFS Cluster. */
@@ -15,7 +15,7 @@ export async function connectLibp2p(address: string): Promise<Duplex> {
   const host = await createLibp2p({
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux()]
+    streamMuxers: [boundedYamux(yamux())]
   })
   try {
     const socket = new StreamSocket(await host.dialProtocol(multiaddr(address), HTTP_PROTOCOL), address)

@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 
+export { boundedYamux } from './bounded-yamux.ts'
 export * from './errors.ts'
 export { fastNoise } from './fast-noise.ts'
 export { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'

@@ -10,7 +10,7 @@ import { identify } from '@libp2p/identify'
 import type { PrivateKey } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
-import { StreamSocket } from '@quorate/wire'
+import { boundedYamux, StreamSocket } from '@quorate/wire'
 import { createLibp2p } from 'libp2p'
 
 const HTTP_PROTOCOL = '/libp2p-http'
@@ -35,7 +35,7 @@ export async function listenOverLibp2p({ listen, privateKey, onSocket }: Libp2pS
     addresses: { listen: [...listen] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
+    streamMuxers: [boundedYamux(yamux())],
     // By default libp2p accepts only five connections a second from one address, and a script makes more calls.
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,

@@ -15,7 +15,7 @@ import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/wire'
+import { boundedYamux, errorMessage } from '@quorate/wire'
 import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
@@ -62,7 +62,7 @@ export async function visitRendezvous(init: RendezvousInit): Promise<readonly st
     addresses: { listen: [] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
+    streamMuxers: [boundedYamux(yamux())],
     connectionManager: { reconnectRetries: 0 },
     services: {
       identify: identify(),

@@ -19,6 +19,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import {
+  boundedYamux,
   errorMessage,
   fastNoise,
   type SecretMismatchError,
@@ -121,7 +122,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       metrics: init.metrics,
       transports: [tcp()],
       connectionEncrypters: [fastNoise(noise())],
-      streamMuxers: [yamux()],
+      streamMuxers: [boundedYamux(yamux())],
       connectionProtector: () => limits.watch(protector()),
       connectionGater: {
         // Peers on other machines announce 127.0.0.1 too, with the same port.

@@ -4,6 +4,7 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
+import { boundedYamux } from '../../src/bounded-yamux.ts'
 
 export interface TestHost extends AsyncDisposable {
   readonly libp2p: Libp2p
@@ -16,7 +17,7 @@ export async function createHost(): Promise<TestHost> {
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
+    streamMuxers: [boundedYamux(yamux())],
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
     connectionMonitor: { enabled: false }
   })

@@ -13,7 +13,7 @@ import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { fastNoise } from '@quorate/wire'
+import { boundedYamux, fastNoise } from '@quorate/wire'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
 
@@ -52,7 +52,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
     addresses: { listen: [...init.listenMultiaddrs], appendAnnounce: [...(init.announceMultiaddrs ?? [])] },
     transports: [tcp()],
     connectionEncrypters: [fastNoise(noise())],
-    streamMuxers: [yamux()],
+    streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
       maxConnections: isPublic ? 300 : 1000,
       // The defaults (5 connections a second, 10 at once) would reject members that share an IP address.
