@@ -38,12 +38,13 @@ import {
   type PeerRecord,
   splitBatch
 } from '../state/ops.ts'
-import { isProtected } from '../state/pin-codec.ts'
+import { encodePin, isProtected } from '../state/pin-codec.ts'
 import { beginDeadline } from './deadline.ts'
 import { FEATURE_LEVELS } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
+import { PinGroups } from './pin-groups.ts'
 import { describeQuorum } from './quorum-report.ts'
 import { WriteSession } from './write-session.ts'
 
@@ -134,6 +135,7 @@ export class RaftConsensus {
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #session = new WriteSession()
   readonly #forwarder: Forwarder
+  readonly #pinGroups = new PinGroups((records, signal) => this.#commitPins(records, { signal }))
 
   constructor(components: RaftConsensusComponents, init: RaftConsensusInit) {
     this.#components = components
@@ -155,9 +157,16 @@ export class RaftConsensus {
   async logPin(pin: Pin, options: WriteOptions = {}): Promise<void> {
     checkPin(pin)
     if (pin.protected === true) this.#requireProtection()
-    const { result } = await this.commit({ kind: 'pin', pin }, options)
+    const record = encodePin(pin)
+    // The write of a client has its own number in a session, so it cannot share a command.
+    if (options.stamp === undefined) await this.#pinGroups.add(record, options.signal)
+    else await this.#commitPins(() => [record], options)
+  }
+
+  async #commitPins(records: () => readonly Uint8Array[], options: WriteOptions): Promise<void> {
+    const { result } = await this.#commit(() => ({ kind: 'batch', pins: records(), unpins: [] }), options)
     // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
-    if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot pin ${pin.cid}: ${result.message}`)
+    if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot pin: ${result.message}`)
   }
 
   /**
@@ -169,10 +178,7 @@ export class RaftConsensus {
     if (pins.some(isProtected)) this.#requireProtection()
     await Promise.all(
       // Each command needs its own number in the session. The request of a client has only one number, and its pins fit into one command.
-      (options.stamp === undefined ? splitBatch(pins) : [pins]).map(async (some) => {
-        const { result } = await this.commit({ kind: 'batch', pins: some, unpins: [] }, options)
-        if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot pin: ${result.message}`)
-      })
+      (options.stamp === undefined ? splitBatch(pins) : [pins]).map((some) => this.#commitPins(() => some, options))
     )
   }
 
@@ -317,7 +323,12 @@ export class RaftConsensus {
    *
    * @throws {ConsensusUnavailableError} if the outcome of an attempt is unknown and the session expired before the next attempt
    */
-  async commit(operation: Operation, options: WriteOptions = {}): Promise<{ index: number; result: OpResult }> {
+  commit(operation: Operation, options: WriteOptions = {}): Promise<{ index: number; result: OpResult }> {
+    return this.#commit(() => operation, options)
+  }
+
+  /** @param operation - is called for each attempt. It may leave out changes of an earlier attempt, but must not add any */
+  async #commit(operation: () => Operation, options: WriteOptions): Promise<{ index: number; result: OpResult }> {
     const { stamp: given } = options
     let command: SessionCommand | undefined = given && { stamp: () => given, end: () => undefined }
     /** An earlier attempt with this number may be in a log. */
@@ -328,7 +339,7 @@ export class RaftConsensus {
         const stamp = command.stamp()
         let tried: { index: number; result: OpResult }
         try {
-          tried = await this.#proposeAt(leader, encodeOperation(operation, stamp), signal)
+          tried = await this.#proposeAt(leader, encodeOperation(operation(), stamp), signal)
         } catch (error) {
           if (classifyFailure(error) !== 'try-again') uncertain = true
           throw error

@@ -1,0 +1,83 @@
+/** Which pins share a command, and what their callers learn. */
+
+import assert from 'node:assert/strict'
+import { afterEach, beforeEach, describe, it, mock } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { PinGroups } from '../../src/consensus/pin-groups.ts'
+import { batchLimits } from '../../src/state/ops.ts'
+
+interface Commit extends PromiseWithResolvers<void> {
+  readonly pins: () => number[]
+  readonly signal: AbortSignal
+}
+
+describe('PinGroups', () => {
+  let commits: Commit[]
+  let groups: PinGroups
+  const add = (pin: number, signal?: AbortSignal) => groups.add(Uint8Array.of(pin), signal)
+  const sent = async (): Promise<number[][]> => {
+    await nextTurn()
+    return commits.map(({ pins }) => pins())
+  }
+
+  beforeEach(() => {
+    mock.timers.enable({ apis: ['setTimeout'] })
+    commits = []
+    groups = new PinGroups((records, signal) => {
+      commits.push({ ...Promise.withResolvers<void>(), pins: () => records().map(([pin]) => pin!), signal })
+      return commits.at(-1)!.promise
+    })
+  })
+  afterEach(() => mock.timers.reset())
+
+  it('commits the pins of one turn together, and answers only after the commit', async () => {
+    const answered: number[] = []
+    const all = Promise.all([1, 2, 3].map((pin) => add(pin).then(() => answered.push(pin))))
+    assert.deepEqual(await sent(), [[1, 2, 3]])
+    assert.equal(answered.length, 0)
+    commits[0]!.resolve()
+    await all
+  })
+
+  it('gathers pins until they are as many as those in progress, or for 25 ms', async () => {
+    for (const pin of [1, 2, 3, 4, 5]) {
+      void add(pin)
+      await nextTurn()
+    }
+    assert.deepEqual(await sent(), [[1], [2], [3, 4]])
+    mock.timers.tick(25)
+    assert.deepEqual((await sent()).at(-1), [5])
+  })
+
+  it('reports a failure to all callers of the group, and continues with the next one', async () => {
+    const failed = [add(1), add(2)].map((adding) => assert.rejects(adding, /no leader/))
+    await nextTurn()
+    void add(3)
+    commits[0]!.reject(new Error('no leader'))
+    await Promise.all(failed)
+    assert.deepEqual(await sent(), [[1, 2], [3]])
+  })
+
+  it('leaves out cancelled pins, and ends the commit when no caller waits', async () => {
+    const callers = [0, 1, 2].map(() => new AbortController())
+    const cancelled = callers.map(({ signal }, pin) => assert.rejects(add(pin, signal), { name: 'AbortError' }))
+    callers[0]!.abort()
+    assert.deepEqual(await sent(), [[1, 2]])
+    callers[1]!.abort()
+    assert.deepEqual(await sent(), [[2]])
+    assert.equal(commits[0]!.signal.aborted, false)
+    callers[2]!.abort()
+    assert.equal(commits[0]!.signal.aborted, true)
+    await Promise.all(cancelled)
+  })
+
+  it('keeps each command within the limits of a batch', async () => {
+    for (let count = 0; count <= batchLimits.changes; count++) void add(1)
+    void groups.add(new Uint8Array(batchLimits.bytes), undefined)
+    mock.timers.tick(25)
+    assert.deepEqual(
+      (await sent()).map(({ length }) => length),
+      [batchLimits.changes, 1, 1]
+    )
+  })
+})
