@@ -43,7 +43,7 @@ export class ByteWriter {
     this.#reserve(8)
     let rest = value
     while (rest >= 0x80) {
-      this.#buffer[this.#length++] = (rest % 0x80) | 0x80
+      this.#buffer[this.#length++] = (rest & 0x7f) | 0x80
       rest = Math.floor(rest / 0x80)
     }
     this.#buffer[this.#length++] = rest
@@ -63,6 +63,7 @@ export class ByteWriter {
   string(text: string): void {
     const count = Buffer.byteLength(text)
     this.varint(count)
+    if (count === 0) return
     this.#reserve(count)
     this.#length += this.#buffer.write(text, this.#length, 'utf8')
   }

@@ -5,6 +5,7 @@
 
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
+import { KeyFilter } from './key-filter.ts'
 
 type LevelDatabase = LevelDatastore['db']
 /** A consistent view of a database. */
@@ -112,16 +113,25 @@ const PAUSE_AFTER_SLOW_READ = 50
  */
 export class ShortReads {
   readonly #store: LevelDatastore
+  readonly #filter: KeyFilter
   #keysLeft = MAX_KEYS_PER_TURN
   #threadsUntilMs = 0
   /** Single reads that wait for a thread. They go there together. */
   #waiting: { readonly key: string; readonly read: PromiseWithResolvers<Uint8Array | undefined> }[] = []
 
-  constructor(store: LevelDatastore) {
+  /** @param prefix - of the keys that are often missing. Call `willWrite` for each of them */
+  constructor(store: LevelDatastore, prefix: string) {
     this.#store = store
+    this.#filter = new KeyFilter(prefix, () => scanPages(store, prefix))
+  }
+
+  /** Must be called before a key with the prefix is written. Otherwise it may not be found. */
+  willWrite(key: string): void {
+    this.#filter.add(key)
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
+    if (!this.#filter.mayHave(key)) return undefined
     if (this.#mayRead(1)) return this.#read([key])[0]
     const read = Promise.withResolvers<Uint8Array | undefined>()
     this.#waiting.push({ key, read })
@@ -131,8 +141,11 @@ export class ShortReads {
 
   /** The values in the order of the keys. */
   async getMany(keys: string[]): Promise<(Uint8Array | undefined)[]> {
-    if (keys.length === 0) return []
-    return this.#mayRead(keys.length) ? this.#read(keys) : await this.#store.db.getMany(keys)
+    const likely = keys.filter((key) => this.#filter.mayHave(key))
+    if (likely.length === 0) return keys.map(() => undefined)
+    const values = this.#mayRead(likely.length) ? this.#read(likely) : await this.#store.db.getMany(likely)
+    let next = 0
+    return keys.map((key) => (key === likely[next] ? values[next++] : undefined))
   }
 
   #mayRead(count: number): boolean {

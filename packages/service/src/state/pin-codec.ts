@@ -187,7 +187,8 @@ export function readPinKey(record: Uint8Array): string {
 
 /** The key of a pin in lists: the hex of its CID's bytes. */
 export const idOfCid = (cidBytes: Uint8Array): string =>
-  Buffer.from(cidBytes.buffer, cidBytes.byteOffset, cidBytes.byteLength).toString('hex')
+  // A copy, because V8 has to allocate memory outside its heap for the `buffer` of a short array.
+  (Buffer.isBuffer(cidBytes) ? cidBytes : Buffer.from(cidBytes)).toString('hex')
 
 const modeOf = (maxDepth: number): PinMode => (maxDepth === 0 ? 'direct' : 'recursive')
 

@@ -66,7 +66,7 @@ export class StateStore {
   private constructor(name: string, store: LevelDatastore, totals: Totals) {
     this.name = name
     this.store = store
-    this.#reads = new ShortReads(store)
+    this.#reads = new ShortReads(store, PIN_PREFIX)
     this.#totals = totals
   }
 
@@ -103,11 +103,7 @@ export class StateStore {
 
   /** Writes one batch together with the totals after it. */
   async write(writes: Iterable<StoreWrite>, totals: Totals): Promise<void> {
-    const batch = beginBatch(this.store)
-    for (const { key, value } of writes) {
-      if (value === undefined) batch.del(key)
-      else batch.put(key, value)
-    }
+    const batch = this.#batchOf(writes)
     batch.put(TOTALS_KEY, encodeTotals(totals))
     batch.put(batchKey(totals.appliedIndex), encodeNumbers(this.#totals.appliedIndex))
     await batch.write()
@@ -118,9 +114,17 @@ export class StateStore {
 
   /** Writes entries without totals, into a database that is not in use yet. */
   async load(writes: Iterable<StoreWrite>): Promise<void> {
+    await this.#batchOf(writes).write()
+  }
+
+  #batchOf(writes: Iterable<StoreWrite>): ReturnType<typeof beginBatch> {
     const batch = beginBatch(this.store)
-    for (const { key, value } of writes) if (value !== undefined) batch.put(key, value)
-    await batch.write()
+    for (const { key, value } of writes) {
+      this.#reads.willWrite(key)
+      if (value === undefined) batch.del(key)
+      else batch.put(key, value)
+    }
+    return batch
   }
 
   /** Syncs all batches and returns the index up to which the state is on disk. */

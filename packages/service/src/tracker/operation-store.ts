@@ -52,11 +52,15 @@ interface ScheduleNote {
 
 interface Counts {
   held: number
-  /** By `countKey`. */
+  /** By `countKeys`. */
   operations: Record<string, number>
 }
 
-const countKey = (kind: OperationKind, phase: Operation['phase']): string => `${kind} ${phase}`
+/** Constants, because a string that is put together must be looked up before it can name a property. */
+const countKeys = {
+  pin: { queued: 'pin queued', error: 'pin error' },
+  unpin: { queued: 'unpin queued', error: 'unpin error' }
+}
 
 /** The stored data of one CID. */
 export interface Entry {
@@ -118,7 +122,7 @@ export class OperationStore {
 
   private constructor(store: LevelDatastore, config: TrackerConfig) {
     this.#store = store
-    this.#reads = new ShortReads(store)
+    this.#reads = new ShortReads(store, HELD_PREFIX)
     this.#config = config
     const reader: LaneReader = {
       keys: (range) => store.db.keys<string>(range).all(),
@@ -169,7 +173,7 @@ export class OperationStore {
   }
 
   operationCount(kind: OperationKind, phase: Operation['phase']): number {
-    return this.#counts.operations[countKey(kind, phase)] ?? 0
+    return this.#counts.operations[countKeys[kind][phase]] ?? 0
   }
 
   /** The number of held CIDs. Every operation belongs to one of them. */
@@ -223,7 +227,7 @@ export class OperationStore {
   async write(updates: readonly Update[]): Promise<void> {
     const batch = beginBatch(this.#store)
     const moved: Move[] = []
-    const countsBefore = structuredClone(this.#counts)
+    const countsBefore = { held: this.#counts.held, operations: { ...this.#counts.operations } }
     for (const { id, before, after } of updates) {
       if (before.operation !== after.operation) {
         const oldKey = before.operation === undefined ? undefined : this.#scheduleKey(id, before.operation)
@@ -248,8 +252,10 @@ export class OperationStore {
         this.#tally(after.operation, 1)
       }
       if (before.held !== after.held) {
-        if (after.held) batch.put(HELD_PREFIX + id, NOTHING)
-        else batch.del(HELD_PREFIX + id)
+        const key = HELD_PREFIX + id
+        this.#reads.willWrite(key)
+        if (after.held) batch.put(key, NOTHING)
+        else batch.del(key)
         this.#counts.held += after.held ? 1 : -1
       }
     }
@@ -268,7 +274,7 @@ export class OperationStore {
     for (const { id, after } of updates) this.#know(id, after)
     for (const { lane, key, stored, isNew } of moved) {
       this.#queues.get(lane)?.changed(key, stored)
-      if (isNew) this.#remember(lane, idOfKey(key))
+      if (isNew) this.#remember(lane, stored!.id)
     }
     this.onWritten(updates)
   }
@@ -381,6 +387,8 @@ export class OperationStore {
   #know(id: string, entry: Entry): void {
     this.#known.delete(id)
     this.#known.set(id, entry)
+    // Many at a time, because each new iterator of a map first passes all deleted entries.
+    if (this.#known.size < 2 * MAX_KNOWN) return
     for (const oldest of this.#known.keys()) {
       if (this.#known.size <= MAX_KNOWN) break
       this.#known.delete(oldest)
@@ -401,7 +409,7 @@ export class OperationStore {
 
   #tally(operation: Operation | undefined, change: 1 | -1): void {
     if (operation === undefined) return
-    const key = countKey(operation.kind, operation.phase)
+    const key = countKeys[operation.kind][operation.phase]
     this.#counts.operations[key] = (this.#counts.operations[key] ?? 0) + change
   }
 

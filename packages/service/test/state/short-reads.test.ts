@@ -26,7 +26,7 @@ describe('short reads', () => {
   })
 
   it('return each value in its place, and undefined for a missing key', async () => {
-    const reads = new ShortReads(store)
+    const reads = new ShortReads(store, '/k/')
     const asked = ['/k/none', ...keys]
     const expected = [undefined, ...keys.map(storedAt)]
     assert.deepEqual((await Promise.all(asked.map((key) => reads.get(key)))).map(toBuffer), expected)
@@ -35,7 +35,7 @@ describe('short reads', () => {
   })
 
   it('let other work go on, however many follow each other', async () => {
-    const reads = new ShortReads(store)
+    const reads = new ShortReads(store, '/k/')
     let turns = 0
     const turn = setInterval(() => turns++, 0)
     for (let round = 0; round < 20; round++) for (const key of keys) await reads.get(key)
@@ -45,7 +45,7 @@ describe('short reads', () => {
 
   it('fail after the database was closed', async () => {
     const closed = await openLevelStore(join(folder, 'closed'))
-    const reads = new ShortReads(closed)
+    const reads = new ShortReads(closed, '/k/')
     await closed.close()
     await assert.rejects(reads.get('/k/1'))
     await assert.rejects(reads.getMany(keys))
