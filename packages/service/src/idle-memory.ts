@@ -12,6 +12,11 @@ const CHECK_INTERVAL_MS = 2000
 const PAUSE_CHECKS = 14
 /** A thread is idle if it has used less than this part of the last interval. A collection blocks it for about 50 ms. */
 const IDLE_SHARE = 0.1
+/**
+ * The whole process must have used less than this part of a processor. Otherwise a thread that does a small part of a heavy load would collect in the
+ * middle of it.
+ */
+const QUIET_PROCESS_SHARE = 0.25
 /** Less is not worth a collection. */
 const GROWTH_BYTES = 16 * 1024 * 1024
 
@@ -20,17 +25,20 @@ export function returnMemoryWhenIdle(): () => void {
   const { gc } = globalThis
   if (gc === undefined) return () => undefined
   let lastUse = performance.eventLoopUtilization()
+  let lastCpuMs = cpuMs()
   let keptBytes = 0
   let pausedChecks = 0
   const timer = setInterval(() => {
     const use = performance.eventLoopUtilization()
     const { utilization } = performance.eventLoopUtilization(use, lastUse)
     lastUse = use
+    const isQuiet = cpuMs() - lastCpuMs < QUIET_PROCESS_SHARE * CHECK_INTERVAL_MS
+    lastCpuMs = cpuMs()
     if (pausedChecks > 0) {
       pausedChecks--
       return
     }
-    if (utilization > IDLE_SHARE || heldBytes() < keptBytes + GROWTH_BYTES) return
+    if (!isQuiet || utilization > IDLE_SHARE || heldBytes() < keptBytes + GROWTH_BYTES) return
     // Other flavors keep the pages of the young generation.
     gc({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     keptBytes = heldBytes()
@@ -38,6 +46,12 @@ export function returnMemoryWhenIdle(): () => void {
   }, CHECK_INTERVAL_MS)
   timer.unref()
   return () => clearInterval(timer)
+}
+
+/** The processor time of all threads. */
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
 }
 
 function heldBytes(): number {

@@ -12,6 +12,7 @@ const { gc } = globalThis
 describe('the memory of a thread', () => {
   let collections: number
   let utilization: number
+  let cpuMs: number
   let stop: () => void
 
   beforeEach(() => {
@@ -19,6 +20,8 @@ describe('the memory of a thread', () => {
     globalThis.gc = (() => collections++) as unknown as NonNullable<typeof gc>
     mock.timers.enable({ apis: ['setInterval'] })
     mock.method(performance, 'eventLoopUtilization', () => ({ idle: 0, active: 0, utilization }))
+    cpuMs = 0
+    mock.method(process, 'cpuUsage', () => ({ user: 1000 * cpuMs, system: 0 }))
     stop = returnMemoryWhenIdle()
   })
   afterEach(() => {
@@ -34,6 +37,15 @@ describe('the memory of a thread', () => {
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 0)
     utilization = 0.01
+    mock.timers.tick(CHECK_MS)
+    assert.equal(collections, 1)
+  })
+
+  it('is not returned while other threads work', () => {
+    utilization = 0.01
+    cpuMs += CHECK_MS
+    mock.timers.tick(CHECK_MS)
+    assert.equal(collections, 0)
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 1)
   })
