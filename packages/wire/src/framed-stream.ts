@@ -7,6 +7,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
+import { Uint8ArrayList } from 'uint8arraylist'
 import { WireProtocolError } from './errors.ts'
 import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { ReadGate } from './read-gate.ts'
@@ -30,6 +31,8 @@ export interface FramedStreamInit {
   readonly maxFrameBytes: number
   /** The most bytes that wait to be sent, including headers. */
   readonly maxQueuedBytes: number
+  /** The most bytes that the peer may send before this side has read them. @default as yamux chooses, from 256 KiB */
+  readonly receiveWindowBytes?: number | undefined
   /** A frame arrived. It shares memory with the network's buffers, so it must not be changed, but may be kept. */
   readonly onFrame: (frame: Uint8Array) => void
   /** The stream has ended, for any reason. Called exactly once, and never from within a method of this class. */
@@ -90,7 +93,7 @@ export class FramedStream {
     this.#parser = new FrameParser(init.maxFrameBytes, (frame) => {
       if (!this.#closed) init.onFrame(frame)
     })
-    thinWindowUpdates(stream)
+    thinWindowUpdates(stream, init.receiveWindowBytes)
     stream.maxReadBufferLength = MAX_READ_BUFFER_BYTES
     stream.maxWriteBufferLength = 2 * (MAX_WRITE_BYTES + init.maxFrameBytes)
     stream.addEventListener('message', (event) => {
@@ -218,8 +221,7 @@ export class FramedStream {
     else this.#queue.splice(0, count)
     this.#queuedBytes -= bytes
     try {
-      let canSendMore = true
-      for (const chunk of chunksOf(frames)) canSendMore = this.#stream.send(chunk)
+      const canSendMore = this.#stream.send(Uint8ArrayList.fromUint8Arrays([...chunksOf(frames)]))
       if (!canSendMore) this.#blocked = this.#stream.writableNeedsDrain
     } catch (error) {
       this.abort(asError(error))

@@ -59,6 +59,7 @@ export class RpcClient {
     this.#framed = new FramedStream(stream, {
       maxFrameBytes: maxRpcFrameBytes(limits.maxMessageBytes),
       maxQueuedBytes: limits.maxQueuedBytes,
+      receiveWindowBytes: limits.streamWindowBytes,
       onFrame: (frame) => this.#onFrame(frame),
       onClose: (error) => {
         onClose()

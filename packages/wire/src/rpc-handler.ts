@@ -12,6 +12,8 @@ export interface RpcLimits {
    * limit. @default 256 KiB
    */
   readonly windowBytes: number
+  /** The bytes of all calls together that a peer may send before this side has read them, up to 16 MiB. @default as yamux chooses, from 256 KiB */
+  readonly streamWindowBytes?: number
   /** The largest answer that `call` joins from items. From the thousandth item on, each counts 64 bytes more than its size. @default 64 MiB */
   readonly maxAnswerBytes: number
   /** A stream without calls is closed after this time, in milliseconds. @default 60000 */

@@ -55,6 +55,7 @@ export class RpcServer {
     this.#framed = new FramedStream(init.stream, {
       maxFrameBytes: maxRpcFrameBytes(init.limits.maxMessageBytes),
       maxQueuedBytes: init.limits.maxQueuedBytes,
+      receiveWindowBytes: init.limits.streamWindowBytes,
       onFrame: (frame) => this.#onFrame(frame),
       onWritable: () => {
         this.#framed.resume()

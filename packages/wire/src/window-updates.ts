@@ -12,7 +12,7 @@ interface WindowedStream {
   /** Gives the peer enough credit to fill the window. Returns nothing. */
   sendWindowUpdate: () => void
   /** The size of the full window, in bytes. */
-  readonly recvWindow: number
+  recvWindow: number
   /** The number of bytes that the peer may still send. */
   readonly recvWindowCapacity: number
 }
@@ -24,9 +24,13 @@ const isWindowed = (stream: object): stream is WindowedStream => {
   )
 }
 
-/** @param stream - must be negotiated already, because the first window updates also open the stream */
-export function thinWindowUpdates(stream: Stream): void {
+/**
+ * @param stream - must be negotiated already, because the first window updates also open the stream
+ * @param windowBytes - the least size of the window. Yamux enlarges it by itself only if round trips are slow
+ */
+export function thinWindowUpdates(stream: Stream, windowBytes = 0): void {
   if (!isWindowed(stream)) return
+  stream.recvWindow = Math.max(stream.recvWindow, windowBytes)
   const send = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
     if (stream.recvWindowCapacity <= stream.recvWindow / 2) send()

@@ -9,7 +9,6 @@ import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_224, keccak_256, keccak_384, keccak_512 } from '@noble/hashes/sha3.js'
 import type { CidString } from '@quorate/client/api'
-import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { IpfsRequestError } from './errors.ts'
 
@@ -123,9 +122,9 @@ function unsupportedHash(cid: CID): IpfsRequestError {
   )
 }
 
-/** The key of a block: its multihash in lower-case base32 without the multibase letter. */
+/** The key of a block in memory: its multihash as a latin1 string. */
 export function blockKey(cid: CID): string {
-  return base32.encode(cid.multihash.bytes).slice(1)
+  return Buffer.from(cid.multihash.bytes).toString('latin1')
 }
 
 /** The bytes of an identity CID are in the CID; undefined for all others. */

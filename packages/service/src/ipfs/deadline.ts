@@ -6,6 +6,7 @@ import { IpfsTimeoutError } from './errors.ts'
 export class Deadline implements Disposable {
   readonly signal: AbortSignal
   readonly #timer: NodeJS.Timeout | undefined
+  readonly #stopFollowing: () => void
   #isPaused = false
 
   /**
@@ -14,7 +15,12 @@ export class Deadline implements Disposable {
    */
   constructor(what: string, timeoutMs: number, outer: AbortSignal | undefined) {
     const timeout = new AbortController()
-    this.signal = outer === undefined ? timeout.signal : AbortSignal.any([outer, timeout.signal])
+    this.signal = timeout.signal
+    // `AbortSignal.any` takes longer than a short call to the embedded node.
+    const onAbort = (): void => timeout.abort(outer?.reason)
+    if (outer?.aborted === true) onAbort()
+    outer?.addEventListener('abort', onAbort)
+    this.#stopFollowing = () => outer?.removeEventListener('abort', onAbort)
     if (timeoutMs === 0) return
     this.#timer = setTimeout(() => {
       if (this.#isPaused) this.#timer?.refresh()
@@ -35,5 +41,6 @@ export class Deadline implements Disposable {
 
   [Symbol.dispose](): void {
     clearTimeout(this.#timer)
+    this.#stopFollowing()
   }
 }

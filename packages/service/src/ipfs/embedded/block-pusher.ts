@@ -13,9 +13,9 @@ import type { Logger } from '../../ports.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
 import type { LocalBlocks } from './exchange.ts'
 
-/** The size at which blocks are sent as one message. */
-const MESSAGE_BYTES = 512 * 1024
-/** Unanswered messages to one node. Four keep a link with a latency of 100 ms busy at about 20 MB/s. */
+/** The size at which blocks are sent as one message: four blocks of the usual size, with their headers. */
+const MESSAGE_BYTES = 1025 * 1024
+/** Unanswered messages to one node. Four keep a link with a latency of 100 ms busy at about 40 MB/s. */
 const CONCURRENT_CALLS = 4
 /** A queue with more bytes in memory than this gets only CIDs, and so does every queue if all together have more than the second limit. */
 const HELD_BYTES = 16 * 1024 * 1024

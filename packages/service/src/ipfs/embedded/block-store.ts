@@ -47,7 +47,7 @@ import { spaceOf } from './repo-limit.ts'
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
 /** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. */
-const GATHER_BYTES = 1024 * 1024
+const GATHER_BYTES = 4 * 1024 * 1024
 const GATHER_MS = 100
 /** `put` waits while more bytes than this are not on disk. */
 const UNWRITTEN_BYTES = 16 * 1024 * 1024

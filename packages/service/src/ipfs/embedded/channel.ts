@@ -138,16 +138,16 @@ class StreamSender {
 }
 
 /**
- * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view, so a view is copied to a new buffer, which is
- * transferred. A complete buffer is transferred only if the caller owns it, because it becomes unusable in this thread. The block store marks the
+ * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view twice, so the bytes are copied to a new buffer, which is
+ * transferred. A complete buffer needs no copy, but only if the caller owns it, because it becomes unusable in this thread. The block store marks the
  * buffers that it has not written yet.
  */
 function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   const bytes = item instanceof Uint8Array ? item : (item as { bytes?: unknown } | null)?.bytes
   if (!(bytes instanceof Uint8Array)) return item
   const whole = bytes.byteLength === bytes.buffer.byteLength && bytes.buffer instanceof ArrayBuffer
-  const packed = whole ? bytes : new Uint8Array(bytes)
-  if (!whole || (owned && !isMarkedAsUntransferable(packed.buffer))) transfer.push(packed.buffer as ArrayBuffer)
+  const packed = whole && owned && !isMarkedAsUntransferable(bytes.buffer) ? bytes : new Uint8Array(bytes)
+  transfer.push(packed.buffer as ArrayBuffer)
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
 }
 

@@ -20,6 +20,7 @@ import type {
 import { Deadline } from '../deadline.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
+import { GatheringPort } from './gathering-port.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import type { WorkerEvent, WorkerFunctions } from './worker.ts'
 
@@ -155,7 +156,7 @@ class EmbeddedConnector implements IpfsConnector {
       stdout: false,
       stderr: false
     })
-    const caller = new Caller(worker)
+    const caller = new Caller(new GatheringPort(worker))
     await new Promise<void>((resolve, reject) => {
       let ready = false
       let cause = 'its thread has ended'
@@ -168,8 +169,9 @@ class EmbeddedConnector implements IpfsConnector {
           markEnded = ended
         })
       }
-      worker.on('message', (message: Message | WorkerEvent) => {
-        if (message.type === 'log') this.#logger[message.level](message.fields, message.message)
+      worker.on('message', (message: Message[] | WorkerEvent) => {
+        if (Array.isArray(message)) for (const each of message) caller.receive(each)
+        else if (message.type === 'log') this.#logger[message.level](message.fields, message.message)
         else if (message.type === 'announced') this.#announceStatus = message.status
         else if (message.type === 'ready') {
           ready = true
@@ -179,7 +181,6 @@ class EmbeddedConnector implements IpfsConnector {
         } else if (message.type === 'failed') cause = message.error.message
         // The node has stopped, but timers of its libraries would keep the thread running for another second.
         else if (message.type === 'stopped') void worker.terminate()
-        else caller.receive(message)
       })
       worker.on('error', (error) => {
         cause = error.message

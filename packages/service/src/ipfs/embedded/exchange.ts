@@ -35,9 +35,8 @@ const LONGEST_ATTEMPT_MS = 60_000
 /** When the cluster's nodes are asked again for a missing block. The pause doubles each time up to the longest one. */
 const FIRST_CLUSTER_PAUSE_MS = 1000
 const LONGEST_CLUSTER_PAUSE_MS = 30_000
-/** The first and the longest pause while only nodes of the cluster are connected. */
-const FIRST_ALONE_MS = 50
-const LONGEST_ALONE_MS = 1000
+/** How often this looks for other peers while blocks are missing and only nodes of the cluster are connected. */
+const ALONE_MS = 250
 /** The pause between cancelling a request and repeating it. The cancellation must be processed first. */
 const BETWEEN_ATTEMPTS_MS = 100
 
@@ -104,6 +103,8 @@ export class Exchange {
   readonly #wants = new Map<string, Want>()
   readonly #stopped = new AbortController()
   #broker: Broker | undefined
+  /** Resolves after a pause to whether other peers are connected. All missing blocks share it. */
+  #nextLook: Promise<boolean> | undefined
 
   constructor(components: ExchangeComponents) {
     this.#components = components
@@ -190,7 +191,7 @@ export class Exchange {
 
   /** Must be called when a block was stored on this node. Ends all requests for it. */
   stored(cid: CID, bytes: Uint8Array): void {
-    this.#settle(blockKey(cid), bytes)
+    if (this.#wants.size > 0) this.#settle(blockKey(cid), bytes)
     this.#broker?.announce?.(cid).catch(() => undefined)
   }
 
@@ -225,11 +226,15 @@ export class Exchange {
     }
   }
 
-  /** Resolves when somebody can be asked by bitswap, or when the signal aborts. Bitswap takes much processor time for blocks that no peer has. */
+  /** Resolves when somebody can be asked by bitswap, or soon after the signal aborts. Bitswap takes much processor time for blocks that no peer has. */
   async #otherPeers(signal: AbortSignal): Promise<void> {
-    for (let pauseMs = FIRST_ALONE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_ALONE_MS)) {
-      if (this.#components.hasOtherPeers()) return
-      await delay(pauseMs, undefined, { signal }).catch(() => undefined)
+    let hasOthers = this.#components.hasOtherPeers()
+    while (!hasOthers && !signal.aborted) {
+      this.#nextLook ??= delay(ALONE_MS, undefined, { signal: this.#stopped.signal }).then(() => {
+        this.#nextLook = undefined
+        return this.#components.hasOtherPeers()
+      })
+      hasOthers = await this.#nextLook
     }
   }
 
@@ -237,7 +242,9 @@ export class Exchange {
     await this.#components.askCluster(cid, ended.signal)
     if (ended.signal.aborted) return
     void this.#askClusterAgain(cid, ended.signal)
-    const starved = setTimeout(() => this.#components.onStarved(cid), STARVED_MS)
+    const starved = setTimeout(() => {
+      if (!ended.signal.aborted) this.#components.onStarved(cid)
+    }, STARVED_MS)
     let attemptMs = FIRST_ATTEMPT_MS
     try {
       while (!ended.signal.aborted) {

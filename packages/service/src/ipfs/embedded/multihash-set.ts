@@ -14,7 +14,8 @@ import { createHash } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
 
 const WORDS = 4
-const INITIAL_SLOTS = 1024
+/** Few, because each pin and each upload has a set, and most of them stay small. */
+const INITIAL_SLOTS = 4
 
 class FingerprintSet {
   #slots: Uint32Array

@@ -35,6 +35,7 @@ const BLOCKS_LIMITS = {
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
   maxCalls: 16,
   windowBytes: 1024 * 1024,
+  streamWindowBytes: 4 * 1024 * 1024,
   maxQueuedBytes: 8 * 1024 * 1024
 }
 

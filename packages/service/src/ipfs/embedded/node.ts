@@ -250,7 +250,7 @@ export class EmbeddedNode {
     }
     this.#fetching++
     try {
-      if (mode === 'direct') await visit(root, signal)
+      if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
       else {
         const reread = (cid: CID, rereadSignal: AbortSignal) => this.#read(cid, rereadSignal)
         const concurrency = () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_FETCHES / this.#fetching))

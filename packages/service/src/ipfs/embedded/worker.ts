@@ -9,6 +9,7 @@ import type { CidString, MultiaddrString } from '@quorate/client/api'
 import { returnMemoryWhenIdle } from '../../idle-memory.ts'
 import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger } from '../../ports.ts'
 import { Answerer, type Handler, type Message, toWireError, type WireError } from './channel.ts'
+import { GatheringPort } from './gathering-port.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { EmbeddedNode, type NodePinOptions } from './node.ts'
 
@@ -61,7 +62,7 @@ const handlers = {
 
 export type WorkerFunctions = typeof handlers
 
-const answerer = new Answerer(port, handlers, (error) => node.noteFailure(error))
+const answerer = new Answerer(new GatheringPort(port), handlers, (error) => node.noteFailure(error))
 
 /** How often the announcement status is sent to the main thread, for its metrics. */
 const STATUS_INTERVAL_MS = 5000
@@ -76,7 +77,10 @@ setInterval(() => {
 
 const stopReturning = returnMemoryWhenIdle()
 
+let isStopping = false
+
 async function stop(): Promise<void> {
+  isStopping = true
   stopReturning()
   answerer.abortAll()
   await node.stop()
@@ -84,13 +88,16 @@ async function stop(): Promise<void> {
   port.close()
 }
 
-port.on('message', (message: Message | { readonly type: 'stop' }) => {
-  if (message.type === 'stop') {
+port.on('message', (message: Message[] | { readonly type: 'stop' }) => {
+  // Gathered calls can arrive after `stop`. The connector fails them when this thread has ended.
+  if (isStopping) return
+  if (Array.isArray(message)) for (const each of message) answerer.receive(each)
+  else {
     stop().catch((error) => {
       port.postMessage({ type: 'failed', error: toWireError(error) } satisfies WorkerEvent)
       port.close()
     })
-  } else answerer.receive(message)
+  }
 })
 
 try {

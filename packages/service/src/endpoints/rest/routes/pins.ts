@@ -4,6 +4,9 @@ import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } fro
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
+/** The status of so many CIDs of one request is asked for at a time, so that the questions to the IPFS node and to other peers share messages. */
+const CONCURRENT_CIDS = 16
+
 export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.stream(routes.allocations, ({ query, signal }) =>
     ofTypes(peer.allocations(query.consistency, { signal }), query.filter)
@@ -46,5 +49,6 @@ async function* statusOf(
   local: boolean,
   signal: AbortSignal
 ): AsyncIterable<readonly GlobalPinInfo[]> {
-  for (const cid of cids) yield [await peer.status(cid, { local }, { signal })]
+  for (let at = 0; at < cids.length; at += CONCURRENT_CIDS)
+    yield await Promise.all(cids.slice(at, at + CONCURRENT_CIDS).map((cid) => peer.status(cid, { local }, { signal })))
 }
