@@ -3,6 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '../../e2e/support/daemon.ts'
 import { withSpread } from '../support/statistics.ts'
+import { bareCopySeconds } from './floor.ts'
 import {
   absentCids,
   addFile,
@@ -95,6 +96,9 @@ async function* content({ apis }: Peers, { runs, files, fileBytes }: Size): Asyn
     what: `one file of ${fileBytes / 1e6} MB that is added, until all have it`,
     text: `${withSpread(added, 2)} s`
   }
+  // For each column, because the speed of a shared machine changes within minutes.
+  const bare = (await bareCopySeconds(fileBytes, WARM_UPS + runs)).slice(WARM_UPS)
+  yield { what: 'three bare Node processes copy such a file, right afterwards', text: `${withSpread(bare, 2)} s` }
 }
 
 async function* pins({ apis }: Peers, { pins, bulkPins, absentPins }: Size): AsyncGenerator<Figure> {

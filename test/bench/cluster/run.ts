@@ -36,7 +36,7 @@ export async function runClusterBench(
 ): Promise<void> {
   console.log(`${names.join(', ')}: three peers on this machine, through their HTTP APIs`)
   const table = new Map<string, Record<string, string>>()
-  for (const start of [startQuorate, startQuorateWithKubo, startIpfsCluster]) {
+  for (const start of [startQuorate, startIpfsCluster, startQuorateWithKubo]) {
     const peers = await start(profileFolder)
     if (peers === undefined) continue
     try {
