@@ -38,7 +38,7 @@ import {
   type PeerRecord,
   splitBatch
 } from '../state/ops.ts'
-import { encodePin, isProtected } from '../state/pin-codec.ts'
+import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { beginDeadline } from './deadline.ts'
 import { FEATURE_LEVELS } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
@@ -166,7 +166,11 @@ export class RaftConsensus {
   async #commitPins(records: () => readonly Uint8Array[], options: WriteOptions): Promise<void> {
     const { result } = await this.#commit(() => ({ kind: 'batch', pins: records(), unpins: [] }), options)
     // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
-    if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot pin: ${result.message}`)
+    if (result.ok || result.code === 'RESULT_GONE') return
+    const [first, ...others] = records()
+    if (first === undefined) return
+    const more = others.length === 0 ? '' : ` and ${others.length} more`
+    throw new Error(`Cannot pin ${decodePin(first).pin.cid}${more}: ${result.message}`)
   }
 
   /**

@@ -24,7 +24,12 @@ export const noGrants = { issue: async () => new Uint8Array(0) }
 export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await turn()
+  // Without a limit, a failed test would keep its process running forever.
+  const endMs = performance.now() + 30_000
+  while (!condition()) {
+    if (performance.now() > endMs) throw new Error(`waited 30 s in vain for ${condition}`)
+    await turn()
+  }
 }
 
 export const named = (name: string, more: object = {}): Error =>

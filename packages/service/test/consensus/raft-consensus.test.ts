@@ -47,8 +47,14 @@ describe('a write', () => {
   it('is proposed on this peer if it is the leader', async () => {
     const { raft, rpc, consensus } = setUp({ leader: 'a' })
     await consensus.logPin(pin)
-    assert.deepEqual(raft.done, ['pin'])
+    assert.deepEqual(raft.done, ['batch'])
     assert.deepEqual(rpc.calls, [])
+  })
+
+  it('shares its command with concurrent pins', async () => {
+    const { raft, consensus } = setUp({ leader: 'a' })
+    await Promise.all([pin, pin, pin].map((each) => consensus.logPin(each)))
+    assert.equal(raft.done.length, 1)
   })
 
   it('is sent to the leader, and completes once it is applied on this peer', async () => {
@@ -126,7 +132,7 @@ describe('a write', () => {
     const { raft, rpc, consensus } = setUp({ leader: 'b' })
     rpc.onCall = (peer, _method, _request, signal) =>
       peer === 'b' ? hang(signal) : Promise.resolve({ index: 1, result: { ok: true, kind: 'pin' } })
-    const writing = Promise.all([pin, pin, pin].map((each) => consensus.logPin(each)))
+    const writing = Promise.all([pin, pin, pin].map((each) => consensus.commit({ kind: 'pin', pin: each })))
     await until(() => rpc.calls.length === 2)
     raft.setLeader('c')
     await writing
@@ -204,6 +210,7 @@ describe('a write', () => {
     raft.leader = 'b'
     rpc.onCall = (_peer, _method, _request, signal) => hang(signal)
     await assert.rejects(consensus.logPin(pin, { signal: AbortSignal.timeout(5) }), { name: 'TimeoutError' })
+    await turn()
     assert.equal(raft.listenerCount, 0)
   })
 
