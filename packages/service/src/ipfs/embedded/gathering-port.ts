@@ -3,7 +3,7 @@
  * calls. Used by `embedded-connector.ts` and `worker.ts` for the messages of `channel.ts`.
  */
 
-import type { Port } from './channel.ts'
+import type { Message, Port } from './channel.ts'
 
 export class GatheringPort implements Port {
   readonly #port: Port
@@ -14,9 +14,10 @@ export class GatheringPort implements Port {
   }
 
   /** The message must not be changed afterwards. One with buffers is sent at once, together with the earlier ones. */
-  postMessage(message: unknown, transfer: readonly ArrayBuffer[] = []): void {
+  postMessage(message: Message, transfer: readonly ArrayBuffer[] = []): void {
     this.#messages.push(message)
-    if (transfer.length > 0) this.#send(transfer)
+    // An abort ends its list, so that the aborted call can end before the next one begins, such as a garbage collection.
+    if (transfer.length > 0 || message.type === 'abort') this.#send(transfer)
     else if (this.#messages.length === 1) setImmediate(() => this.#send([]))
   }
 
