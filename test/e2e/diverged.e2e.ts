@@ -37,7 +37,8 @@ describe('a peer whose state is wrong', () => {
     assert.equal((await allocationsOf(victim)).has(lost), false)
 
     const ended = victim.exited()
-    await load.send(daemons.slice(0, 2), PINS)
+    // One after the other, because concurrent pins share a log entry.
+    for (let count = 0; count < PINS; count++) await load.send(daemons.slice(0, 2), 1)
     assert.notEqual(await ended, 0)
     assert.match(victim.log, /the state of this node is not [0-9a-f]{8}.*the state was discarded/)
     assert.ok(daemons[0]!.log.includes('state-diverged') || daemons[1]!.log.includes('state-diverged'))
