@@ -31,7 +31,7 @@ export interface FramedStreamInit {
   readonly maxFrameBytes: number
   /** The most bytes that wait to be sent, including headers. */
   readonly maxQueuedBytes: number
-  /** The most bytes that the peer may send before this side has read them. @default as yamux chooses, from 256 KiB */
+  /** The peer may send this many bytes before this side has read them. Yamux may allow more. @default as yamux chooses, from 256 KiB */
   readonly receiveWindowBytes?: number | undefined
   /** A frame arrived. It shares memory with the network's buffers, so it must not be changed, but may be kept. */
   readonly onFrame: (frame: Uint8Array) => void

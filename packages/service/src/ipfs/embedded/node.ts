@@ -211,6 +211,7 @@ export class EmbeddedNode {
     await this.#garbage.whilePinning({ cid, mode: options.mode }, async () => {
       this.#net.connectToOrigins(options.origins ?? [], signal)
       await this.#fetchAll(cid, options.mode, signal, onProgress)
+      signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)
     })
     if (inlineBytes(cid) === undefined) this.#announcer?.add(cid.multihash.bytes)

@@ -60,7 +60,7 @@ class KuboConnector implements IpfsConnector {
   readonly #stopped = new AbortController()
   /** The pins that protect the blocks of unreleased uploads. */
   readonly #uploadPins = new Set<CidString>()
-  /** Those of them that are to be removed. */
+  /** The pins of released uploads that Kubo still has. */
   readonly #unneeded = new Set<CidString>()
   /** Resolves when the pins of all released uploads are removed. */
   #released = Promise.resolve()

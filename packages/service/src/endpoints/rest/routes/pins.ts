@@ -4,7 +4,7 @@ import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } fro
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
-/** The status of so many CIDs of one request is asked for at a time, so that the questions to the IPFS node and to other peers share messages. */
+/** How many CIDs of one request are looked up at a time. Concurrent calls to the IPFS node and to other peers share messages. */
 const CONCURRENT_CIDS = 16
 
 export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
