@@ -294,6 +294,8 @@ export interface IpfsConnector extends Startable {
   pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined>
   /** `pinLsCid` for many roots. Missing if the node can only be asked for one root or for all. */
   pinLsMany?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
+  /** For a node without `pinLsMany`: whether it confirms all these pins, each in exactly its mode. */
+  hasAllPins?(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<boolean>
   /** Those of the roots whose first block this node or the node of a connected member has. Missing if it cannot be found out quickly. */
   findNear?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**

@@ -8,11 +8,11 @@ import type { Raft } from '@quorate/raft'
 import { ClusterTokens } from '../access/cluster-tokens.ts'
 import { type AnswerClientsComponents, answerClients } from '../clients/answer-clients.ts'
 import { folderLayout } from '../config/paths.ts'
-import { beginDeadline } from '../consensus/deadline.ts'
 import { Expiry } from '../consensus/expiry.ts'
 import { Leadership } from '../consensus/leadership.ts'
 import { Membership } from '../consensus/membership.ts'
 import { RaftConsensus } from '../consensus/raft-consensus.ts'
+import { Deadline } from '../deadline.ts'
 import { nameIn } from '../members/group-file.ts'
 import { answerStrangers } from '../members/introductions.ts'
 import { type MembershipLoss, MembershipWatch } from '../members/membership-watch.ts'
@@ -130,15 +130,13 @@ export async function startServer(init: ServerInit): Promise<Server> {
     pinset: {
       view: () => state.view(),
       reaches: async (index, { signal } = {}) => {
-        const deadline = beginDeadline(PINSET_TIMEOUT_MS, signal)
+        using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
         try {
           await raft.waitApplied(index, { signal: deadline.signal })
           return true
         } catch {
           signal?.throwIfAborted()
           return false
-        } finally {
-          deadline.clear()
         }
       }
     },

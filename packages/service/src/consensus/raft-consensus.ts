@@ -27,10 +27,13 @@ import {
   type SessionStamp
 } from '@quorate/raft'
 import { errorMessage } from '@quorate/wire'
+import { CallGroups } from '../call-groups.ts'
+import { Deadline } from '../deadline.ts'
 import type { AbortOptions, Logger, StoredToken } from '../ports.ts'
 import { type ProposeOutcome, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import {
+  batchLimits,
   checkCommand,
   encodeOperation,
   type Operation,
@@ -39,12 +42,10 @@ import {
   splitBatch
 } from '../state/ops.ts'
 import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
-import { beginDeadline } from './deadline.ts'
 import { FEATURE_LEVELS } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
-import { PinGroups } from './pin-groups.ts'
 import { describeQuorum } from './quorum-report.ts'
 import { WriteSession } from './write-session.ts'
 
@@ -135,7 +136,12 @@ export class RaftConsensus {
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #session = new WriteSession()
   readonly #forwarder: Forwarder
-  readonly #pinGroups = new PinGroups((records, signal) => this.#commitPins(records, { signal }))
+  /** Each command has a time limit, a number in a session, a log entry and a stored result, which together cost more than one pin. */
+  readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
+    maxItems: batchLimits.changes,
+    maxBytes: batchLimits.bytes,
+    bytesOf: ({ length }) => length
+  })
 
   constructor(components: RaftConsensusComponents, init: RaftConsensusInit) {
     this.#components = components
@@ -413,20 +419,8 @@ export class RaftConsensus {
     options: AbortOptions,
     action: (leader: PeerIdString, signal: AbortSignal) => Promise<T>
   ): Promise<T> {
-    const deadline = beginDeadline(this.#init.waitForLeaderTimeoutMs, options.signal)
-    try {
-      return await this.#tryUntil(deadline.signal, what, options, action)
-    } finally {
-      deadline.clear()
-    }
-  }
-
-  async #tryUntil<T>(
-    signal: AbortSignal,
-    what: string,
-    options: AbortOptions,
-    action: (leader: PeerIdString, signal: AbortSignal) => Promise<T>
-  ): Promise<T> {
+    using deadline = new Deadline(this.#init.waitForLeaderTimeoutMs, options.signal)
+    const { signal } = deadline
     let unknown = false
     let cause: unknown
     let pauseMs = RETRY_FIRST_MS

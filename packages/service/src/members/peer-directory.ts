@@ -5,7 +5,7 @@
 
 import type { PeerIdString, PeerInfo } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
-import { Deadline } from '../ipfs/deadline.ts'
+import { ipfsDeadline } from '../ipfs/deadline.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'
 import type { AbortOptions, IpfsConnector, Members } from '../ports.ts'
@@ -42,7 +42,7 @@ export class PeerDirectory {
   /** This peer. */
   async info(options: AbortOptions = {}): Promise<PeerInfo> {
     const { libp2p, members, connector } = this.#parts
-    using deadline = new Deadline('id', IPFS_TIMEOUT_MS, options.signal)
+    using deadline = ipfsDeadline('id', IPFS_TIMEOUT_MS, options.signal)
     return {
       id: this.#init.id,
       addresses: libp2p.getMultiaddrs().map((address) => withPeerId(address.toString(), this.#init.id)),

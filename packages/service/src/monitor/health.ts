@@ -4,7 +4,7 @@
  */
 
 import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
-import { Deadline } from '../ipfs/deadline.ts'
+import { ipfsDeadline } from '../ipfs/deadline.ts'
 import type { AbortOptions, ClusterHealth, HealthReport, IpfsConnector, Members } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
@@ -76,7 +76,7 @@ export class PeerHealth implements ClusterHealth {
 
   async #ownLinks(call: AbortOptions): Promise<Links> {
     const { id, members, connected, connector } = this.#parts
-    using deadline = new Deadline('id and swarm/peers', IPFS_TIMEOUT_MS, call.signal)
+    using deadline = ipfsDeadline('id and swarm/peers', IPFS_TIMEOUT_MS, call.signal)
     const options = { signal: deadline.signal }
     const here = connected()
     const cluster = members.ids().filter((peer) => peer !== id && here.has(peer))

@@ -7,7 +7,7 @@
  */
 
 import type { CidString, PinMode } from '@quorate/client/api'
-import { Deadline } from '../ipfs/deadline.ts'
+import { ipfsDeadline } from '../ipfs/deadline.ts'
 import type { AbortOptions, IpfsConnector } from '../ports.ts'
 import type { IpfsPinState } from './decide.ts'
 
@@ -61,7 +61,7 @@ export class Listings {
     }
     const listing = new Listing(connector, options, () => this.#open.delete(listing))
     this.#open.add(listing)
-    using deadline = new Deadline('pin/ls', timeoutMs, signal)
+    using deadline = ipfsDeadline('pin/ls', timeoutMs, signal)
     try {
       for await (const { cid, mode } of connector.pinLs({ signal: deadline.signal })) {
         deadline.resume()

@@ -8,7 +8,7 @@
 
 import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
-import { Deadline } from '../ipfs/deadline.ts'
+import { ipfsDeadline } from '../ipfs/deadline.ts'
 import { IpfsTimeoutError } from '../ipfs/errors.ts'
 import type {
   AbortOptions,
@@ -22,7 +22,7 @@ import type {
 } from '../ports.ts'
 import { decodePin, encodePin, readPinHead } from '../state/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
-import type { AskedPin, Listings } from './listing.ts'
+import type { AskedPin, IpfsPins, Listings } from './listing.ts'
 import { mergePages } from './merge.ts'
 import { nextOfOperation, nextOfSettled } from './next-step.ts'
 import { hasPriority, type Operation, queuedOperation, type TrackerConfig } from './operation.ts'
@@ -92,7 +92,7 @@ export class StatusReader {
     if (fromPinset !== undefined || pin === undefined) return this.#info(cid, pin, fromPinset ?? this.#unpinned())
     if (isMade) return this.#info(cid, pin, settled('pinned', pin.timestampMs))
     const [copy] = await this.#fromIpfs([pin], async () => {
-      using deadline = new Deadline('pin/ls', IPFS_ANSWER_MS, options.signal)
+      using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, options.signal)
       try {
         return [(await this.#components.connector.pinLsCid(cid, { signal: deadline.signal })) ?? 'absent']
       } catch (error) {
@@ -114,7 +114,7 @@ export class StatusReader {
     const { store, pinset } = this.#components
     const { signal } = options
     const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
-    const ipfs = askedOfIpfs.some(isWanted) ? await this.#openIpfs(signal) : undefined
+    const ipfs = askedOfIpfs.some(isWanted) ? this.#openIpfs(signal) : undefined
     const label = this.#labelled()
     const pins = withoutOperation.some(isWanted) ? pinset.pages(options) : noPins()
     try {
@@ -175,16 +175,25 @@ export class StatusReader {
     return { id, cid, mode, record, timestampMs, copy: status && settled(status, timestampMs) }
   }
 
-  /** Prepares to ask the IPFS node for many pins. A node that can only be asked for all of them lists them now. */
-  async #openIpfs(signal: AbortSignal | undefined) {
-    const { listings, store } = this.#components
-    const ipfs = await listings.open(signal, IPFS_ANSWER_MS).catch(async (error: unknown) => ({
-      states: await this.#withoutList(error, signal),
-      close: () => undefined
-    }))
+  /** Prepares to ask the IPFS node for many pins. Kubo takes long to list its pins, so it does that only when it cannot confirm a page. */
+  #openIpfs(signal: AbortSignal | undefined) {
+    const { listings, store, connector } = this.#components
+    let ipfs: IpfsPins | undefined
+    const statesOf = async (rows: readonly Row[]): Promise<readonly IpfsPinState[]> => {
+      if (ipfs !== undefined) return await ipfs.states(rows)
+      try {
+        using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, signal)
+        if (await connector.hasAllPins?.(rows, { signal: deadline.signal })) return rows.map(({ mode }) => mode)
+        ipfs = await listings.open(signal, IPFS_ANSWER_MS)
+      } catch (error) {
+        ipfs = { states: await this.#withoutList(error, signal), close: () => undefined }
+      }
+      return await ipfs.states(rows)
+    }
     const copiesOf = async (rows: readonly Row[]): Promise<readonly CopyStatus[]> => {
       if (rows.length === 0) return []
-      const copies = await this.#fromIpfs(rows, () => ipfs.states(rows))
+      const copies = await this.#fromIpfs(rows, () => statesOf(rows))
+      signal?.throwIfAborted()
       // An operation may have been queued since the list of operations was opened.
       const doubtful = rows.filter((_row, at) => copies[at]!.state === lost)
       const entries = new Map(
@@ -196,7 +205,7 @@ export class StatusReader {
         return begun === undefined ? copy : this.#fromOperation(id, begun)
       })
     }
-    return { copiesOf, close: () => ipfs.close() }
+    return { copiesOf, close: () => ipfs?.close() }
   }
 
   /**
@@ -220,7 +229,7 @@ export class StatusReader {
   }
 
   async #ipfsAnswers(signal: AbortSignal | undefined): Promise<boolean> {
-    using deadline = new Deadline('id', IPFS_SIGN_MS, signal)
+    using deadline = ipfsDeadline('id', IPFS_SIGN_MS, signal)
     return await this.#components.connector.id({ signal: deadline.signal }).then(
       () => true,
       () => false

@@ -137,6 +137,31 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       assert.ok(!removed.has(multihashOf(root.cid)))
     })
 
+    it('tells concurrent callers how each of their CIDs is pinned', async () => {
+      const blocks = [randomBlock(), randomBlock(), randomBlock()]
+      const release = await put({ blocks })
+      const pins = blocks.map(({ cid }, at) => ({ cid, mode: at === 2 ? 'direct' : 'recursive' }) as const)
+      for (const { cid, mode } of pins) await connector.pin(cid, { mode, signal: patience() })
+      release()
+      const more = [...pins, { cid: randomBlock().cid, mode: 'recursive' } as const]
+      const modesOf = (some: typeof pins) => Promise.all(some.map(({ cid }) => connector.pinLsCid(cid)))
+      assert.deepEqual(await modesOf(pins.slice(0, 2)), ['recursive', 'recursive'])
+      assert.deepEqual(await modesOf(more), ['recursive', 'recursive', 'direct', undefined])
+      if (connector.hasAllPins === undefined) return
+      assert.equal(await connector.hasAllPins(pins), true)
+      assert.equal(await connector.hasAllPins(more), false)
+    })
+
+    it('keeps the blocks of an upload when a concurrent one is released', async () => {
+      const [first, second] = [randomBlock(), randomBlock()]
+      const releases = await Promise.all([put({ blocks: [first] }), put({ blocks: [second] })])
+      releases[0]()
+      releases[0]()
+      assert.ok(!(await gc()).has(multihashOf(second.cid)))
+      releases[1]()
+      assert.ok((await gc()).has(multihashOf(second.cid)))
+    })
+
     it('ignores an unpin of content that is not pinned', async () => {
       await connector.unpin(randomBlock().cid)
     })

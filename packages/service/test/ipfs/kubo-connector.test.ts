@@ -187,12 +187,51 @@ describe('createKuboConnector', () => {
     await connector.stop()
   })
 
+  it('fails an upload that Kubo has stored but not pinned', async () => {
+    const nodeMultiaddress = await daemon({ 'dag/import': { body: '{"Root":{"PinErrorMsg":"no space left"}}' } })
+    const connector = createKuboConnector({ nodeMultiaddress, logger: quiet })
+    await assert.rejects(connector.putBlocks(streamOf([randomBlock()])), /cannot protect the upload.*no space left/)
+    await connector.stop()
+  })
+
+  it('asks for many pins in few calls, and notices a single missing one', async () => {
+    const pins = Array.from({ length: 150 }, () => ({ cid: randomBlock().cid, mode: 'recursive' as const }))
+    const missing = { cid: randomBlock().cid, mode: 'recursive' } as const
+    const connector = createKuboConnector({ nodeMultiaddress: await daemon({}), logger: quiet })
+    server?.removeAllListeners('request').on('request', ({ url = '' }, response) => {
+      requests.push(url)
+      if (url.includes(missing.cid)) response.writeHead(500).end(notPinned.body)
+      else response.end('{}')
+    })
+    const modesOf = (some: typeof pins) => Promise.all(some.map(({ cid }) => connector.pinLsCid(cid)))
+    assert.equal(await connector.hasAllPins!(pins), true)
+    assert.deepEqual(await modesOf(pins), Array(150).fill('recursive'))
+    assert.equal(requests.length, 4)
+    assert.equal(await connector.hasAllPins!([...pins, missing]), false)
+    assert.deepEqual(await modesOf([missing, pins[0]!]), [undefined, 'recursive'])
+    await connector.stop()
+  })
+
+  it('ends a call whose answer stops, at the time limit or when the caller aborts', async () => {
+    const nodeMultiaddress = await daemon({})
+    server?.removeAllListeners('request').on('request', (_request, response) => response.write('the first half'))
+    const hasty = createKuboConnector({ nodeMultiaddress, logger: quiet, ipfsRequestTimeoutMs: 50 })
+    await assert.rejects(hasty.getBlock(randomBlock().cid), { name: 'IpfsTimeoutError' })
+    const patient = createKuboConnector({ nodeMultiaddress, logger: quiet })
+    const caller = new AbortController()
+    await assert.rejects(async () => {
+      for await (const _part of patient.cat(randomBlock().cid, caller)) caller.abort(new Error('enough'))
+    }, /enough/)
+    await Promise.all([hasty.stop(), patient.stop()])
+  })
+
   it('removes the pins of many uploads in one call, and one by one if that fails', async () => {
     const connector = createKuboConnector({
       nodeMultiaddress: await daemon({ 'dag/import': { body: '' }, 'pin/rm': notPinned, 'repo/gc': { body: '' } }),
       logger: quiet
     })
-    const uploads = await Promise.all([1, 2, 3].map(() => connector.putBlocks(streamOf([randomBlock()]))))
+    const uploads = []
+    while (uploads.length < 3) uploads.push(await connector.putBlocks(streamOf([randomBlock()])))
     for (const { release } of uploads) release()
     await collect(connector.repoGc())
     const counts = requests.filter((path) => path.includes('pin/rm')).map((path) => path.split('arg=').length - 1)

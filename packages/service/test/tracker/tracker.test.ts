@@ -716,6 +716,19 @@ describe('an unavailable IPFS node', () => {
     assert.deepEqual(await peer.all(), { [cid]: 'cluster_error' })
   })
 
+  it('lists its pins for a status only if it cannot confirm them', async (t) => {
+    const peer = await Peer.start(t)
+    const hasAllPins = async (pins: readonly Pin[]) => pins.every(({ cid }) => peer.ipfs.pins.has(cid))
+    Object.assign(peer.ipfs, { hasAllPins })
+    const [kept, lost] = [peer.pin(1), peer.pin(2)]
+    await peer.settle()
+    const lists = t.mock.method(peer.ipfs, 'pinLs').mock
+    assert.deepEqual(await peer.all(), { [kept]: 'pinned', [lost]: 'pinned' })
+    assert.equal(lists.callCount(), 0)
+    peer.ipfs.pins.delete(lost)
+    assert.deepEqual(await peer.all(), { [kept]: 'pinned', [lost]: 'unexpectedly_unpinned' })
+  })
+
   it('that is only slow to list its pins has those that it had at the last comparison', async (t) => {
     const peer = await Peer.start(t)
     const cid = peer.pin(1)

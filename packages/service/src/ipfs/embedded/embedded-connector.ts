@@ -17,7 +17,7 @@ import type {
   PutBlocksOptions,
   RepoStat
 } from '../../ports.ts'
-import { Deadline } from '../deadline.ts'
+import { ipfsDeadline } from '../deadline.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
@@ -241,7 +241,7 @@ class EmbeddedConnector implements IpfsConnector {
     options?: AbortOptions,
     timeoutMs = this.#limits.ipfsRequestTimeoutMs
   ): Promise<unknown> {
-    using deadline = new Deadline(method, timeoutMs, options?.signal)
+    using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
     return await this.#call(method, args, { signal: deadline.signal })
   }
 
@@ -252,7 +252,7 @@ class EmbeddedConnector implements IpfsConnector {
     options?: AbortOptions,
     timeoutMs = this.#limits.ipfsRequestTimeoutMs
   ): AsyncGenerator<unknown> {
-    using deadline = new Deadline(method, timeoutMs, options?.signal)
+    using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
     for await (const item of this.#caller.stream(method, args, { signal: deadline.signal })) {
       deadline.pause()
       yield item

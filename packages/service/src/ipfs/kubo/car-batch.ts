@@ -1,7 +1,7 @@
 /**
  * Blocks as CAR archives (https://ipld.io/specs/transport/car/carv1/), one for each request `dag/import`, by which Kubo keeps each block under the CID
  * that it was given. Batches, because a request that lasts as long as an upload would run into its timeout, and because an
- * upload that breaks off then leaves no request half made. Called by `kubo-connector.ts`.
+ * upload that breaks off then leaves no request half made. Called by `upload-pins.ts` and `kubo-connector.ts`.
  *
  * Kubo pins the root of an archive before a garbage collection can begin. The blocks of a batch have no common root, because most of their parents come
  * later. So each batch gets one: a list that links to every block as raw bytes, without the blocks below it.

@@ -4,17 +4,19 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { CallGroups } from '../../call-groups.ts'
 import type { AbortOptions, IpfsBlock, IpfsConnector, IpfsPinOptions, Logger, RepoStat } from '../../ports.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { Breaker } from './breaker.ts'
-import { archiveOf, inBatches, uploadTime, withRoot } from './car-batch.ts'
+import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
 import { type KuboCall, KuboRpc } from './rpc.ts'
+import { UploadPins } from './upload-pins.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
@@ -23,12 +25,11 @@ const CONNECT_TIMEOUT_MS = 10_000
 const EMPTY_BLOCK_DELAY_MS = 200
 /** A garbage collection may delete the empty block again. */
 const EMPTY_BLOCK_INTERVAL_MS = 5_000
-/** How many pins of uploads are removed in one call. */
-const RELEASED_AT_ONCE = 100
+/** The limits of the CIDs in one question. They are part of the URL, and many proxies accept only 8 KiB. */
+const ASKED_CIDS = 100
+const ASKED_BYTES = 7000
 /** How often the connections to the nodes of the other members are checked. */
 const SWARM_INTERVAL_MS = 30_000
-/** Other peers may use the same Kubo, so a pin of an upload that this peer does not know is removed only after this time. */
-const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
 
 const pinModes = ['recursive', 'direct'] as const
 
@@ -58,14 +59,18 @@ class KuboConnector implements IpfsConnector {
   readonly #requestTimeoutMs: number
   readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
-  /** The pins that protect the blocks of unreleased uploads. */
-  readonly #uploadPins = new Set<CidString>()
-  /** The pins of released uploads that Kubo still has. */
-  readonly #unneeded = new Set<CidString>()
-  /** Resolves when the pins of all released uploads are removed. */
-  #released = Promise.resolve()
-  /** When each empty block was stored, by `performance.now()`. */
-  readonly #emptyStoredMs = new Map<CidString, number>()
+  readonly #uploads: UploadPins
+  /** Its result is undefined if only some of the CIDs may be pinned. */
+  readonly #recursivePins = new CallGroups<CidString, boolean | undefined>(
+    async (waiting, signal) => {
+      const cids = waiting()
+      const arePinned = await this.#arePinned(cids, 'recursive', { signal })
+      return arePinned || cids.length === 1 ? arePinned : undefined
+    },
+    { maxItems: ASKED_CIDS, maxBytes: ASKED_BYTES, bytesOf: ({ length }) => length }
+  )
+  /** When the empty block was stored, by `performance.now()`, for the code of each hash function. */
+  readonly #emptyStoredMs = new Map<number, number>()
   #swarm: readonly MultiaddrString[] = []
   #swarmTimer: NodeJS.Timeout | undefined
 
@@ -76,6 +81,11 @@ class KuboConnector implements IpfsConnector {
     this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger))
     this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
     this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
+    this.#uploads = new UploadPins({
+      store: (blocks, root, signal) => this.#import(blocks, root, signal),
+      unpin: (roots) => this.#unpin(roots),
+      logger: init.logger
+    })
   }
 
   /** Resolves even if the daemon is not running. The peer can start without it. */
@@ -99,14 +109,14 @@ class KuboConnector implements IpfsConnector {
   // --- pins -----------------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    parseCid(cid)
+    const root = parseCid(cid)
     const { signal, mode, origins = [] } = options
     // A recursive pin may have been made without the cluster, and its blocks would then be lost with it. It includes the direct one.
-    const modes = mode === 'recursive' ? [mode] : pinModes
-    if ((await this.#pinModeOf(cid, modes, options)) !== undefined) return
+    if (await this.#arePinned([cid], 'recursive', options)) return
+    if (mode === 'direct' && (await this.#arePinned([cid], mode, options))) return
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
     // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
-    const timer = setInterval(() => void this.#storeEmptyBlock(cid, options), EMPTY_BLOCK_DELAY_MS)
+    const timer = setInterval(() => void this.#storeEmptyBlock(root, options), EMPTY_BLOCK_DELAY_MS)
     try {
       await this.#fetchAndPin(cid, options)
     } finally {
@@ -114,17 +124,23 @@ class KuboConnector implements IpfsConnector {
     }
   }
 
-  /** Does nothing if another pin has just stored the block. Never rejects. */
-  async #storeEmptyBlock(cid: CidString, options: AbortOptions): Promise<void> {
-    const empty = emptyBlockLike(cid)
+  /**
+   * Does nothing if another pin has just stored the block. Never rejects.
+   *
+   * @param root - gives the hash function, because the blocks below it usually have the same
+   */
+  async #storeEmptyBlock(root: CID, { signal }: AbortOptions): Promise<void> {
+    const { code, digest } = hashFunctionOf(root.multihash.code) ?? hashFunctionOf(SHA2_256)!
     const nowMs = performance.now()
-    if (nowMs < (this.#emptyStoredMs.get(empty.cid) ?? Number.NEGATIVE_INFINITY) + EMPTY_BLOCK_INTERVAL_MS) return
-    this.#emptyStoredMs.set(empty.cid, nowMs)
+    if (nowMs < (this.#emptyStoredMs.get(code) ?? Number.NEGATIVE_INFINITY) + EMPTY_BLOCK_INTERVAL_MS) return
+    this.#emptyStoredMs.set(code, nowMs)
     try {
-      await this.#import([empty], options)
+      const bytes = new Uint8Array(0)
+      const cid = CID.createV1(RAW, Digest.create(code, digest(bytes))).toString()
+      await this.#import([{ cid, bytes }], undefined, signal)
     } catch (error) {
-      if (options.signal?.aborted === true) this.#emptyStoredMs.delete(empty.cid)
-      this.#logger.debug({ cid, error: errorMessage(error) }, 'cannot store the empty block in Kubo')
+      if (signal?.aborted === true) this.#emptyStoredMs.delete(code)
+      this.#logger.debug({ cid: root.toString(), error: errorMessage(error) }, 'cannot store the empty block in Kubo')
     }
   }
 
@@ -181,33 +197,40 @@ class KuboConnector implements IpfsConnector {
         const { Cid } = line as { Cid?: string }
         if (Cid === undefined || Cid === '') continue
         yield { cid: Cid, mode }
-        const isOld = Date.now() - (uploadTime(Cid) ?? Number.POSITIVE_INFINITY) > INTERRUPTED_UPLOAD_MS
-        if (isOld && !this.#uploadPins.has(Cid)) interrupted.push(Cid)
+        if (this.#uploads.isInterrupted(Cid)) interrupted.push(Cid)
       }
     }
-    this.#release(interrupted)
+    this.#uploads.release(interrupted)
   }
 
   async pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined> {
     parseCid(cid)
-    return await this.#pinModeOf(cid, pinModes, options)
+    // Most callers expect a recursive pin, and one question can confirm that for all of them.
+    const isRecursive = await this.#recursivePins.add(cid, options?.signal)
+    if (isRecursive ?? (await this.#arePinned([cid], 'recursive', options))) return 'recursive'
+    return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
   }
 
-  async #pinModeOf(
-    cid: CidString,
-    modes: readonly PinMode[],
-    options: AbortOptions | undefined
-  ): Promise<PinMode | undefined> {
-    // `type=all` would be slow, because Kubo would search the DAGs of all pins for this CID.
-    for (const mode of modes) {
-      try {
-        await this.#rpc.run('pin/ls', { ...this.#limited(options), args: [cid], params: { type: mode } })
-        return mode
-      } catch (error) {
-        if (!isNotPinned(error)) throw error
-      }
+  async hasAllPins(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<boolean> {
+    for (const mode of pinModes) {
+      const cids = pins.filter((pin) => pin.mode === mode).map(({ cid }) => cid)
+      const longest = Math.max(1, ...cids.map(({ length }) => length))
+      const count = Math.min(ASKED_CIDS, Math.ceil(ASKED_BYTES / longest))
+      while (cids.length > 0) if (!(await this.#arePinned(cids.splice(0, count), mode, options))) return false
     }
-    return undefined
+    return true
+  }
+
+  /** Kubo stops at the first CID that is not pinned in this mode. `type=all` would be slow, because Kubo would search the DAGs of all pins. */
+  async #arePinned(cids: readonly CidString[], mode: PinMode, options: AbortOptions | undefined): Promise<boolean> {
+    try {
+      await this.#rpc.run('pin/ls', { ...this.#limited(options), args: cids, params: { type: mode } })
+      return true
+    } catch (error) {
+      // Whatever is wrong with one CID says nothing about the others.
+      if (isNotPinned(error) || (cids.length > 1 && error instanceof IpfsRequestError)) return false
+      throw error
+    }
   }
 
   // --- blocks ---------------------------------------------------------------------------------------------------------------
@@ -225,53 +248,27 @@ class KuboConnector implements IpfsConnector {
   }
 
   async putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: AbortOptions): Promise<{ release(): void }> {
-    const pins: CidString[] = []
-    const release = () => this.#release(pins.splice(0))
-    try {
-      for await (const batch of inBatches(verified(blocks))) {
-        const { root, blocks: withList } = withRoot(batch)
-        pins.push(root)
-        this.#uploadPins.add(root)
-        await this.#import(withList, options, root)
-      }
-    } catch (error) {
-      release()
-      throw error
-    }
-    return { release }
-  }
-
-  /** Removes pins of uploads. Those that cannot be removed now count as interrupted. */
-  #release(pins: readonly CidString[]): void {
-    for (const pin of pins) this.#unneeded.add(pin)
-    this.#released = this.#released.then(async () => {
-      while (this.#unneeded.size > 0) {
-        const some = [...this.#unneeded].slice(0, RELEASED_AT_ONCE)
-        // If another peer has removed one of them, Kubo keeps those after it.
-        await this.#unpin(some).catch(async () => {
-          for (const pin of some) {
-            await this.#unpin([pin]).catch((error: Error) =>
-              this.#logger.debug({ error: error.message }, 'cannot release the blocks of an upload in Kubo yet')
-            )
-          }
-        })
-        for (const pin of some) {
-          this.#unneeded.delete(pin)
-          this.#uploadPins.delete(pin)
-        }
-      }
-    })
+    return await this.#uploads.put(verified(blocks), options?.signal)
   }
 
   /** @param root - is pinned, before a garbage collection can delete the blocks */
-  async #import(blocks: readonly IpfsBlock[], options: AbortOptions | undefined, root?: CidString): Promise<void> {
-    await this.#rpc.run('dag/import', {
-      signal: options?.signal,
+  async #import(
+    blocks: readonly IpfsBlock[],
+    root: CidString | undefined,
+    signal: AbortSignal | undefined
+  ): Promise<void> {
+    const lines = this.#rpc.lines('dag/import', {
+      signal,
       // A call that pins waits for a running garbage collection.
       timeoutMs: root === undefined ? this.#requestTimeoutMs : this.#gcTimeoutMs,
       params: { 'pin-roots': String(root !== undefined) },
       file: archiveOf(blocks, root)
     })
+    for await (const line of lines) {
+      // The call succeeds even if the pin fails.
+      const reason = (line as { Root?: { PinErrorMsg?: string } } | null)?.Root?.PinErrorMsg
+      if (reason) throw new IpfsRequestError(`Kubo cannot protect the upload from its garbage collection: ${reason}`)
+    }
   }
 
   async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {
@@ -289,7 +286,7 @@ class KuboConnector implements IpfsConnector {
   }
 
   async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
-    await this.#released
+    await this.#uploads.removed()
     for await (const line of this.#rpc.lines('repo/gc', {
       params: { 'stream-errors': 'true' },
       signal: options?.signal,
@@ -360,17 +357,10 @@ function isNotPinned(error: unknown): boolean {
   return error instanceof IpfsRequestError && /not pinned/.test(error.message)
 }
 
-/** The empty block with the hash function of this CID, because the blocks below it usually have the same. */
-function emptyBlockLike(cid: CidString): IpfsBlock {
-  const bytes = new Uint8Array(0)
-  const { code, digest } = hashFunctionOf(parseCid(cid).multihash.code) ?? hashFunctionOf(SHA2_256)!
-  return { cid: CID.createV1(RAW, Digest.create(code, digest(bytes))).toString(), bytes }
-}
-
 async function* verified(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
   for await (const block of blocks) {
     const cid = parseCid(block.cid)
-    if (!matchesCid(cid, block.bytes)) {
+    if (block.isHashed !== true && !matchesCid(cid, block.bytes)) {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     yield block

@@ -7,9 +7,10 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { Agent, type IncomingMessage, request } from 'node:http'
+import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { abortReason, IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
+import { ipfsDeadline } from '../deadline.ts'
+import { IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
 import type { Breaker } from './breaker.ts'
 import type { Endpoint } from './endpoint.ts'
 
@@ -41,7 +42,9 @@ export class KuboRpc {
   readonly #endpoint: Endpoint
   readonly #breaker: Breaker
   readonly #agent: Agent
-  readonly #closed = new AbortController()
+  /** Including those that wait for a connection. */
+  readonly #running = new Set<ClientRequest>()
+  #isClosed = false
 
   constructor(endpoint: Endpoint, breaker: Breaker) {
     this.#endpoint = endpoint
@@ -52,7 +55,8 @@ export class KuboRpc {
 
   /** Aborts all running calls. */
   close(): void {
-    this.#closed.abort()
+    this.#isClosed = true
+    for (const outgoing of this.#running) outgoing.destroy(new Error('the connector stops'))
     this.#agent.destroy()
   }
 
@@ -90,22 +94,21 @@ export class KuboRpc {
   async *stream(command: string, call: KuboCall = {}): AsyncGenerator<Uint8Array> {
     call.signal?.throwIfAborted()
     this.#breaker.check()
-    const { timeoutMs = 0 } = call
-    const timeout = timeoutMs > 0 ? AbortSignal.timeout(timeoutMs) : undefined
-    const signal = AbortSignal.any([this.#closed.signal, call.signal, timeout].filter((one) => one !== undefined))
+    using deadline = ipfsDeadline(command, call.timeoutMs ?? 0, call.signal)
+    const throwIfEnded = (): void => {
+      deadline.signal.throwIfAborted()
+      if (this.#isClosed) throw new IpfsUnavailableError(`the connector stops; ${command} was not finished`)
+    }
+    throwIfEnded()
     let response: IncomingMessage | undefined
     try {
-      response = await this.#send(command, call, signal)
+      response = await this.#send(command, call, deadline.signal)
       this.#breaker.reached()
       if (response.statusCode !== 200) throw new IpfsRequestError(await errorMessage(response, command))
       for await (const part of response) yield part as Uint8Array
     } catch (error) {
       if (error instanceof IpfsRequestError) throw error
-      if (call.signal?.aborted === true) throw abortReason(call.signal)
-      if (this.#closed.signal.aborted) {
-        throw new IpfsUnavailableError(`the connector stops; ${command} was not finished`)
-      }
-      if (timeout?.aborted === true) throw new IpfsTimeoutError(`Kubo did not answer ${command} within ${timeoutMs} ms`)
+      throwIfEnded()
       if (error instanceof IpfsTimeoutError) throw error
       const cause = error as Error
       if (response === undefined) throw this.#breaker.unreachable(command, cause)
@@ -127,9 +130,12 @@ export class KuboRpc {
         method: 'POST',
         path: `/api/v0/${command}?${query}`,
         headers: file === undefined ? {} : { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}` },
-        agent: this.#agent,
-        signal
+        agent: this.#agent
       })
+      // The option `signal` of Node adds a dozen listeners to each request.
+      signal.addEventListener('abort', () => outgoing.destroy(new Error('the call was aborted')))
+      this.#running.add(outgoing)
+      outgoing.on('close', () => this.#running.delete(outgoing))
       outgoing.setTimeout(idleTimeoutMs, () => {
         outgoing.destroy(new IpfsTimeoutError(`Kubo did not answer ${command} within ${idleTimeoutMs} ms`))
       })

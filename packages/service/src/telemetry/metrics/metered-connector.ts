@@ -42,6 +42,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
       pinLs: (options) => connector.pinLs(options),
       pinLsCid: (cid, options) => connector.pinLsCid(cid, options),
       ...(connector.pinLsMany === undefined ? {} : { pinLsMany: connector.pinLsMany.bind(connector) }),
+      ...(connector.hasAllPins === undefined ? {} : { hasAllPins: connector.hasAllPins.bind(connector) }),
       ...(connector.findNear === undefined ? {} : { findNear: connector.findNear.bind(connector) }),
       ...(connector.run === undefined ? {} : { run: connector.run.bind(connector) }),
       resolve: (path, options) => connector.resolve(path, options),

@@ -1,19 +1,20 @@
-/** Which pins share a command, and what their callers learn. */
+/** Which items share a call, and what their callers learn. The example is pins that share a commit. */
 
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { PinGroups } from '../../src/consensus/pin-groups.ts'
-import { batchLimits } from '../../src/state/ops.ts'
+import { CallGroups } from '../src/call-groups.ts'
+
+const limits = { maxItems: 10, maxBytes: 100, bytesOf: ({ length }: Uint8Array) => length }
 
 interface Commit extends PromiseWithResolvers<void> {
   readonly pins: () => number[]
   readonly signal: AbortSignal
 }
 
-describe('PinGroups', () => {
+describe('CallGroups', () => {
   let commits: Commit[]
-  let groups: PinGroups
+  let groups: CallGroups<Uint8Array>
   const add = (pin: number, signal?: AbortSignal) => groups.add(Uint8Array.of(pin), signal)
   const sent = async (): Promise<number[][]> => {
     await nextTurn()
@@ -23,10 +24,10 @@ describe('PinGroups', () => {
   beforeEach(() => {
     mock.timers.enable({ apis: ['setTimeout'] })
     commits = []
-    groups = new PinGroups((records, signal) => {
+    groups = new CallGroups((records, signal) => {
       commits.push({ ...Promise.withResolvers<void>(), pins: () => records().map(([pin]) => pin!), signal })
       return commits.at(-1)!.promise
-    })
+    }, limits)
   })
   afterEach(() => mock.timers.reset())
 
@@ -71,13 +72,12 @@ describe('PinGroups', () => {
     await Promise.all(cancelled)
   })
 
-  it('keeps each command within the limits of a batch', async () => {
-    for (let count = 0; count <= batchLimits.changes; count++) void add(1)
-    void groups.add(new Uint8Array(batchLimits.bytes), undefined)
-    mock.timers.tick(25)
+  it('keeps each group within its limits, and sends a full one at once', async () => {
+    for (let count = 0; count <= limits.maxItems; count++) void add(1)
+    void groups.add(new Uint8Array(limits.maxBytes), undefined)
     assert.deepEqual(
       (await sent()).map(({ length }) => length),
-      [batchLimits.changes, 1, 1]
+      [limits.maxItems, 1, 1]
     )
   })
 })
