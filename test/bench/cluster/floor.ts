@@ -1,7 +1,7 @@
 /**
  * How long Node needs on this machine for the steps of a large upload that no peer can leave out. Three processes hash the file, checksum it and write it to
  * disk. The first one gets it over TCP, and sends it to the others with the cipher of Noise. There is no HTTP, no libp2p, no index and no consensus. Used by
- * `measures.ts`.
+ * `run.ts`.
  */
 
 import { type ChildProcess, fork } from 'node:child_process'

@@ -2,8 +2,6 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '../../e2e/support/daemon.ts'
-import { withSpread } from '../support/statistics.ts'
-import { bareCopySeconds } from './floor.ts'
 import {
   absentCids,
   addFile,
@@ -16,17 +14,22 @@ import {
   read
 } from './requests.ts'
 import type { Peers } from './run.ts'
+import { inTurns, type Repetitions } from './turns.ts'
 
 export interface Figure {
   readonly what: string
-  readonly text: string
+  /** A rate is better if it is higher, and a time if it is lower. */
+  readonly unit: '/s' | 's' | 'ms'
+  /** For the embedded IPFS node: how many times as fast as IPFS Cluster, or a value. */
+  readonly goal?: { readonly ratio: number } | { readonly value: number }
+  /** For each cluster, the value of each run. Empty if it has no such feature, infinite if the run was not waited for. */
+  readonly values: readonly (readonly number[])[]
 }
 
-interface Size {
-  /** Repetitions of what takes seconds. */
-  readonly runs: number
+interface Size extends Repetitions {
   readonly files: number
   readonly fileBytes: number
+  /** In each run. */
   readonly pins: number
   readonly bulkPins: number
   readonly listedPins: number
@@ -34,17 +37,19 @@ interface Size {
 }
 
 export const fullSize: Size = {
-  runs: 3,
+  warmUps: 3,
+  runs: 7,
   files: 400,
   fileBytes: 60_000_000,
-  pins: 10_000,
-  bulkPins: 50_000,
+  pins: 3_334,
+  bulkPins: 16_667,
   listedPins: 20_000,
   absentPins: 50_000
 }
 
 /** Shows that everything runs. The figures mean nothing. */
 export const shortSize: Size = {
+  warmUps: 0,
   runs: 1,
   files: 20,
   fileBytes: 1_000_000,
@@ -62,124 +67,122 @@ const PATIENCE_MS = 120_000
 const GROUP_CIDS = 50
 /** Pause between two questions for the status of pins. Asking without a pause would take half of the processor time of the peers. */
 const POLL_MS = 20
-/** Repetitions that do not count. Node compiles JavaScript as it runs, and a peer runs for weeks. */
-const WARM_UPS = 3
 /** A pin that takes longer is not waited for. */
-const BEHIND_LIMIT_MS = 10_000
+export const BEHIND_LIMIT_MS = 10_000
 
-async function* content({ apis }: Peers, { runs, files, fileBytes }: Size): AsyncGenerator<Figure> {
-  const [small, pinned, added]: [number[], number[], number[]] = [[], [], []]
-  for (let run = -WARM_UPS; run < runs; run++) {
-    const smallMs = await timeOf(() =>
-      inParallel(files, SMALL_AT_ONCE, () => addFile(apis[0]!, randomUpload(SMALL_FILE_BYTES)))
-    )
-    const cids = await inParallel(files, SMALL_AT_ONCE, () =>
-      addFile(apis[0]!, randomUpload(SMALL_FILE_BYTES), 'no-pin=true')
-    )
-    const pinnedMs = await timeOf(async () => {
-      await pinEach(apis[0]!, cids, IN_FLIGHT)
-      await pinnedEverywhere(apis, cids)
-    })
-    const upload = randomUpload(fileBytes)
-    const addedMs = await timeOf(async () => pinnedEverywhere(apis, [await addFile(apis[0]!, upload)]))
-    if (run < 0) continue
-    small.push((files * 1000) / smallMs)
-    pinned.push(pinnedMs / 1000)
-    added.push(addedMs / 1000)
+async function* content(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
+  const { files, fileBytes } = size
+  const addSmall = (api: string, query?: string) =>
+    inParallel(files, SMALL_AT_ONCE, () => addFile(api, randomUpload(SMALL_FILE_BYTES), query))
+  yield {
+    what: `added files of 10 KB, ${SMALL_AT_ONCE} at a time`,
+    unit: '/s',
+    values: await inTurns(clusters, size, async ({ apis }) => files / (await secondsOf(() => addSmall(apis[0]!))))
   }
-  yield { what: `files of 10 KB a second that are added, ${SMALL_AT_ONCE} at a time`, text: withSpread(small) }
   yield {
     what: `${files} files of 10 KB that one peer has, until all have them`,
-    text: `${withSpread(pinned, 2)} s`
+    unit: 's',
+    goal: { ratio: 3 },
+    values: await inTurns(clusters, size, async ({ apis }) => {
+      const cids = await addSmall(apis[0]!, 'no-pin=true')
+      return await secondsOf(async () => {
+        await pinEach(apis[0]!, cids, IN_FLIGHT)
+        await pinnedEverywhere(apis, cids)
+      })
+    })
   }
   yield {
-    what: `one file of ${fileBytes / 1e6} MB that is added, until all have it`,
-    text: `${withSpread(added, 2)} s`
+    what: `an added file of ${fileBytes / 1e6} MB, until all have it`,
+    unit: 's',
+    goal: { ratio: 3 },
+    values: await inTurns(clusters, size, ({ apis }) => {
+      const upload = randomUpload(fileBytes)
+      return secondsOf(async () => pinnedEverywhere(apis, [await addFile(apis[0]!, upload)]))
+    })
   }
-  // For each column, because the speed of a shared machine changes within minutes.
-  const bare = (await bareCopySeconds(fileBytes, WARM_UPS + runs)).slice(WARM_UPS)
-  yield { what: 'three bare Node processes copy such a file, right afterwards', text: `${withSpread(bare, 2)} s` }
 }
 
-async function* pins({ apis }: Peers, { pins, bulkPins, absentPins }: Size): AsyncGenerator<Figure> {
-  for (const [at, api] of [
-    ['the leader', apis[0]!],
-    ['a follower', apis[1]!]
-  ] as const) {
-    const rates: number[] = []
-    for (let run = -WARM_UPS; run < 3; run++) {
-      const cids = absentCids(Math.ceil(pins / 3))
-      const ms = await timeOf(() => pinEach(api, cids, IN_FLIGHT))
-      if (run >= 0) rates.push((cids.length * 1000) / ms)
+async function* pins(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
+  for (const [at, peer] of ['the leader', 'a follower'].entries()) {
+    yield {
+      what: `pins at ${peer}, ${IN_FLIGHT} requests at a time`,
+      unit: '/s',
+      goal: { ratio: 2 },
+      values: await inTurns(clusters, size, async ({ apis }) => {
+        const cids = absentCids(size.pins)
+        return cids.length / (await secondsOf(() => pinEach(apis[at]!, cids, IN_FLIGHT)))
+      })
     }
-    yield { what: `pins a second at ${at}, ${IN_FLIGHT} requests at a time`, text: withSpread(rates) }
   }
-  const what = 'pins a second in one request (POST /pins)'
-  const rates: number[] = []
-  for (let run = 0; run < 3; run++) {
-    const cids = absentCids(Math.ceil(bulkPins / 3))
+  const withoutWarmUp = { runs: size.runs, warmUps: 0 }
+  const rates = await inTurns(clusters, withoutWarmUp, async ({ apis }) => {
+    const cids = absentCids(size.bulkPins)
     const startMs = performance.now()
     // IPFS Cluster has no such route.
-    if (!(await pinMany(apis[0]!, cids))) break
-    rates.push((cids.length * 1000) / (performance.now() - startMs))
-  }
-  yield { what, text: rates.length === 0 ? '–' : withSpread(rates) }
-  yield await behindAbsentPins(apis, absentPins)
+    return (await pinMany(apis[0]!, cids)) ? [(cids.length * 1000) / (performance.now() - startMs)] : []
+  })
+  yield { what: 'pins in one request', unit: '/s', goal: { value: 15_000 }, values: rates.map((runs) => runs.flat()) }
+  // Not in turns: the file is to be pinned while the peers are still busy with the other pins.
+  const values: number[][] = []
+  for (const { apis } of clusters) values.push(await behindAbsentPins(apis, size))
+  yield { what: `a file behind ${size.absentPins} pins that no peer has`, unit: 's', goal: { value: 1 }, values }
 }
 
-/** How long available content waits for content that no peer has. */
-async function behindAbsentPins(apis: readonly string[], count: number): Promise<Figure> {
-  const what = `an available file behind ${count} pins that no peer has, until all have it`
-  const cids = absentCids(count)
-  if (!(await pinMany(apis[0]!, cids))) await pinEach(apis[0]!, cids, IN_FLIGHT)
+/** How many seconds available content waits for content that no peer has. */
+async function behindAbsentPins(apis: readonly string[], { absentPins, runs }: Size): Promise<number[]> {
+  await pinAll(apis[0]!, absentCids(absentPins))
   const seconds: number[] = []
-  for (let run = 0; run < 10; run++) {
-    // At any moment of what the peers do in turns.
-    await delay(500 + 100 * run)
+  for (let run = 0; run < runs; run++) {
+    // At any moment of the periodic work of the peers.
+    await delay(500 + 130 * run)
     const cid = await addFile(apis[0]!, randomUpload(SMALL_FILE_BYTES), 'no-pin=true')
     const startMs = performance.now()
     await pinEach(apis[0]!, [cid], 1)
     try {
       await pinnedEverywhere(apis, [cid], BEHIND_LIMIT_MS)
     } catch {
-      return { what, text: `> ${BEHIND_LIMIT_MS / 1000} s` }
+      return [Number.POSITIVE_INFINITY]
     }
     seconds.push((performance.now() - startMs) / 1000)
   }
-  return { what, text: `${withSpread(seconds, 2)} s` }
+  return seconds
 }
 
-async function* lists({ apis }: Peers, { listedPins, runs }: Size): AsyncGenerator<Figure> {
+async function* lists(clusters: readonly Peers[], { listedPins, runs, warmUps }: Size): AsyncGenerator<Figure> {
   const cids = inlineCids(listedPins)
-  if (!(await pinMany(apis[0]!, cids))) await pinEach(apis[0]!, cids, IN_FLIGHT)
-  await pinnedEverywhere(apis, cids)
-  const [rates, firstMs]: [number[], number[]] = [[], []]
-  for (let run = -2 * WARM_UPS; run < runs * 2; run++) {
+  for (const { apis } of clusters) {
+    await pinAll(apis[0]!, cids)
+    await pinnedEverywhere(apis, cids)
+  }
+  const results = await inTurns(clusters, { runs, warmUps: 2 * warmUps }, async ({ apis }) => {
     const startMs = performance.now()
     const response = await read(`${apis[0]}/pins`)
     let rows = 0
-    let first = 0
+    let firstMs = 0
     for await (const chunk of response as AsyncIterable<Buffer>) {
-      first ||= performance.now() - startMs
+      firstMs ||= performance.now() - startMs
       for (let at = chunk.indexOf(10); at >= 0; at = chunk.indexOf(10, at + 1)) rows++
     }
     if (rows < listedPins) throw new Error(`GET /pins has ${rows} rows, not ${listedPins}`)
-    if (run < 0) continue
-    rates.push((rows * 1000) / (performance.now() - startMs))
-    firstMs.push(first)
-  }
-  yield { what: `rows a second of GET /pins with ${listedPins} pins`, text: withSpread(rates) }
-  yield { what: 'its first row', text: `${withSpread(firstMs)} ms` }
+    return { firstMs, rate: (rows * 1000) / (performance.now() - startMs) }
+  })
+  const valuesOf = (key: 'firstMs' | 'rate') => results.map((each) => each.map((run) => run[key]))
+  yield { what: `rows of GET /pins with ${listedPins} pins`, unit: '/s', goal: { ratio: 5 }, values: valuesOf('rate') }
+  yield { what: 'its first row', unit: 'ms', goal: { value: 50 }, values: valuesOf('firstMs') }
 }
 
 /** Lists first, because they count all pins, and absent pins last, because they keep the peers busy. */
 export const measures = { lists, content, pins }
 export type MeasureName = keyof typeof measures
 
-async function timeOf(work: () => Promise<unknown>): Promise<number> {
+async function pinAll(api: string, cids: readonly string[]): Promise<void> {
+  if (!(await pinMany(api, cids))) await pinEach(api, cids, IN_FLIGHT)
+}
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now()
   await work()
-  return performance.now() - startMs
+  return (performance.now() - startMs) / 1000
 }
 
 /** Asks for the last pins first: until these are there, the others need not be asked for. */

@@ -1,7 +1,6 @@
 /**
- * What users of a cluster wait for, measured for three peers of Quorate and, if the programs are there, for three with Kubo instead of the embedded IPFS
- * nodes, and for three peers of IPFS Cluster with Kubo. All speak the same HTTP API, so the same code measures them. They run on this machine, with
- * everything on disk.
+ * What users of a cluster wait for, measured in turns for three peers of Quorate and three peers of IPFS Cluster with Kubo. A second table does the
+ * same for Quorate with Kubo. All speak the same HTTP API, so the same code measures them. They run on this machine, with everything on disk.
  *
  *   npm run bench -- --only=content,pins,lists
  *   node --conditions=quorate-source test/bench/cluster/run.ts [--only=…] [--short] [--profile=FOLDER]
@@ -10,11 +9,12 @@
  * profiles.
  */
 
-import { readFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 import { printMachine } from '../support/machine.ts'
+import { median, withSpread } from '../support/statistics.ts'
+import { bareCopySeconds } from './floor.ts'
 import { startIpfsCluster } from './ipfs-cluster.ts'
-import { type Figure, fullSize, type MeasureName, measures, shortSize } from './measures.ts'
+import { BEHIND_LIMIT_MS, type Figure, fullSize, type MeasureName, measures, shortSize } from './measures.ts'
 import { startQuorate, startQuorateWithKubo } from './quorate.ts'
 
 /** Three running peers. The first one leads. */
@@ -35,38 +35,48 @@ export async function runClusterBench(
   profileFolder?: string
 ): Promise<void> {
   console.log(`${names.join(', ')}: three peers on this machine, through their HTTP APIs`)
-  const table = new Map<string, Record<string, string>>()
-  for (const start of [startQuorate, startIpfsCluster, startQuorateWithKubo]) {
-    const peers = await start(profileFolder)
-    if (peers === undefined) continue
+  const size = short ? shortSize : fullSize
+  for (const start of [startQuorate, startQuorateWithKubo]) {
+    const ours = await start(profileFolder)
+    if (ours === undefined) continue
+    const clusters = [ours]
+    const table: Record<string, object> = {}
     try {
-      if (table.size === 0) await printMachine(peers.folder)
+      await printMachine(ours.folder)
+      const theirs = await startIpfsCluster()
+      if (theirs !== undefined) clusters.push(theirs)
       for (const name of names) {
-        const cpuStartMs = await cpuMsOf(peers.pids)
-        for await (const figure of measures[name](peers, short ? shortSize : fullSize)) add(table, peers.name, figure)
-        const cpuSeconds = ((await cpuMsOf(peers.pids)) - cpuStartMs) / 1000
-        console.log(`  ${peers.name}: ${name} took ${cpuSeconds.toFixed(1)} s of processor time`)
+        for await (const figure of measures[name](clusters, size))
+          table[figure.what] = rowOf(figure, clusters, start === startQuorate && !short)
+        if (name !== 'content') continue
+        const bare = (await bareCopySeconds(size.fileBytes, size.warmUps + size.runs)).slice(size.warmUps)
+        console.log(`  three bare Node processes copy the large file in ${withSpread(bare, 2)} s`)
       }
     } finally {
-      await peers.stop()
+      console.table(table)
+      await Promise.all(clusters.map((peers) => peers.stop()))
     }
   }
-  console.table(Object.fromEntries(table))
 }
 
-function add(table: Map<string, Record<string, string>>, peers: string, { what, text }: Figure): void {
-  const row = table.get(what) ?? {}
-  row[peers] = text
-  table.set(what, row)
+/** Each ratio compares a run of Quorate with the run of IPFS Cluster that followed it. */
+function rowOf({ unit, goal, values }: Figure, clusters: readonly Peers[], hasGoals: boolean): Record<string, string> {
+  const row = Object.fromEntries(clusters.map(({ name }, at) => [name, textOf(values[at]!, unit)]))
+  const [ours = [], theirs = []] = values
+  const ratioOf = (our: number, their: number): number => (unit === '/s' ? our / their : their / our)
+  const ratios = values.flat().every(Number.isFinite) ? theirs.map((their, run) => ratioOf(ours[run]!, their)) : []
+  if (ratios.length > 0) row['times as fast'] = withSpread(ratios, 2)
+  if (goal === undefined || !hasGoals) return row
+  const verdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED')
+  if ('value' in goal) row.goal = `${textOf([goal.value], unit)}: ${verdict(ratioOf(median(ours), goal.value) >= 1)}`
+  else if (ratios.length > 0) row.goal = `${goal.ratio}: ${verdict(median(ratios) >= goal.ratio)}`
+  return row
 }
 
-/** Says more than elapsed time on a machine that others use as well. Linux counts in hundredths of a second. */
-async function cpuMsOf(pids: readonly number[]): Promise<number> {
-  const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
-  return texts.reduce((sum, text) => {
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
-    return sum + 10 * (Number(fields[11] ?? 0) + Number(fields[12] ?? 0))
-  }, 0)
+function textOf(values: readonly number[], unit: Figure['unit']): string {
+  if (values.length === 0) return 'not possible'
+  if (!values.every(Number.isFinite)) return `more than ${BEHIND_LIMIT_MS / 1000} s`
+  return `${withSpread(values, unit === 's' ? 2 : 0)} ${unit}`
 }
 
 if (import.meta.main) {

@@ -1,0 +1,52 @@
+/** Measures clusters in turns, because the speed of a shared machine changes within minutes. Used by `measures.ts`. */
+
+import { readFile } from 'node:fs/promises'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Peers } from './run.ts'
+
+export interface Repetitions {
+  /** These do not count. Node compiles JavaScript as it runs, and a peer runs for weeks. */
+  readonly warmUps: number
+  readonly runs: number
+}
+
+/** The clusters are quiet if they use less than this part of a processor for `QUIET_MS`. */
+const QUIET_SHARE = 0.3
+const QUIET_MS = 200
+const LONGEST_WAIT_MS = 10_000
+
+/** @returns for each cluster, the result of each run that counts */
+export async function inTurns<Result>(
+  clusters: readonly Peers[],
+  { warmUps, runs }: Repetitions,
+  measure: (peers: Peers) => Promise<Result>
+): Promise<Result[][]> {
+  const results = clusters.map((): Result[] => [])
+  for (let run = -warmUps; run < runs; run++) {
+    for (const [at, peers] of clusters.entries()) {
+      await untilQuiet(clusters.flatMap(({ pids }) => pids))
+      const result = await measure(peers)
+      if (run >= 0) results[at]!.push(result)
+    }
+  }
+  return results
+}
+
+/** Peers continue to work after their last answer, which must not slow down the next cluster. */
+async function untilQuiet(pids: readonly number[]): Promise<void> {
+  for (let waitedMs = 0; waitedMs < LONGEST_WAIT_MS; waitedMs += QUIET_MS) {
+    const beforeMs = await cpuMsOf(pids)
+    await delay(QUIET_MS)
+    if ((await cpuMsOf(pids)) - beforeMs < QUIET_SHARE * QUIET_MS) return
+  }
+  console.log('  the peers are still busy, which slows down the next run')
+}
+
+/** Linux counts in hundredths of a second. */
+async function cpuMsOf(pids: readonly number[]): Promise<number> {
+  const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
+  return texts.reduce((sum, text) => {
+    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+    return sum + 10 * (Number(fields[11] ?? 0) + Number(fields[12] ?? 0))
+  }, 0)
+}
