@@ -123,9 +123,9 @@ function unsupportedHash(cid: CID): IpfsRequestError {
 }
 
 /** The key of a block in memory: its multihash as a latin1 string. */
-export function blockKey(cid: CID): string {
-  return Buffer.from(cid.multihash.bytes).toString('latin1')
-}
+export const multihashKey = (multihash: Uint8Array): string => Buffer.from(multihash).toString('latin1')
+
+export const blockKey = (cid: CID): string => multihashKey(cid.multihash.bytes)
 
 /** The bytes of an identity CID are in the CID; undefined for all others. */
 export function inlineBytes(cid: CID): Uint8Array | undefined {

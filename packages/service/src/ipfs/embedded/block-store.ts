@@ -1,5 +1,5 @@
 /**
- * Stores the blocks of the embedded node. Many blocks share a file, called a pack, and LevelDB stores the location of each block. Called by
+ * Stores the blocks of the embedded node. Many blocks share a file, called a pack (`pack-format.ts`), and LevelDB stores the location of each block. Called by
  * `node.ts` and `garbage.ts`.
  *
  * Why packs: with one file for each block, each block needs its own fsync. 400 blocks of 10 KB took 500 ms as files and 15 ms in a pack
@@ -14,9 +14,6 @@
  *
  * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
  * must check and delete a block in one step.
- *
- * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
- * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.
  */
 
 import {
@@ -27,21 +24,28 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  readSync,
   statSync,
-  unlinkSync,
-  writevSync
+  unlinkSync
 } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { markAsUntransferable } from 'node:worker_threads'
-import { crc32 } from 'node:zlib'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { makeDurable } from '../../state/level-store.ts'
-import { matchesCid, RAW } from '../cids.ts'
+import { blockKey, matchesCid, multihashKey, RAW } from '../cids.ts'
 import { IpfsRequestError } from '../errors.ts'
+import {
+  decodePlace,
+  encodePlace,
+  encodeRecords,
+  HEADER_BYTES,
+  type Place,
+  readBlock,
+  recordsOf,
+  writeFully
+} from './pack-format.ts'
 import { spaceOf } from './repo-limit.ts'
 
 /** A pack of this size gets no more blocks. */
@@ -59,20 +63,12 @@ export const COPY_SHARE = 0.05
 const NEW_LOG_BYTES = 8 * 1024 * 1024
 const OPEN_PACKS = 64
 const PAGE_ENTRIES = 512
-const HEADER_BYTES = 9
 const EXTENSION = '.pack'
 /** The key of a location is this byte and the multihash. All other keys of the database begin with `/`. */
 const PLACE_PREFIX = 0x62
 
 const syncData = promisify(fdatasync)
 const syncAll = promisify(fsync)
-
-interface Place {
-  readonly pack: number
-  readonly offset: number
-  readonly bytes: number
-  readonly checksum: number
-}
 
 /** A change that becomes durable together with all blocks stored before it. */
 export type Change =
@@ -184,7 +180,7 @@ export class BlockStore {
   }
 
   has(cid: CID): boolean {
-    return this.#has(keyOf(cid.multihash.bytes))
+    return this.#has(blockKey(cid))
   }
 
   #has(key: string): boolean {
@@ -193,7 +189,7 @@ export class BlockStore {
 
   /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. */
   get(cid: CID): Uint8Array | undefined {
-    const key = keyOf(cid.multihash.bytes)
+    const key = blockKey(cid)
     const unwritten = this.#unwritten(key)
     if (unwritten !== undefined) return unwritten
     const place = this.#find(key)
@@ -215,7 +211,7 @@ export class BlockStore {
    * after the next `commit`. Waits while too many bytes are not on disk. Resolves to false if the block already existed.
    */
   async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
-    const key = keyOf(cid.multihash.bytes)
+    const key = blockKey(cid)
     if (this.#has(key)) return false
     this.#add(key, bytes)
     await this.room()
@@ -261,7 +257,7 @@ export class BlockStore {
     for await (const page of this.#places(signal)) {
       const deleted: Uint8Array[] = []
       for (const [multihash, place] of page) {
-        if (isNeeded(multihash) || !this.#delete(keyOf(multihash))) {
+        if (isNeeded(multihash) || !this.#delete(multihashKey(multihash))) {
           const recordBytes = HEADER_BYTES + multihash.length + place.bytes
           neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
         } else deleted.push(multihash)
@@ -298,7 +294,7 @@ export class BlockStore {
     for await (const page of this.#places(signal)) {
       for (const [multihash, { pack }] of page) {
         if (!sparse.has(pack)) continue
-        const key = keyOf(multihash)
+        const key = multihashKey(multihash)
         const place = this.#unwritten(key) === undefined ? this.#find(key) : undefined
         if (place === undefined || !sparse.has(place.pack)) continue
         try {
@@ -404,7 +400,8 @@ export class BlockStore {
   }
 
   /** Returns undefined if the bytes are damaged or missing. */
-  #read({ pack, offset, bytes, checksum }: Place): Uint8Array | undefined {
+  #read(place: Place): Uint8Array | undefined {
+    const { pack } = place
     let file = this.#open.get(pack)
     if (file === undefined) {
       try {
@@ -420,13 +417,7 @@ export class BlockStore {
       }
     } else this.#open.delete(pack)
     this.#open.set(pack, file)
-    const data = Buffer.allocUnsafeSlow(bytes)
-    for (let at = 0; at < bytes; ) {
-      const count = readSync(file, data, at, bytes - at, offset + at)
-      if (count === 0) return undefined
-      at += count
-    }
-    return crc32(data) === checksum ? data : undefined
+    return readBlock(file, place)
   }
 
   #remove(pack: number): void {
@@ -573,21 +564,7 @@ export class BlockStore {
   async #append(blocks: ReadonlyMap<string, Uint8Array>): Promise<[key: string, place: Uint8Array][]> {
     const pack = await this.#packToWrite()
     const start = pack.bytes
-    const places: [string, Uint8Array][] = []
-    const parts: Uint8Array[] = []
-    let end = start
-    for (const [key, bytes] of blocks) {
-      const checksum = crc32(bytes)
-      const header = Buffer.allocUnsafe(HEADER_BYTES + key.length)
-      header.writeUInt32LE(bytes.byteLength, 0)
-      header.write(key, HEADER_BYTES, 'latin1')
-      header.writeUInt32LE(checksum, 4)
-      header[8] = key.length
-      parts.push(header, bytes)
-      const offset = end + header.length
-      places.push([key, encodePlace({ pack: pack.number, offset, bytes: bytes.byteLength, checksum })])
-      end = offset + bytes.byteLength
-    }
+    const { parts, places, end } = encodeRecords(blocks, pack.number, start)
     try {
       writeFully(pack.file, parts, start)
       await syncData(pack.file)
@@ -608,47 +585,10 @@ export class BlockStore {
   }
 }
 
-/** Yields the location of each block in a pack, damaged ones included, up to the first record that cannot be read. */
-function* recordsOf(pack: number, file: number, packBytes: number): Generator<[key: string, Place]> {
-  const header = Buffer.alloc(HEADER_BYTES + 255)
-  for (let start = 0; start < packBytes; ) {
-    const read = readSync(file, header, 0, header.length, start)
-    const [bytes, checksum, length] = [header.readUInt32LE(0), header.readUInt32LE(4), header.readUInt8(8)]
-    const offset = start + HEADER_BYTES + length
-    if (length === 0 || read < HEADER_BYTES + length || offset + bytes > packBytes) return
-    yield [header.toString('latin1', HEADER_BYTES, HEADER_BYTES + length), { pack, offset, bytes, checksum }]
-    start = offset + bytes
-  }
-}
-
-/** The maximum number of buffers that Linux accepts in one write. */
-const MAX_BUFFERS = 1024
-
-function writeFully(file: number, parts: readonly Uint8Array[], start: number): void {
-  let at = start
-  for (let first = 0; first < parts.length; first += MAX_BUFFERS) {
-    let rest = parts.slice(first, first + MAX_BUFFERS)
-    while (rest.length > 0) {
-      let written = writevSync(file, rest, at)
-      at += written
-      let whole = 0
-      while (whole < rest.length && written >= (rest[whole] as Uint8Array).byteLength) {
-        written -= (rest[whole] as Uint8Array).byteLength
-        whole++
-      }
-      rest = rest.slice(whole)
-      if (rest[0] !== undefined && written > 0) rest[0] = rest[0].subarray(written)
-    }
-  }
-}
-
 function closePack(pack: Pack): void {
   if (!pack.isClosed) closeSync(pack.file)
   pack.isClosed = true
 }
-
-const keyOf = (multihash: Uint8Array): string =>
-  Buffer.from(multihash.buffer, multihash.byteOffset, multihash.byteLength).toString('latin1')
 
 /** Earlier versions wrote some blocks without their bytes, with a valid checksum. Such a block is missing: another node must send it again. */
 function isEmptyBlock(key: string): boolean {
@@ -661,25 +601,6 @@ function placeKey(key: string): Uint8Array {
   bytes[0] = PLACE_PREFIX
   bytes.write(key, 1, 'latin1')
   return bytes
-}
-
-function encodePlace({ pack, offset, bytes, checksum }: Place): Uint8Array {
-  const value = Buffer.allocUnsafe(16)
-  value.writeUInt32LE(pack, 0)
-  value.writeUInt32LE(offset, 4)
-  value.writeUInt32LE(bytes, 8)
-  value.writeUInt32LE(checksum, 12)
-  return value
-}
-
-function decodePlace(value: Uint8Array): Place {
-  const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
-  return {
-    pack: view.getUint32(0, true),
-    offset: view.getUint32(4, true),
-    bytes: view.getUint32(8, true),
-    checksum: view.getUint32(12, true)
-  }
 }
 
 /** Whether the disk could not read a part of a file, for example because of a bad sector. */

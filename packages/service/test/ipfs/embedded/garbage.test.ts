@@ -11,7 +11,7 @@ import type { BlockStore } from '../../../src/ipfs/embedded/block-store.ts'
 import { Garbage } from '../../../src/ipfs/embedded/garbage.ts'
 import type { EmbeddedNode } from '../../../src/ipfs/embedded/node.ts'
 import type { PinStore } from '../../../src/ipfs/embedded/pin-store.ts'
-import { collect, multihashOf, node, randomBlock } from '../blocks.ts'
+import { collect, multihashOf, node, randomBlock, streamOf } from '../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { churn, forest, type Root, startNode } from './churn.ts'
 
@@ -52,6 +52,24 @@ describe('garbage collection', { timeout: 300_000 }, () => {
       collect(garbage.collect(never))
     )
     assert.deepEqual(deleted, [])
+  })
+
+  it('deletes a block whose pin was aborted', async () => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder)
+    try {
+      const block = randomBlock()
+      await ipfs.putBlocks(streamOf([block]), 1, never)
+      const caller = new AbortController()
+      const pinning = ipfs.pin(block.cid, { mode: 'recursive' }, caller.signal, () => undefined)
+      caller.abort()
+      await assert.rejects(pinning, { name: 'AbortError' })
+      ipfs.release(1)
+      assert.deepEqual(await collect(ipfs.repoGc(never)), [{ cid: block.cid }])
+    } finally {
+      await ipfs.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
   })
 
   it('deletes no block of a pin while DAGs that share blocks are pinned and unpinned', async () => {
