@@ -364,7 +364,8 @@ export interface PinTracker extends Startable {
     options?: PageOptions
   ): AsyncIterable<readonly ListedCopy[]>
   /**
-   * Only the copies with work to do, or with a problem. All other pins of the pinset are settled: their status follows from the pin (`settledStatus`).
+   * The copies with work to do, or with a problem. All other pins of the pinset are settled: their status follows from the pin (`settledStatus`).
+   * A page may end with a settled copy.
    */
   unsettledPages(options?: PageOptions): AsyncIterable<readonly UnsettledCopy[]>
   /** Part of the status of each copy on this peer. */

@@ -149,8 +149,14 @@ export class StatusReader {
   async *unsettled(isCompared: boolean, options: PageOptions): AsyncGenerator<readonly UnsettledCopy[]> {
     if (!isCompared) {
       const settled: ReadonlySet<TrackerStatus> = new Set(settledStatuses)
-      for await (const page of this.pages(undefined, options))
-        yield page.filter(({ copy }) => !settled.has(copy.status))
+      for await (const page of this.pages(undefined, options)) {
+        const copies: UnsettledCopy[] = page.filter(({ copy }) => !settled.has(copy.status))
+        // The last copy tells the reader how far this list has come. Otherwise it could show no pin until the IPFS node was asked for all.
+        const last = page.at(-1)
+        if (last !== undefined && last !== copies.at(-1))
+          copies.push({ id: last.id, copy: last.copy, timestampMs: last.timestampMs })
+        yield copies
+      }
       return
     }
     const label = this.#labelled()

@@ -583,7 +583,9 @@ describe('a restarted tracker', () => {
 describe('the list without settled copies', () => {
   const unsettled = async ({ tracker }: Peer) =>
     (await collect(tracker.unsettledPages()))
-      .flat()
+      .flatMap((page) =>
+        page.filter(({ copy }, at) => at < page.length - 1 || !['pinned', 'remote', 'sharded'].includes(copy.status))
+      )
       .map(({ id, copy }) => [cidFromBytes(Buffer.from(id, 'hex')), copy.status])
 
   it('has the copies with work to do or with a problem', async (t) => {
@@ -608,6 +610,17 @@ describe('the list without settled copies', () => {
       })
       peer.ipfs.hangs.clear()
     }
+  })
+
+  it('tells how far it has come if the IPFS node is asked, so that the first pins can be shown', async (t) => {
+    const peer = await Peer.start(t)
+    peer.pin(1)
+    await peer.settle()
+    const [page] = await collect(peer.tracker.unsettledPages())
+    assert.deepEqual(
+      page?.map(({ copy, record }) => [copy.status, record]),
+      [['pinned', undefined]]
+    )
   })
 
   it('has a pin that others removed from the IPFS node', async (t) => {
