@@ -1,5 +1,6 @@
 /**
  * Uploads of 1 GB while peers are killed and restarted: what was acknowledged is on every peer at the end, and memory does not grow.
+ * Peers are killed only in the first half, because a restart would hide a leak.
  *
  * `QUORATE_UPLOAD_MB` sets another amount:
  *
@@ -9,6 +10,7 @@
 import assert from 'node:assert/strict'
 import { createCipheriv, createHash } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
+import { buildPrograms } from '../tools/build-programs.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
 
@@ -17,14 +19,14 @@ const FILE_MB = 20
 const CHUNK_BYTES = 250_000
 const CHUNKS = (FILE_MB * 1_000_000) / CHUNK_BYTES
 const FILES = Math.ceil(MEGABYTES / FILE_MB)
-const FILES_BETWEEN_KILLS = 12
+const FILES_BETWEEN_KILLS = 6
 /** No peer may take more memory of its own at any time, however much was uploaded. */
 const MEMORY_LIMIT_MB = 500
 const PATIENCE_MS = 120_000
 
 /** The bytes of a file, which are different for each number and always the same. */
 function* chunksOf(number: number): Generator<Buffer> {
-  const cipher = createCipheriv('aes-128-ctr', Buffer.alloc(16, 'upload'), Buffer.alloc(16, String(number)))
+  const cipher = createCipheriv('aes-128-ctr', String(number).padStart(16, '0'), Buffer.alloc(16))
   const zeros = Buffer.alloc(CHUNK_BYTES)
   for (let part = 0; part < CHUNKS; part++) yield cipher.update(zeros)
 }
@@ -39,6 +41,8 @@ describe(`${FILES} uploads of ${FILE_MB} MB while peers are killed`, () => {
   let daemons: readonly Daemon[] = []
   const cids: string[] = []
   before(async () => {
+    // The limit is for the programs that users install. A peer that runs from the sources needs over 100 MB more.
+    buildPrograms()
     daemons = await bootstrapCluster(3)
   })
   after(() => cleanUp(daemons))
@@ -61,7 +65,7 @@ describe(`${FILES} uploads of ${FILE_MB} MB while peers are killed`, () => {
   it('are all acknowledged, although another peer dies in the middle of some', async (t) => {
     const largest: number[] = []
     for (let number = 0; number < FILES; number++) {
-      const isKill = number % FILES_BETWEEN_KILLS === FILES_BETWEEN_KILLS / 2
+      const isKill = number < FILES / 2 && number % FILES_BETWEEN_KILLS === FILES_BETWEEN_KILLS / 2
       // In turn: another peer during an upload, and the peer that was asked right after its answer.
       const kill = Math.floor(number / FILES_BETWEEN_KILLS)
       const victim = isKill ? daemons[kill % 2 === 0 ? 1 + ((kill / 2) % 2) : 0]! : undefined
@@ -80,6 +84,7 @@ describe(`${FILES} uploads of ${FILE_MB} MB while peers are killed`, () => {
       Math.max(...largest.slice(Math.floor((at * FILES) / 4), Math.ceil(((at + 1) * FILES) / 4)))
     )
     t.diagnostic(`largest memory of a peer in each quarter: ${quarters.map((mb) => mb.toFixed()).join(', ')} MB`)
+    assert.equal(new Set(cids).size, FILES)
     assert.ok(Math.max(...quarters) < MEMORY_LIMIT_MB, `a peer takes more than ${MEMORY_LIMIT_MB} MB`)
   })
 
