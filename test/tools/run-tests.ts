@@ -22,7 +22,7 @@ interface Group {
   readonly files: readonly string[]
   /** Files at a time. */
   readonly concurrency: number
-  /** Most milliseconds for one file. */
+  /** Most milliseconds for one test. */
   readonly timeoutMs: number
 }
 
@@ -102,12 +102,17 @@ async function runFiles(files: readonly string[], group: Group): Promise<Map<str
     results.set(file, result)
     return result
   }
+  // Each process enforces the time limit itself, which it cannot do in an endless loop.
+  const hung = new AbortController()
+  const watchdog = setTimeout(() => hung.abort(new Error('the test process hangs')), 1.5 * group.timeoutMs)
   const stream = run({
     files,
+    signal: hung.signal,
     concurrency: group.concurrency,
     timeout: group.timeoutMs,
     execArgv: ['--conditions=quorate-source', '--enable-source-maps']
   })
+  stream.on('test:complete', () => watchdog.refresh())
   stream.on('test:pass', (event) => {
     if (event.details.type === 'suite') return
     if (event.skip === undefined || event.skip === false) resultOf(event).passed++
@@ -126,6 +131,7 @@ async function runFiles(files: readonly string[], group: Group): Promise<Map<str
     report.on('end', resolve)
     report.on('error', reject)
   })
+  clearTimeout(watchdog)
   return results
 }
 
