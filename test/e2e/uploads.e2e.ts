@@ -43,7 +43,7 @@ describe(`${FILES} uploads of ${FILE_MB} MB while peers are killed`, () => {
   before(async () => {
     // The limit is for the programs that users install. A peer that runs from the sources needs over 100 MB more.
     buildPrograms()
-    daemons = await bootstrapCluster(3)
+    daemons = await bootstrapCluster(3, { env: { CLUSTER_EMBEDDED_STORAGEMAX: `${2 * MEGABYTES}MB` } })
   })
   after(() => cleanUp(daemons))
 

@@ -47,7 +47,7 @@ export const embeddedShape = {
   ),
   storageMaxBytes: size(
     '10GB',
-    'Maximum size of the repository of the node. It is less if the disk has less space, of which 256 MiB stay free for consensus (a quarter of a disk below 1 GiB). Garbage is collected when 90 % of it is in use. The metric `freespace`, by which pins are allocated, reports how much of it is free.',
+    'Maximum size of the repository of the node. It is less if the disk has less space, of which 256 MiB stay free for consensus (a quarter of a disk below 1 GiB). Garbage is collected when 90 % of it is in use, and again after each further 1 %. The metric `freespace`, by which pins are allocated, reports how much of it is free.',
     { key: 'storage_max' }
   ),
   scrubIntervalMs: duration(

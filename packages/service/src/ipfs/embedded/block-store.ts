@@ -91,6 +91,8 @@ class Group {
   bytes = 0
   /** True once the oldest block has waited for `GATHER_MS`. */
   isOld = false
+  /** True once the size of a pack includes the blocks. Their locations are written after that. */
+  isInPack = false
 
   get isDue(): boolean {
     return this.commits.length > 0 || this.bytes >= GATHER_BYTES || this.isOld
@@ -172,7 +174,7 @@ export class BlockStore {
 
   /** Bytes on disk, including garbage, and bytes that are not written yet. */
   get bytes(): number {
-    return this.#diskBytes + this.#unwrittenBytes
+    return this.#diskBytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
   }
 
   get #unwrittenBytes(): number {
@@ -526,7 +528,7 @@ export class BlockStore {
     // Deletions come first, because a block may have been stored again after its deletion.
     for (const key of group.deleted) batch.push({ type: 'del', key: placeKey(key), keyEncoding: 'view' })
     if (group.blocks.size > 0) {
-      for (const [key, value] of await this.#append(group.blocks)) {
+      for (const [key, value] of await this.#append(group)) {
         batch.push({ type: 'put', key: placeKey(key), value, keyEncoding: 'view' })
       }
     }
@@ -561,10 +563,10 @@ export class BlockStore {
   }
 
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
-  async #append(blocks: ReadonlyMap<string, Uint8Array>): Promise<[key: string, place: Uint8Array][]> {
+  async #append(group: Group): Promise<[key: string, place: Uint8Array][]> {
     const pack = await this.#packToWrite()
     const start = pack.bytes
-    const { parts, places, end } = encodeRecords(blocks, pack.number, start)
+    const { parts, places, end } = encodeRecords(group.blocks, pack.number, start)
     try {
       writeFully(pack.file, parts, start)
       await syncData(pack.file)
@@ -581,6 +583,7 @@ export class BlockStore {
     }
     pack.bytes = end
     this.#setPackBytes(pack.number, end)
+    group.isInPack = true
     return places
   }
 }

@@ -40,6 +40,8 @@ const PROGRESS_INTERVAL_MS = 50
 const CONCURRENT_PUTS = 16
 /** Garbage is collected when this part of the possible size of the repository is in use, as Kubo does by default. */
 const COLLECT_AT = 0.9
+/** If the repository stays that full, it must grow by this part before the next collection, because each one reads all pinned content. */
+const COLLECT_AGAIN_AFTER = 0.01
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
 
@@ -65,6 +67,8 @@ export class EmbeddedNode {
   #collecting: Promise<void> | undefined
   /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
   #mayHaveGarbage = true
+  /** The size of the repository at the end of the last collection. */
+  #collectedBytes = 0
   /** Pins that are being fetched. */
   #fetching = 0
 
@@ -385,7 +389,11 @@ export class EmbeddedNode {
 
   async *repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
     this.#mayHaveGarbage = false
-    for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
+    try {
+      for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
+    } finally {
+      this.#collectedBytes = this.#blocks.bytes
+    }
   }
 
   repoStat(): RepoStat {
@@ -427,7 +435,9 @@ export class EmbeddedNode {
       return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
     }
     if (exceeds(COLLECT_AT)) {
-      if (this.#mayHaveGarbage) {
+      const { repoSizeBytes, storageMaxBytes } = this.repoStat()
+      const hasGrown = repoSizeBytes - this.#collectedBytes >= COLLECT_AGAIN_AFTER * storageMaxBytes
+      if (this.#mayHaveGarbage && (hasGrown || exceeds(1))) {
         this.#collecting ??= this.#collect().finally(() => {
           this.#collecting = undefined
         })

@@ -78,6 +78,14 @@ describe('BlockStore', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
+  it('counts a block once while it is being written', async () => {
+    await put(randomBlock())
+    const sizes = new Set([store.bytes])
+    database.db.once('write', () => sizes.add(store.bytes))
+    await store.commit()
+    assert.deepEqual([...sizes], [store.bytes])
+  })
+
   it('returns blocks of all sizes, before and after they are on disk, and after a restart', async () => {
     const blocks = [0, 1, 100, 70_000, 2 * 1024 * 1024].map((length) => randomBlock(length))
     for (const block of blocks) assert.equal(await put(block), true)

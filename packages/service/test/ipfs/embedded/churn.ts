@@ -88,9 +88,9 @@ export async function churn(
   await Promise.all([...loops, collectGarbage()])
 }
 
-export async function startNode(folder: string): Promise<EmbeddedNode> {
+export async function startNode(folder: string, storageMaxBytes = 0): Promise<EmbeddedNode> {
   const ipfs = new EmbeddedNode(
-    { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes: 0 },
+    { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes },
     quiet
   )
   await ipfs.start()

@@ -72,6 +72,30 @@ describe('garbage collection', { timeout: 300_000 }, () => {
     }
   })
 
+  it('does not run for each upload to a nearly full node, but always before one is refused', async (t) => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder, 1_000_000)
+    const collections = t.mock.method(ipfs, 'repoGc').mock
+    const add = async (bytes: number): Promise<string> => {
+      const block = randomBlock(bytes)
+      await ipfs.putBlocks(streamOf([block]), 1, never)
+      await ipfs.pin(block.cid, { mode: 'recursive' }, never, () => undefined)
+      ipfs.release(1)
+      return block.cid
+    }
+    try {
+      const large = await add(995_000)
+      for (let count = 0; count < 20; count++) await add(100)
+      assert.equal(collections.callCount(), 1)
+      await ipfs.unpin(large)
+      await add(3000)
+      assert.ok(ipfs.repoStat().repoSizeBytes < 10_000)
+    } finally {
+      await ipfs.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
+  })
+
   it('deletes no block of a pin while DAGs that share blocks are pinned and unpinned', async () => {
     const folder = await temporaryFolder()
     const ipfs = await startNode(folder)
