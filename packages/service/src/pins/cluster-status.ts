@@ -275,8 +275,12 @@ export class ClusterStatus {
     rpc.handleStream(rpcMethods.tracker.statusAll, ({ filter }, { signal }) =>
       tracker.statusAll(filter === undefined ? undefined : new Set(filter), { signal })
     )
-    rpc.handleStream(rpcMethods.tracker.statusPages, ({ filter, ...asked }, { signal }) =>
-      packed(this.#copiesHere({ ...asked, filter: filter && new Set(filter) }, { signal }))
+    // Each page is sent at once. Pages without the settled copies are nearly empty, and the caller takes a long silence for a failure.
+    rpc.handleStream(
+      rpcMethods.tracker.statusPages,
+      ({ filter, ...asked }, { signal }) =>
+        packed(this.#copiesHere({ ...asked, filter: filter && new Set(filter) }, { signal })),
+      0
     )
     rpc.handleStream(rpcMethods.tracker.recoverAll, (_request, { signal }) => tracker.recoverAll({ signal }))
   }

@@ -85,7 +85,7 @@ export class PeerRpc {
   /**
    * Registers the handler of a method that answers with a stream of rows.
    *
-   * @param frameBytes - rows wait until there are so many bytes. 0: each row is sent at once, for streams that do not end
+   * @param frameBytes - rows wait until there are so many bytes. 0: each row is sent at once, for streams that are slow or do not end
    */
   handleStream<M extends StreamMethod>(
     method: M,

@@ -1,8 +1,8 @@
 /**
  * Tells how the IPFS node has pinned many CIDs. Used by `reconcile.ts` and `status.ts`.
  *
- * The embedded node is asked for the CIDs of each page, so memory use does not depend on the number of pins. Kubo can only be asked for one pin or
- * for all. Its pins are listed first, and those that the tracker completes meanwhile are added. Without them, new pins would look missing, because a
+ * The embedded node is asked for the CIDs of each page, so memory use does not depend on the number of pins. Kubo cannot tell which of several
+ * CIDs it lacks. Its pins are listed first, and those that the tracker completes meanwhile are added. Without them, new pins would look missing, because a
  * list of a million pins takes time to read.
  */
 

@@ -132,7 +132,7 @@ export class KuboRpc {
         headers: file === undefined ? {} : { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}` },
         agent: this.#agent
       })
-      // The option `signal` of Node adds a dozen listeners to each request.
+      // The option `signal` of Node costs more, because it also watches for the end of the request.
       signal.addEventListener('abort', () => outgoing.destroy(new Error('the call was aborted')))
       this.#running.add(outgoing)
       outgoing.on('close', () => this.#running.delete(outgoing))
