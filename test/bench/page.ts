@@ -3,14 +3,11 @@
  * Called by `run.ts`.
  */
 
-import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { findChromium, openBrowser, openPage } from '../e2e/support/browser.ts'
 import { Daemon } from '../e2e/support/daemon.ts'
 import { importPins, withoutRepair } from '../e2e/support/many-pins.ts'
-
-/** Linux counts processor time in hundredths of a second. */
-const TICK_MS = 10
+import { cpuMsOf } from './support/process.ts'
 
 export async function runPageBench(pins = 1_000_000, measureMs = 60_000): Promise<void> {
   const chromium = findChromium()
@@ -44,13 +41,8 @@ export async function runPageBench(pins = 1_000_000, measureMs = 60_000): Promis
 
 /** @returns percent of one core */
 async function measureCpu({ pid }: Daemon, measureMs: number): Promise<number> {
-  const before = cpuMs(pid!)
+  const before = await cpuMsOf([pid!])
   const startMs = performance.now()
   await delay(measureMs)
-  return (100 * (cpuMs(pid!) - before)) / (performance.now() - startMs)
-}
-
-function cpuMs(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ')
-  return (Number(fields[11]) + Number(fields[12])) * TICK_MS
+  return (100 * ((await cpuMsOf([pid!])) - before)) / (performance.now() - startMs)
 }

@@ -10,7 +10,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { Agent, request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,6 +20,7 @@ import { parseArgs } from 'node:util'
 import { absentCid } from '../../e2e/support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, secret, until } from '../../e2e/support/daemon.ts'
 import { printMachine } from '../support/machine.ts'
+import { cpuMsOf } from '../support/process.ts'
 import { median, withSpread } from '../support/statistics.ts'
 
 export interface ClientsBenchOptions {
@@ -35,8 +36,6 @@ export const shortClients: ClientsBenchOptions = { clients: 2, pins: 50, rounds:
 
 const CONCURRENCY = 32
 const IDLE_MS = 15_000
-/** Linux counts processor time in hundredths of a second. */
-const MS_PER_TICK = 10
 
 type Holders = 'chosen' | 'servers'
 
@@ -138,12 +137,7 @@ async function post(agent: Agent, url: string): Promise<void> {
 
 /** The processor time of all servers since their start. */
 async function processorMs(servers: readonly Daemon[]): Promise<number> {
-  const times = servers.map(async ({ pid }) => {
-    // The name of the program, in parentheses, may have spaces.
-    const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(') ')[1]!.split(' ')
-    return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK
-  })
-  return (await Promise.all(times)).reduce((sum, time) => sum + time, 0)
+  return await cpuMsOf(servers.map(({ pid }) => pid!))
 }
 
 async function startClients(count: number, server: Daemon, clusterSecret: string): Promise<{ stop(): Promise<void> }> {

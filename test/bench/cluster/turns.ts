@@ -1,7 +1,7 @@
 /** Measures clusters in turns, because the speed of a shared machine changes within minutes. Used by `measures.ts`. */
 
-import { readFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
+import { cpuMsOf } from '../support/process.ts'
 import type { Peers } from './run.ts'
 
 export interface Repetitions {
@@ -37,16 +37,8 @@ async function untilQuiet(pids: readonly number[]): Promise<void> {
   for (let waitedMs = 0; waitedMs < LONGEST_WAIT_MS; waitedMs += QUIET_MS) {
     const beforeMs = await cpuMsOf(pids)
     await delay(QUIET_MS)
-    if ((await cpuMsOf(pids)) - beforeMs < QUIET_SHARE * QUIET_MS) return
+    const usedMs = (await cpuMsOf(pids)) - beforeMs
+    if (Number.isNaN(usedMs) || usedMs < QUIET_SHARE * QUIET_MS) return
   }
   console.log('  the peers are still busy, which slows down the next run')
-}
-
-/** Linux counts in hundredths of a second. */
-async function cpuMsOf(pids: readonly number[]): Promise<number> {
-  const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')))
-  return texts.reduce((sum, text) => {
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
-    return sum + 10 * (Number(fields[11] ?? 0) + Number(fields[12] ?? 0))
-  }, 0)
 }

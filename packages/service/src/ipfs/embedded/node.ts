@@ -68,7 +68,7 @@ export class EmbeddedNode {
   /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
   #mayHaveGarbage = true
   /** The size of the repository at the end of the last collection. */
-  #collectedBytes = 0
+  #bytesAfterCollection = 0
   /** Pins that are being fetched. */
   #fetching = 0
 
@@ -392,7 +392,7 @@ export class EmbeddedNode {
     try {
       for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
     } finally {
-      this.#collectedBytes = this.#blocks.bytes
+      this.#bytesAfterCollection = this.#blocks.bytes
     }
   }
 
@@ -436,7 +436,7 @@ export class EmbeddedNode {
     }
     if (exceeds(COLLECT_AT)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()
-      const hasGrown = repoSizeBytes - this.#collectedBytes >= COLLECT_AGAIN_AFTER * storageMaxBytes
+      const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
       if (this.#mayHaveGarbage && (hasGrown || exceeds(1))) {
         this.#collecting ??= this.#collect().finally(() => {
           this.#collecting = undefined

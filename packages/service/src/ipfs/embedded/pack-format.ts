@@ -22,6 +22,7 @@ export interface Place {
 /**
  * @param blocks - by `blockKey`
  * @param start - the offset in the pack at which the caller writes `parts`
+ * @returns the buffers to write, the key and encoded location of each block, and the offset after the last record
  */
 export function encodeRecords(blocks: ReadonlyMap<string, Uint8Array>, pack: number, start: number) {
   const places: [string, Uint8Array][] = []
@@ -69,6 +70,7 @@ export function* recordsOf(pack: number, file: number, packBytes: number): Gener
 /** The maximum number of buffers that Linux accepts in one write. */
 const MAX_BUFFERS = 1024
 
+/** Writes all parts at the offset `start`, also if the system accepts only some bytes at a time. Does not sync. */
 export function writeFully(file: number, parts: readonly Uint8Array[], start: number): void {
   let at = start
   for (let first = 0; first < parts.length; first += MAX_BUFFERS) {

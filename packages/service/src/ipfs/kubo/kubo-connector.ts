@@ -60,7 +60,7 @@ class KuboConnector implements IpfsConnector {
   readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
   readonly #uploads: UploadPins
-  /** Its result is undefined if only some of the CIDs may be pinned. */
+  /** Tells whether a CID has a recursive pin. The result is undefined if a CID of its group has none, because it may be another one. */
   readonly #recursivePins = new CallGroups<CidString, boolean | undefined>(
     async (waiting, signal) => {
       const cids = waiting()
@@ -227,7 +227,7 @@ class KuboConnector implements IpfsConnector {
       await this.#rpc.run('pin/ls', { ...this.#limited(options), args: cids, params: { type: mode } })
       return true
     } catch (error) {
-      // Whatever is wrong with one CID says nothing about the others.
+      // An error may concern only one of several CIDs, so it must not fail the callers of the others.
       if (isNotPinned(error) || (cids.length > 1 && error instanceof IpfsRequestError)) return false
       throw error
     }

@@ -10,7 +10,7 @@ import type { IpfsBlock, Logger } from '../../ports.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { inBatches, uploadTime, withRoot } from './car-batch.ts'
 
-/** Less than a full batch, so that only the last batch of an upload shares a pin. A long upload would keep the garbage of others. */
+/** A shared pin lasts until its last upload ends. This is less than a full batch, so an upload shares a pin only when it is nearly complete. */
 const SHARED_BYTES = 1024 * 1024
 const SHARED_UPLOADS = 64
 /** Each block counts as this much larger, which limits the links of a shared root to those of a full batch. */
@@ -74,6 +74,7 @@ export class UploadPins {
 
   /** Removes the pins unless another upload needs them. Those that cannot be removed now count as interrupted. */
   release(pins: readonly CidString[]): void {
+    const isRemoving = this.#unneeded.size > 0
     for (const pin of pins) {
       const count = this.#uploadCounts.get(pin) ?? 0
       if (count > 1) this.#uploadCounts.set(pin, count - 1)
@@ -82,7 +83,8 @@ export class UploadPins {
         this.#unneeded.add(pin)
       }
     }
-    this.#removing = this.#removing.then(() => this.#removeUnneeded())
+    // A running removal takes these pins too. One more for each upload would pile up while Kubo does not answer.
+    if (!isRemoving) this.#removing = this.#removing.then(() => this.#removeUnneeded())
   }
 
   /** Resolves when the pins that were released so far are removed. */
