@@ -350,12 +350,17 @@ export interface StatusOptions extends AbortOptions {
   readonly isAwaited?: boolean | undefined
 }
 
+export interface CopyStatus extends PinInfo {
+  /** The blocks that the running attempt has so far. Only for a copy that is awaited. Earlier releases do not send it. */
+  readonly blockCount?: number | undefined
+}
+
 /** Makes this peer's IPFS node match the pinset (`tracker/`). */
 export interface PinTracker extends Startable {
   /** Processes a change of the pinset, in the background. The work continues after a restart. */
   onChange(change: PinsetChange): void
   /** This peer's copy of one pin; `unpinned` if the pinset does not have it. */
-  status(cid: CidString, options?: StatusOptions): Promise<PinInfo>
+  status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
   /** All copies, or those with one of these statuses. Includes pins that are being removed. */
   statusAll(filter: ReadonlySet<TrackerStatus> | undefined, options?: AbortOptions): AsyncIterable<PinInfo>
   /** The same, many at a time, for long lists. */

@@ -25,7 +25,7 @@ import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
 import { MAX_PEERNAME_BYTES } from '../config/sections/cluster.ts'
 import { proposalSchema } from '../members/group-file.ts'
-import type { CopyLabel, ListedCopy } from '../ports.ts'
+import type { CopyLabel, CopyStatus, ListedCopy } from '../ports.ts'
 import { MAX_TOKENS } from '../state/access-token.ts'
 
 export type TrustLevel = 'open' | 'member' | 'server'
@@ -33,6 +33,7 @@ export type TrustLevel = 'open' | 'member' | 'server'
 const peerId = z.string().min(1).max(128)
 const cid = z.string().max(maxCidLength).refine(isCid, 'not a CID')
 const multiaddrs = z.array(z.string().max(1024)).max(256)
+const count = z.number().int().nonnegative()
 const nothing = z.null()
 const peername = z.string().max(MAX_PEERNAME_BYTES)
 
@@ -68,8 +69,8 @@ const pinInfoShort = z.object({
 })
 
 const pinInfo = z
-  .object({ cid, peer: peerId, ...pinDescription.shape, ...pinInfoShort.shape })
-  .transform((info): PinInfo => ({ ...info, ipfsPeerId: info.ipfsPeerId }))
+  .object({ cid, peer: peerId, ...pinDescription.shape, ...pinInfoShort.shape, blockCount: count.optional() })
+  .transform((info): CopyStatus => ({ ...info, ipfsPeerId: info.ipfsPeerId }))
 
 const unreadableCopy = (): PinInfoShort => ({
   peername: '',
@@ -196,7 +197,6 @@ const session = z.string().regex(/^[0-9a-f]{32}$/)
 
 /** A peer's name in the configuration, and its start, as in the hello of `@quorate/raft`. */
 const nodeName = z.string().min(1).max(256)
-const count = z.number().int().nonnegative()
 const life = z.object({
   boot: count,
   bootId: z.string().regex(/^[0-9a-f]{16}$/),

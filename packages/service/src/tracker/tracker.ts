@@ -24,6 +24,7 @@ import { errorMessage } from '@quorate/wire'
 import type {
   AbortOptions,
   CopyLabel,
+  CopyStatus,
   IpfsConnector,
   ListedCopy,
   Logger,
@@ -264,18 +265,19 @@ class DurableTracker implements LocalPinTracker {
     this.#drain()
   }
 
-  async status(cid: CidString, options: StatusOptions = {}): Promise<PinInfo> {
+  async status(cid: CidString, options: StatusOptions = {}): Promise<CopyStatus> {
     await this.#caughtUp()
     const { status, runner } = this.#started()
     if (options.isAwaited !== true) return await status.one(cid, options)
     const id = idOf(cid)
     runner.prefer(id)
-    return await this.#awaited.read(
+    const info = await this.#awaited.read(
       id,
       (isMade) => status.one(cid, options, isMade),
       (copy) => toBeMade.has(copy.status),
       options
     )
+    return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0 }
   }
 
   async *statusAll(

@@ -205,13 +205,14 @@ describe('the tracker', () => {
     assert.equal((await answers[0])?.status, 'pinned')
   })
 
-  it('answers a caller who waits for content without a provider after a second', async (t) => {
+  it('tells a caller who waits for a copy after a second how many blocks have arrived', async (t) => {
     const peer = await Peer.start(t)
     peer.ipfs.hangs.add(testCid(1))
     const answer = peer.tracker.status(peer.pin(1), { isAwaited: true })
     await peer.settle()
+    peer.ipfs.pending(testCid(1))?.options.onProgress?.({ blocks: 3, bytes: 0 })
     await peer.clock.advance(1_000)
-    assert.equal((await answer).status, 'pinning')
+    assert.partialDeepStrictEqual(await answer, { status: 'pinning', blockCount: 3 })
   })
 
   it('limits concurrent pins as configured', async (t) => {

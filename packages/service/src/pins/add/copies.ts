@@ -8,10 +8,9 @@ import {
   NotEnoughAllocationsError,
   type PeerIdString,
   type Pin,
-  type PinInfo,
   type PinOptions
 } from '@quorate/client/api'
-import type { AbortOptions, BlockCopies, Logger, Member, Members, Pins, PinTracker } from '../../ports.ts'
+import type { AbortOptions, BlockCopies, CopyStatus, Logger, Member, Members, Pins, PinTracker } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 import { STATUS_TIMEOUT_MS } from '../global-status.ts'
@@ -21,10 +20,13 @@ import { isEverywhere } from '../pin-request.ts'
 const ABSENCE_MS = 5000
 /** A peer that has not started to pin by then counts as unreachable, because its IPFS node may be down or its queue long. */
 const QUEUE_MS = 10_000
+/** So does a peer that gets no further block for this time. It would try again without end, also if the only node with the content is down. */
+const STALL_MS = 60_000
 const FIRST_PAUSE_MS = 4
 const LONGEST_PAUSE_MS = 250
 /** Made once, because an error with the place where it was made costs as much as a call to another peer. */
 const ENOUGH = new Error('there are enough copies')
+const UNREACHABLE = { status: 'cluster_error', blockCount: 0 } as const
 
 /** The decisions that are made before the content is read. */
 export interface CopyPlan {
@@ -119,13 +121,13 @@ interface AwaitCopiesInit {
   readonly holders: readonly PeerIdString[]
   readonly count: number
   /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
-  readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<PinInfo>
+  readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
   readonly signal: AbortSignal
 }
 
 /**
  * Waits until `count` peers have the pin on disk, and returns the number of copies. Returns fewer if the other peers are unreachable or fail for five
- * seconds, but keeps waiting for peers that are still fetching the content. @throws the reason of `signal`
+ * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
  */
 export async function awaitCopies({ holders, count, statusOf, signal }: AwaitCopiesInit): Promise<number> {
   const finished = new AbortController()
@@ -151,17 +153,20 @@ export async function awaitCopies({ holders, count, statusOf, signal }: AwaitCop
     }
     const watch = async (peer: PeerIdString) => {
       let waitedMs = 0
+      let progressAtMs = 0
+      // Each attempt counts from zero, so only a new maximum is progress.
+      let mostBlocks = 0
       for (let pauseMs = FIRST_PAUSE_MS; !either.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
         const askedAtMs = performance.now()
-        const status = await statusOf(peer, either).then(
-          (info) => info.status,
-          () => 'cluster_error' as const
-        )
+        const { status, blockCount } = await statusOf(peer, either).catch(() => UNREACHABLE)
         if (either.aborted) return
         if (status === 'pinned') copies++
         // The peer has not applied the pin yet, or the pin is queued there.
         const isWaiting = status === 'unpinned' || status === 'pin_queued'
-        if (status === 'pinning' || (isWaiting && waitedMs < QUEUE_MS)) hopeful.add(peer)
+        if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
+        mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
+        const isFetching = status === 'pinning' && waitedMs - progressAtMs < STALL_MS
+        if (isFetching || (isWaiting && waitedMs < QUEUE_MS)) hopeful.add(peer)
         else hopeful.delete(peer)
         onChange()
         if (status === 'pinned') return

@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { PinInfo, TrackerStatus } from '@quorate/client/api'
+import type { TrackerStatus } from '@quorate/client/api'
 import { awaitCopies, Copies, type CopiesComponents } from '../../../src/pins/add/copies.ts'
+import type { CopyStatus } from '../../../src/ports.ts'
 import { silent } from '../../consensus/fakes.ts'
 import { testPin } from '../../state/fixtures.ts'
 
@@ -15,13 +16,14 @@ const turns = async (count: number): Promise<void> => {
 function start(context: TestContext, statuses: Record<string, TrackerStatus | 'away'>, signal?: AbortSignal) {
   context.mock.timers.enable({ apis: ['setTimeout'] })
   let copies: number | undefined
+  const blocks: Record<string, number> = {}
   const done = awaitCopies({
     holders: Object.keys(statuses),
     count: 2,
     statusOf: async (peer) => {
       const status = statuses[peer]!
       if (status === 'away') throw new Error('it is away')
-      return { status } as PinInfo
+      return { status, blockCount: blocks[peer] } as CopyStatus
     },
     signal: signal ?? new AbortController().signal
   }).then((count) => {
@@ -34,7 +36,7 @@ function start(context: TestContext, statuses: Record<string, TrackerStatus | 'a
     }
     await turns(5)
   }
-  return { done, pass, copies: () => copies }
+  return { done, pass, blocks, copies: () => copies }
 }
 
 describe('waiting for copies', () => {
@@ -61,15 +63,32 @@ describe('waiting for copies', () => {
     assert.equal(copies(), 2)
   })
 
-  it('continues while a peer is fetching the content, even if another is unreachable', async (context) => {
+  it('continues while a peer of an earlier release is fetching the content, because its progress is unknown', async (context) => {
     const statuses: Record<string, TrackerStatus | 'away'> = { a: 'pinned', b: 'pinning', c: 'away' }
     const { done, pass, copies } = start(context, statuses)
-    await pass(60_000)
+    await pass(120_000)
     assert.equal(copies(), undefined)
     statuses.b = 'pinned'
     await pass(500)
     await done
     assert.equal(copies(), 2)
+  })
+
+  it('continues while a slow peer gets blocks, and ends a minute after its last one', async (context) => {
+    const { pass, blocks, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
+    for (blocks.b = 0; blocks.b < 4; blocks.b++) await pass(50_000)
+    assert.equal(copies(), undefined)
+    await pass(70_000)
+    assert.equal(copies(), 1)
+  })
+
+  it('ends if the attempts of the peers only find the same blocks again', async (context) => {
+    const { pass, blocks, copies } = start(context, { a: 'pin_queued', b: 'pinning', c: 'pinning' })
+    for (let attempt = 0; attempt < 8; attempt++) {
+      blocks.b = blocks.c = attempt % 2 === 0 ? 3 : 0
+      await pass(10_000)
+    }
+    assert.equal(copies(), 0)
   })
 
   it('ends after five seconds if too few peers are reachable', async (context) => {
