@@ -21,6 +21,7 @@ const DATA = 0
 const ENDING_FLAGS = 0x4 | 0x8
 /** Streams stop writing while the connection is full, so only short answers add up. This many take about 2 MB. */
 const MAX_UNSENT_FRAMES = 10_000
+const MAX_BUFFER_PER_BYTE = 8
 
 interface Header {
   readonly type: number
@@ -28,6 +29,10 @@ interface Header {
   readonly streamID: number
   readonly length: number
 }
+
+/** Copies a small part of a large buffer. Streams limit the bytes that they keep, but each part keeps its whole buffer in memory. */
+const compact = (part: Uint8Array): Uint8Array =>
+  part.buffer.byteLength > MAX_BUFFER_PER_BYTE * part.length ? new Uint8Array(part) : part
 
 /** Reads frames. A data frame that arrives in parts becomes several frames. */
 export class YamuxDecoder {
@@ -47,7 +52,7 @@ export class YamuxDecoder {
         continue
       }
       const length = Math.min(header.length, received.byteLength)
-      const data = received.sublist(0, length)
+      const data = Uint8ArrayList.fromUint8Arrays(Array.from(received.sublist(0, length), compact), length)
       received.consume(length)
       if (length === header.length) {
         this.#rest = undefined

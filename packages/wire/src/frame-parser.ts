@@ -18,6 +18,7 @@ export class FrameParser {
   /** The largest accepted frame, without its header. A change applies from the next header on. */
   maxFrameBytes: number
   readonly #onFrame: (frame: Uint8Array) => void
+  readonly #onCopied: ((piece: Uint8Array) => void) | undefined
   /** The received part of the header. Valid while `#missing` is undefined. */
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES)
   #headerBytes = 0
@@ -33,8 +34,10 @@ export class FrameParser {
   /**
    * @param maxFrameBytes - the largest accepted frame, without its header
    * @param onFrame - called with each frame, in order. Must not throw.
+   * @param onCopied - called with each piece of a frame after the pieces were joined
    */
-  constructor(maxFrameBytes: number, onFrame: (frame: Uint8Array) => void) {
+  constructor(maxFrameBytes: number, onFrame: (frame: Uint8Array) => void, onCopied?: (piece: Uint8Array) => void) {
+    this.#onCopied = onCopied
     this.maxFrameBytes = maxFrameBytes
     this.#onFrame = onFrame
   }
@@ -68,7 +71,9 @@ export class FrameParser {
         this.#pieces = []
         this.#tail = new Uint8Array(0)
         this.#tailAt = 0
-        this.#onFrame(Buffer.concat(pieces))
+        const frame = Buffer.concat(pieces)
+        for (const copied of pieces) this.#onCopied?.(copied)
+        this.#onFrame(frame)
       }
     }
     return this.#failure

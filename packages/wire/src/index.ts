@@ -6,10 +6,12 @@
  */
 
 export { boundedYamux } from './bounded-yamux.ts'
+export { bulkNoise } from './bulk-noise.ts'
 export * from './errors.ts'
 export { fastNoise } from './fast-noise.ts'
 export { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 export type { Frame } from './framed-stream.ts'
+export { free } from './free.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
 export { createLinks, type FrameLinks, type LinksHandler, type LinksInit } from './links.ts'
 export {

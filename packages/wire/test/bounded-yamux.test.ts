@@ -50,6 +50,18 @@ describe('YamuxDecoder', () => {
     )
   })
 
+  it('does not let a few bytes of one stream keep a large message in memory', () => {
+    const message = Buffer.concat([
+      header(DATA, 0, 1, 1),
+      Buffer.of(7),
+      header(DATA, 0, 3, 500_000),
+      Buffer.alloc(500_000)
+    ])
+    const [few, many] = [...new YamuxDecoder().emitFrames(message)].flatMap(({ data }) => [...data!])
+    assert.deepEqual([few![0], few!.buffer.byteLength], [7, 1])
+    assert.ok(many!.buffer === message.buffer)
+  })
+
   it('rejects another version', () => {
     assert.throws(() => [...new YamuxDecoder().emitFrames(Buffer.alloc(12, 7))], /its version is 7/)
   })

@@ -7,11 +7,15 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
+import { bulkNoise } from '../../src/bulk-noise.ts'
 
-export type RawConnection = MessageStream
+export type RawConnection = MessageStream & {
+  /** The connection below the encryption. */
+  readonly stream: MessageStream
+}
 
 /** The connection is closed after the test. */
-export async function dialRaw(address: string, context: TestContext): Promise<RawConnection> {
+export async function dialRaw(address: string, context: TestContext, offersRecords: boolean): Promise<RawConnection> {
   const connected = Promise.withResolvers<MessageStream>()
   const factory = yamux({ enableKeepAlive: false })()
   const create = factory.createStreamMuxer.bind(factory)
@@ -21,11 +25,11 @@ export async function dialRaw(address: string, context: TestContext): Promise<Ra
   }
   const host = await createLibp2p({
     transports: [tcp()],
-    connectionEncrypters: [noise()],
+    connectionEncrypters: [bulkNoise(noise(), offersRecords)],
     streamMuxers: [() => factory],
     connectionMonitor: { enabled: false }
   })
   context.after(() => host.stop())
   await host.dial(multiaddr(address))
-  return await connected.promise
+  return (await connected.promise) as RawConnection
 }

@@ -13,7 +13,7 @@ import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { boundedYamux, fastNoise } from '@quorate/wire'
+import { boundedYamux, bulkNoise, fastNoise } from '@quorate/wire'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
 
@@ -51,7 +51,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
     privateKey: init.privateKey,
     addresses: { listen: [...init.listenMultiaddrs], appendAnnounce: [...(init.announceMultiaddrs ?? [])] },
     transports: [tcp()],
-    connectionEncrypters: [fastNoise(noise())],
+    connectionEncrypters: [bulkNoise(fastNoise(noise()))],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
       maxConnections: isPublic ? 300 : 1000,
