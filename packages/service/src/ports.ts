@@ -243,6 +243,8 @@ export interface IpfsBlock {
   readonly bytes: Uint8Array
   /** True if this process computed the CID from these bytes. They are not hashed again. */
   readonly isHashed?: boolean
+  /** True if the connector may move the bytes to another thread. They are empty in this one afterwards. */
+  readonly isTransferable?: boolean
 }
 
 /** IPFS nodes of other members to which blocks are copied while they are stored. This saves time. The pin fetches blocks that do not arrive. */

@@ -17,6 +17,14 @@ const OPTIONS = [
   // For `idle-memory.ts`.
   '--expose-gc'
 ]
+/** For large uploads (`docs/decisions/0038-large-files.md`). Other C libraries ignore these. */
+const GLIBC_TUNABLES = [
+  // Buffers of up to 4 MiB come from the heap, which keeps 32 MiB of free memory. Otherwise each message of blocks would need new pages.
+  `glibc.malloc.mmap_threshold=${4 * 1024 * 1024}`,
+  `glibc.malloc.trim_threshold=${32 * 1024 * 1024}`,
+  // Asks for transparent huge pages if the system gives them only on request.
+  'glibc.malloc.hugetlb=1'
+].join(':')
 const KEPT = ['--max-semi-space-size', '--heap-growing-percent', '--inspect']
 
 type Start = Pick<NodeJS.Process, 'execPath' | 'execArgv' | 'argv' | 'env'>
@@ -48,6 +56,7 @@ function environment({ XDG_CACHE_HOME, HOME = '' }: NodeJS.ProcessEnv): NodeJS.P
   return {
     // With the default, eight for each processor, threads keep free memory from each other.
     MALLOC_ARENA_MAX: '2',
+    GLIBC_TUNABLES,
     // Node keeps compiled code here. Not in its default folder, which is among the temporary files, because other users could put code there.
     ...(isAbsolute(cache) ? { NODE_COMPILE_CACHE: join(cache, 'quorate') } : {})
   }

@@ -4,7 +4,7 @@
  * synchronous, and faster than a round trip through the thread pool for blocks of up to 2 MiB. The others need a library.
  */
 
-import { createHash } from 'node:crypto'
+import { createHash, hash as hashAtOnce } from 'node:crypto'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_224, keccak_256, keccak_384, keccak_512 } from '@noble/hashes/sha3.js'
@@ -29,14 +29,11 @@ export interface HashFunction {
 }
 
 function byNode(name: string, code: number, algorithm: string, outputLength?: number): HashFunction {
-  return {
-    name,
-    code,
-    digest: (bytes) =>
-      createHash(algorithm, outputLength === undefined ? undefined : { outputLength })
-        .update(bytes)
-        .digest()
-  }
+  const digest = (bytes: Uint8Array): Uint8Array =>
+    outputLength === undefined
+      ? hashAtOnce(algorithm, bytes, 'buffer')
+      : createHash(algorithm, { outputLength }).update(bytes).digest()
+  return { name, code, digest }
 }
 
 /** BLAKE2b with shorter digests, from 20 bytes on: shorter ones are not safe, and IPFS nodes reject them. */

@@ -64,6 +64,14 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     await assertComplete(second.connector, dag)
   })
 
+  it('gives a block that arrives to all readers who wait for it', async () => {
+    const { connector } = await create()
+    const block = randomBlock(100_000)
+    const reads = Promise.all([1, 2, 3].map(() => connector.getBlock(block.cid, { signal: patience() })))
+    await connector.putBlocks(streamOf([block]))
+    for (const bytes of await reads) assert.equal(Buffer.compare(bytes, block.bytes), 0)
+  })
+
   it('keeps its content under a new ID if the file with its key is damaged', async () => {
     const folder = await temporaryFolder()
     const dag = randomDag(2)

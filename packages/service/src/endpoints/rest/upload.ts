@@ -18,6 +18,8 @@ import type { AddEntry } from '../../ports.ts'
 
 /** Limit of the path of a part. */
 const MAX_PATH_BYTES = 4096
+/** With the default, 64 KiB, the request would be paused and resumed for each chunk. */
+const BUFFER_BYTES = 256 * 1024
 
 /** Whether a request has the content type that `readUpload` requires. */
 export const isMultipart = (request: IncomingMessage): boolean =>
@@ -73,6 +75,8 @@ function createParser(request: IncomingMessage): BusboyInstance {
     const parser = new Busboy({
       headers: request.headers as { 'content-type': string },
       preservePath: true,
+      highWaterMark: BUFFER_BYTES,
+      fileHwm: BUFFER_BYTES,
       limits: { files: Number.POSITIVE_INFINITY, fileSize: Number.POSITIVE_INFINITY, headerPairs: 64 },
       // As in IPFS Cluster and Kubo, every part is a file, also without a file name: `curl -F file=text` sends none.
       isPartAFile: () => true

@@ -13,8 +13,10 @@ import type { Logger } from '../../ports.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
 import type { LocalBlocks } from './exchange.ts'
 
-/** The size at which blocks are sent as one message: four blocks of the usual size, with their headers. */
-const MESSAGE_BYTES = 1025 * 1024
+/** Blocks of this size in total fill a message: four of the usual size. */
+const FULL_BYTES = 1024 * 1024
+/** The same with their headers. */
+const MESSAGE_BYTES = FULL_BYTES + 1024
 /** Unanswered messages to one node. Four keep a link with a latency of 100 ms busy at about 40 MB/s. */
 const CONCURRENT_CALLS = 4
 /** A queue with more bytes in memory than this gets only CIDs, and so does every queue if all together have more than the second limit. */
@@ -63,6 +65,7 @@ export class BlockPusher {
   readonly #targets: readonly Target[]
   readonly #startMs = performance.now()
   #progressAtMs = this.#startMs
+  #isFinishing = false
   #wake: (() => void) | undefined
 
   /** @param id - unique among the running uploads of this node */
@@ -99,6 +102,8 @@ export class BlockPusher {
    * not sent.
    */
   async finish(count: number, signal: AbortSignal): Promise<void> {
+    this.#isFinishing = true
+    for (const target of this.#targets) this.#send(target)
     let enoughAtMs: number | undefined
     const onAbort = () => this.#wake?.()
     signal.addEventListener('abort', onAbort)
@@ -142,9 +147,15 @@ export class BlockPusher {
     })
   }
 
+  /** While other calls are unanswered, blocks wait until they fill a message. Blocks that must be read from disk do not wait. */
+  #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
+    if (queue.length === 0) return false
+    return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.bytes === undefined
+  }
+
   /** Sends the queue after this turn of the event loop, so that small blocks share a message. */
   #send(target: Target): void {
-    if (target.calls >= CONCURRENT_CALLS || target.queue.length === 0) return
+    if (target.calls >= CONCURRENT_CALLS || !this.#isDue(target, target.calls)) return
     target.calls++
     setImmediate(() => void this.#sendQueue(target))
   }
@@ -152,7 +163,7 @@ export class BlockPusher {
   /** Never rejects. */
   async #sendQueue(target: Target): Promise<void> {
     try {
-      while (target.queue.length > 0) {
+      while (this.#isDue(target, target.calls - 1)) {
         const message = this.#nextMessage(target)
         await this.#components.rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS })
         this.#progressAtMs = performance.now()

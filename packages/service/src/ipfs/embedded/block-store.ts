@@ -16,37 +16,20 @@
  * must check and delete a block in one step.
  */
 
-import {
-  closeSync,
-  fdatasync,
-  fsync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  statSync,
-  unlinkSync
-} from 'node:fs'
+import { closeSync, fsync, mkdirSync, openSync, readdirSync, statSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { markAsUntransferable } from 'node:worker_threads'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { makeDurable } from '../../state/level-store.ts'
 import { blockKey, matchesCid, multihashKey, RAW } from '../cids.ts'
 import { IpfsRequestError } from '../errors.ts'
-import {
-  decodePlace,
-  encodePlace,
-  encodeRecords,
-  HEADER_BYTES,
-  type Place,
-  readBlock,
-  recordsOf,
-  writeFully
-} from './pack-format.ts'
+import { PackBuffer } from './pack-buffer.ts'
+import { decodePlace, encodePlace, HEADER_BYTES, type Place, readBlock, recordsOf } from './pack-format.ts'
+import { PackWriter } from './pack-writer.ts'
 import { spaceOf } from './repo-limit.ts'
+import { SegmentPool } from './segment-pool.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -67,7 +50,6 @@ const EXTENSION = '.pack'
 /** The key of a location is this byte and the multihash. All other keys of the database begin with `/`. */
 const PLACE_PREFIX = 0x62
 
-const syncData = promisify(fdatasync)
 const syncAll = promisify(fsync)
 
 /** A change that becomes durable together with all blocks stored before it. */
@@ -85,26 +67,25 @@ interface Commit {
 
 /** Blocks and changes that are written together. The keys of blocks are multihashes as latin1 strings. */
 class Group {
-  readonly blocks = new Map<string, Uint8Array>()
+  readonly blocks: PackBuffer
   readonly deleted = new Set<string>()
   commits: Commit[] = []
-  bytes = 0
   /** True once the oldest block has waited for `GATHER_MS`. */
   isOld = false
   /** True once the size of a pack includes the blocks. Their locations are written after that. */
   isInPack = false
 
+  constructor(pool: SegmentPool) {
+    this.blocks = new PackBuffer(pool)
+  }
+
+  get bytes(): number {
+    return this.blocks.bytes
+  }
+
   get isDue(): boolean {
     return this.commits.length > 0 || this.bytes >= GATHER_BYTES || this.isOld
   }
-}
-
-/** The pack that new blocks are appended to. */
-interface Pack {
-  readonly number: number
-  readonly file: number
-  bytes: number
-  isClosed: boolean
 }
 
 export interface BlockStoreInit {
@@ -133,8 +114,10 @@ export class BlockStore {
    * because the disk may be able to read them later.
    */
   readonly #unreadable = new Set<string>()
-  #newest: Pack | undefined
-  #next = new Group()
+  /** The pack that new blocks are appended to. */
+  #newest: PackWriter | undefined
+  readonly #pool: SegmentPool
+  #next: Group
   #writing: Group | undefined
   #running: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
@@ -148,6 +131,8 @@ export class BlockStore {
   constructor(init: BlockStoreInit) {
     this.#folder = join(init.folder, 'packs')
     this.#database = init.database.db
+    this.#pool = new SegmentPool(join(this.#database.location, 'CURRENT'))
+    this.#next = new Group(this.#pool)
     this.#onStuck = init.onStuck
     this.#fullPackBytes = Math.min(MAX_PACK_BYTES, (init.maxBytes ?? Number.POSITIVE_INFINITY) * COPY_SHARE)
   }
@@ -166,7 +151,8 @@ export class BlockStore {
     await this.commit().catch(() => undefined)
     clearTimeout(this.#timer)
     await this.#running
-    if (this.#newest !== undefined) closePack(this.#newest)
+    this.#pool.clear()
+    this.#newest?.close()
     this.#newest = undefined
     for (const file of this.#open.values()) closeSync(file)
     this.#open.clear()
@@ -193,7 +179,7 @@ export class BlockStore {
   get(cid: CID): Uint8Array | undefined {
     const key = blockKey(cid)
     const unwritten = this.#unwritten(key)
-    if (unwritten !== undefined) return unwritten
+    if (unwritten !== undefined) return unwritten.get(key)
     const place = this.#find(key)
     if (place === undefined) return undefined
     try {
@@ -209,7 +195,7 @@ export class BlockStore {
   }
 
   /**
-   * Stores a block. The caller has verified the bytes and must not change them any more. The block can be read at once, and is durable
+   * Stores a copy of a block, whose bytes the caller has verified. The block can be read at once, and is durable
    * after the next `commit`. Waits while too many bytes are not on disk. Resolves to false if the block already existed.
    */
   async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
@@ -352,11 +338,10 @@ export class BlockStore {
 
   // --- locations ---------------------------------------------------------------------------------------------------------------
 
-  /** Returns a block that is not on disk yet. */
-  #unwritten(key: string): Uint8Array | undefined {
-    const next = this.#next.blocks.get(key)
-    if (next !== undefined || this.#next.deleted.has(key)) return next
-    return this.#writing?.blocks.get(key)
+  /** Returns the buffer that contains a block, if the block is not on disk yet. */
+  #unwritten(key: string): PackBuffer | undefined {
+    if (this.#next.blocks.places.has(key)) return this.#next.blocks
+    return !this.#next.deleted.has(key) && this.#writing?.blocks.places.has(key) ? this.#writing.blocks : undefined
   }
 
   /** Returns the location of a block on disk. */
@@ -441,15 +426,15 @@ export class BlockStore {
     const newest = this.#newest
     this.#newest = undefined
     // A group that is being written uses the file until its sync ends.
-    if (newest !== undefined) void Promise.resolve(this.#running).then(() => closePack(newest))
+    if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
     return Math.max(0, ...this.#packBytes.keys()) + 1
   }
 
-  async #packToWrite(): Promise<Pack> {
+  async #packToWrite(): Promise<PackWriter> {
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
     const number = Math.max(0, ...this.#packBytes.keys()) + 1
-    const pack = { number, file: openSync(this.#path(number), 'wx'), bytes: 0, isClosed: false }
+    const pack = new PackWriter(number, this.#path(number))
     this.#setPackBytes(number, 0)
     this.#newest = pack
     const folder = openSync(this.#folder, 'r')
@@ -464,11 +449,8 @@ export class BlockStore {
   // --- writing --------------------------------------------------------------------------------------------------------------
 
   #add(key: string, bytes: Uint8Array): void {
-    // The block can be read before it is written. If its buffer went to another thread then, an empty block would be written.
-    markAsUntransferable(bytes.buffer)
     this.#unreadable.delete(key)
-    this.#next.blocks.set(key, bytes)
-    this.#next.bytes += HEADER_BYTES + key.length + bytes.byteLength
+    this.#next.blocks.add(key, bytes)
     this.#gather()
   }
 
@@ -497,7 +479,7 @@ export class BlockStore {
       clearTimeout(this.#timer)
       this.#timer = undefined
       const group = this.#next
-      this.#next = new Group()
+      this.#next = new Group(this.#pool)
       this.#writing = group
       // These commits relied on blocks that could not be written.
       for (const { since, reject } of group.commits) {
@@ -516,6 +498,7 @@ export class BlockStore {
         this.#lastFailure = error
         for (const { reject } of group.commits) reject(writeError(error))
       }
+      group.blocks.clear()
       const room = this.#room
       this.#room = []
       for (const resolve of room) resolve()
@@ -527,7 +510,7 @@ export class BlockStore {
     const batch: (Change | { type: 'put' | 'del'; key: Uint8Array; value?: Uint8Array; keyEncoding: 'view' })[] = []
     // Deletions come first, because a block may have been stored again after its deletion.
     for (const key of group.deleted) batch.push({ type: 'del', key: placeKey(key), keyEncoding: 'view' })
-    if (group.blocks.size > 0) {
+    if (group.bytes > 0) {
       for (const [key, value] of await this.#append(group)) {
         batch.push({ type: 'put', key: placeKey(key), value, keyEncoding: 'view' })
       }
@@ -565,32 +548,17 @@ export class BlockStore {
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
   async #append(group: Group): Promise<[key: string, place: Uint8Array][]> {
     const pack = await this.#packToWrite()
-    const start = pack.bytes
-    const { parts, places, end } = encodeRecords(group.blocks, pack.number, start)
-    try {
-      writeFully(pack.file, parts, start)
-      await syncData(pack.file)
-    } catch (error) {
-      // After a failed sync, the content of the file on disk is unknown. This pack gets no more blocks.
+    const start = await pack.append(group.blocks).catch((error: unknown) => {
       if (this.#newest === pack) this.#newest = undefined
-      try {
-        ftruncateSync(pack.file, start)
-      } catch {
-        // The bytes remain in the pack. They do no harm, because no location points to them.
-      }
-      closePack(pack)
       throw error
-    }
-    pack.bytes = end
-    this.#setPackBytes(pack.number, end)
+    })
+    this.#setPackBytes(pack.number, pack.bytes)
     group.isInPack = true
-    return places
+    return Array.from(group.blocks.places, ([key, { offset, bytes, checksum }]) => [
+      key,
+      encodePlace({ pack: pack.number, offset: start + offset, bytes, checksum })
+    ])
   }
-}
-
-function closePack(pack: Pack): void {
-  if (!pack.isClosed) closeSync(pack.file)
-  pack.isClosed = true
 }
 
 /** Earlier versions wrote some blocks without their bytes, with a valid checksum. Such a block is missing: another node must send it again. */

@@ -7,7 +7,7 @@
  * finally one `result` or `error`. `abort` asks the other thread to stop. Its response is ignored.
  */
 
-import { isMarkedAsUntransferable } from 'node:worker_threads'
+import type { IpfsBlock } from '../../ports.ts'
 import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../errors.ts'
 
 /** The maximum number of bytes of a stream that were sent but not consumed yet, and of all streams in one direction. */
@@ -16,7 +16,7 @@ const ALL_WINDOWS_BYTES = 64 * 1024 * 1024
 /** The receiver reports consumed bytes in steps of this size, so no window may be smaller. */
 const CREDIT_BYTES = 1024 * 1024
 /** A chunk is sent when it reaches this size, or at the end of the event-loop turn. */
-const CHUNK_BYTES = 512 * 1024
+const CHUNK_BYTES = 1024 * 1024
 const CHUNK_ITEMS = 512
 /** The estimated size of an item without its bytes. */
 const ITEM_BYTES = 128
@@ -139,14 +139,14 @@ class StreamSender {
 
 /**
  * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view twice, so the bytes are copied to a new buffer, which is
- * transferred. A complete buffer needs no copy, but only if the caller owns it, because it becomes unusable in this thread. The block store marks the
- * buffers that it has not written yet.
+ * transferred. A complete buffer needs no copy, but only if the caller owns it, because it becomes unusable in this thread.
  */
 function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   const bytes = item instanceof Uint8Array ? item : (item as { bytes?: unknown } | null)?.bytes
   if (!(bytes instanceof Uint8Array)) return item
   const whole = bytes.byteLength === bytes.buffer.byteLength && bytes.buffer instanceof ArrayBuffer
-  const packed = whole && owned && !isMarkedAsUntransferable(bytes.buffer) ? bytes : new Uint8Array(bytes)
+  const packed =
+    whole && (owned || (item as Partial<IpfsBlock>).isTransferable === true) ? bytes : new Uint8Array(bytes)
   transfer.push(packed.buffer as ArrayBuffer)
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
 }

@@ -46,6 +46,15 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   }
 }
 
+/** True also if the links cannot be read. A walk of the DAG then tells why. */
+export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
+  try {
+    return linksOf(cid, bytes).length > 0
+  } catch {
+    return true
+  }
+}
+
 /** Without recursion, because a malicious block can be nested deeply enough to overflow the stack. */
 function collect(root: unknown, isJson: boolean, links: CID[]): void {
   const stack: unknown[] = [root]

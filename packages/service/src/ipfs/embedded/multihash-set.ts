@@ -10,7 +10,7 @@
  * create links with any digest, and one of them could then pass for the block of another user.
  */
 
-import { createHash } from 'node:crypto'
+import { hash as hashAtOnce } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
 
 const WORDS = 4
@@ -82,7 +82,7 @@ export class NodeSet extends FingerprintSet {
 const nodeBytes = (cid: CID): Uint8Array => (cid.version === 1 ? cid.bytes : cid.toV1().bytes)
 
 function fingerprintOf(bytes: Uint8Array): Uint32Array {
-  const hash = createHash('sha256').update(bytes).digest()
+  const hash = hashAtOnce('sha256', bytes, 'buffer')
   return Uint32Array.of(hash.readUInt32LE(0), hash.readUInt32LE(4), hash.readUInt32LE(8), hash.readUInt32LE(12))
 }
 

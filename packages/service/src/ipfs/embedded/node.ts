@@ -26,6 +26,7 @@ import type { EmbeddedNodeInit } from './init.ts'
 import { assertCodecKnown, isLeafCodec } from './links.ts'
 import { NodeSet } from './multihash-set.ts'
 import { Network } from './network.ts'
+import { NewLeaves } from './new-leaves.ts'
 import { type PinLine, PinStore, pinLine } from './pin-store.ts'
 import { RepoLimit, spaceOf } from './repo-limit.ts'
 import { Scrubber } from './scrubber.ts'
@@ -59,6 +60,7 @@ export class EmbeddedNode {
   readonly #garbage: Garbage
   readonly #limit: RepoLimit
   readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
+  readonly #newLeaves = new NewLeaves()
   readonly #stopped = new AbortController()
   #network: Network | undefined
   #announcer: Announcer | undefined
@@ -243,8 +245,9 @@ export class EmbeddedNode {
       this.#garbage.touch(cid)
       let data: Uint8Array | undefined
       const isHere = this.#blocks.has(cid)
-      if (isHere && !isLeafCodec(cid)) data = this.#blocks.get(cid)
-      if (data === undefined && !(isHere && isLeafCodec(cid))) {
+      const isLeaf = isLeafCodec(cid) || this.#newLeaves.take(cid)
+      if (isHere && !isLeaf) data = this.#blocks.get(cid)
+      if (data === undefined && !(isHere && isLeaf)) {
         if (isHere) this.#logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
         data = await this.#fetch(cid, visitSignal)
         bytes += data.byteLength
@@ -355,7 +358,7 @@ export class EmbeddedNode {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     hold.blocks.add(cid)
-    await this.#store(cid, bytes)
+    if (await this.#store(cid, bytes)) this.#newLeaves.note(cid, bytes)
   }
 
   release(uploadId: number): void {
@@ -419,7 +422,8 @@ export class EmbeddedNode {
     if (inline !== undefined) return inline
     assertHashKnown(cid)
     this.#garbage.touch(cid)
-    return this.#blocks.get(cid) ?? (await this.#fetch(cid, signal))
+    // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
+    return this.#blocks.get(cid) ?? new Uint8Array(await this.#fetch(cid, signal))
   }
 
   async #fetch(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
@@ -428,8 +432,8 @@ export class EmbeddedNode {
     return data
   }
 
-  /** Stores a verified block. */
-  async #store(cid: CID, data: Uint8Array): Promise<void> {
+  /** Stores a verified block. Resolves to false if it already existed. */
+  async #store(cid: CID, data: Uint8Array): Promise<boolean> {
     const exceeds = (part: number): boolean => {
       const { bytes } = this.#blocks
       return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
@@ -456,8 +460,9 @@ export class EmbeddedNode {
     // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
     // parents.
     this.#garbage.touch(cid)
-    await this.#blocks.put(cid, data)
+    const isNew = await this.#blocks.put(cid, data)
     this.#net.exchange.stored(cid, data)
+    return isNew
   }
 
   async #collect(): Promise<void> {

@@ -1,15 +1,19 @@
 /**
- * The format of the files that contain blocks, and of the location of a block. Used by `block-store.ts`.
+ * The format of the files that contain blocks, and of the location of a block. Used by `block-store.ts`, `pack-buffer.ts` and `pack-writer.ts`.
  *
  * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
  * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.
  */
 
-import { readSync, writevSync } from 'node:fs'
+import { readSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
+/** A write that bypasses the page cache must begin and end at a multiple of this size. */
+export const PAGE_BYTES = 4096
+/** Too short for a multihash. */
+const PADDING_KEY = '\0'
 
 /** The location of a block. */
 export interface Place {
@@ -19,28 +23,22 @@ export interface Place {
   readonly checksum: number
 }
 
-/**
- * @param blocks - by `blockKey`
- * @param start - the offset in the pack at which the caller writes `parts`
- * @returns the buffers to write, the key and encoded location of each block, and the offset after the last record
- */
-export function encodeRecords(blocks: ReadonlyMap<string, Uint8Array>, pack: number, start: number) {
-  const places: [string, Uint8Array][] = []
-  const parts: Uint8Array[] = []
-  let end = start
-  for (const [key, bytes] of blocks) {
-    const checksum = crc32(bytes)
-    const header = Buffer.allocUnsafe(HEADER_BYTES + key.length)
-    header.writeUInt32LE(bytes.byteLength, 0)
-    header.write(key, HEADER_BYTES, 'latin1')
-    header.writeUInt32LE(checksum, 4)
-    header[8] = key.length
-    parts.push(header, bytes)
-    const offset = end + header.length
-    places.push([key, encodePlace({ pack, offset, bytes: bytes.byteLength, checksum })])
-    end = offset + bytes.byteLength
-  }
-  return { parts, places, end }
+/** Returns the part of a record before its bytes. @param key - the `blockKey` */
+export function encodeHeader(key: string, bytes: number, checksum: number): Uint8Array {
+  const header = Buffer.allocUnsafe(HEADER_BYTES + key.length)
+  header.writeUInt32LE(bytes, 0)
+  header.writeUInt32LE(checksum, 4)
+  header[8] = key.length
+  header.write(key, HEADER_BYTES, 'latin1')
+  return header
+}
+
+/** Returns the bytes that fill a pack from `offset` to a multiple of `PAGE_BYTES`. They are a record with a wrong checksum, so readers skip them. */
+export function paddingAt(offset: number): Uint8Array {
+  if (offset % PAGE_BYTES === 0) return new Uint8Array(0)
+  const start = offset + HEADER_BYTES + PADDING_KEY.length
+  const zeros = Buffer.alloc(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
+  return Buffer.concat([encodeHeader(PADDING_KEY, zeros.length, ~crc32(zeros) >>> 0), zeros])
 }
 
 /** Returns undefined if the bytes are damaged or missing. */
@@ -64,28 +62,6 @@ export function* recordsOf(pack: number, file: number, packBytes: number): Gener
     if (length === 0 || read < HEADER_BYTES + length || offset + bytes > packBytes) return
     yield [header.toString('latin1', HEADER_BYTES, HEADER_BYTES + length), { pack, offset, bytes, checksum }]
     start = offset + bytes
-  }
-}
-
-/** The maximum number of buffers that Linux accepts in one write. */
-const MAX_BUFFERS = 1024
-
-/** Writes all parts at the offset `start`, also if the system accepts only some bytes at a time. Does not sync. */
-export function writeFully(file: number, parts: readonly Uint8Array[], start: number): void {
-  let at = start
-  for (let first = 0; first < parts.length; first += MAX_BUFFERS) {
-    let rest = parts.slice(first, first + MAX_BUFFERS)
-    while (rest.length > 0) {
-      let written = writevSync(file, rest, at)
-      at += written
-      let whole = 0
-      while (whole < rest.length && written >= (rest[whole] as Uint8Array).byteLength) {
-        written -= (rest[whole] as Uint8Array).byteLength
-        whole++
-      }
-      rest = rest.slice(whole)
-      if (rest[0] !== undefined && written > 0) rest[0] = rest[0].subarray(written)
-    }
   }
 }
 

@@ -1,11 +1,11 @@
 /**
  * Parses the `--chunker` option of Kubo: `size-<bytes>`, `rabin`, `rabin-<average>` or `rabin-<min>-<average>-<max>`. Syntax and limits are the
- * same as in Kubo, because the chunks determine the CID. `ipfs-unixfs-importer` creates chunks of a fixed size, and `rabin.ts` the others. Called by
+ * same as in Kubo, because the chunks determine the CID. Each chunk is a copy, so its reader may free it or pass it to another thread. Called by
  * `unixfs.ts`.
  * @see https://github.com/ipfs/boxo/blob/main/chunker/parse.go for the grammar and the messages
  */
 
-import { type Chunker, fixedSize } from 'ipfs-unixfs-importer/chunker'
+import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { MAX_BLOCK_BYTES } from '../../ipfs/cids.ts'
 import { AddError } from './errors.ts'
 import { cutByContent } from './rabin.ts'
@@ -17,12 +17,12 @@ const MIN_RABIN_BYTES = 16
 
 /** @throws {AddError} `invalid-parameter` */
 export function parseChunker(text: string): Chunker {
-  if (text === '' || text === 'default') return fixedSize({ chunkSize: DEFAULT_CHUNK_BYTES })
+  if (text === '' || text === 'default') return bySize(DEFAULT_CHUNK_BYTES)
   if (text.startsWith('size-')) {
     const bytes = parseSize(text.slice('size-'.length), text)
     if (bytes === 0) throw new AddError('invalid-parameter', 'chunker size must be greater than 0')
     assertNotTooLarge(bytes)
-    return fixedSize({ chunkSize: bytes })
+    return bySize(bytes)
   }
   if (text === 'rabin' || text.startsWith('rabin-')) return parseRabin(text)
   if (text.startsWith('buzhash')) {
@@ -82,12 +82,32 @@ function assertNotTooLarge(bytes: number): void {
 }
 
 /** Yields one empty chunk for an empty file, because the library needs at least one. */
+function bySize(chunkBytes: number): Chunker {
+  return async function* chunk(content) {
+    let isEmpty = true
+    const parts: Uint8Array[] = []
+    let missing = chunkBytes
+    for await (let piece of content) {
+      while (piece.length >= missing) {
+        isEmpty = false
+        yield Buffer.concat([...parts.splice(0), piece.subarray(0, missing)])
+        piece = piece.subarray(missing)
+        missing = chunkBytes
+      }
+      if (piece.length > 0) parts.push(piece)
+      missing -= piece.length
+    }
+    if (isEmpty || parts.length > 0) yield Buffer.concat(parts)
+  }
+}
+
+/** Also yields one empty chunk for an empty file. */
 function byContent(min: number, average: number, max: number): Chunker {
   return async function* chunk(content) {
     let isEmpty = true
     for await (const piece of cutByContent(content, min, average, max)) {
       isEmpty = false
-      yield piece
+      yield new Uint8Array(piece)
     }
     if (isEmpty) yield new Uint8Array()
   }

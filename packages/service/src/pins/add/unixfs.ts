@@ -2,7 +2,7 @@
  * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/) with `ipfs-unixfs-importer`, so that the CIDs are the
  * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds three things to the library:
  *
- * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `lean` drops both.
+ * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `leaves.ts` and `lean` drop them.
  * - Correct directories. They are passed to the library one by one, children first. If it gets a whole tree, it ignores subdirectories when it decides
  *   whether to shard a directory (Kubo shards one with 8,000 subdirectories, the library does not). It also loses files if their directory
  *   comes after them in the upload.
@@ -16,6 +16,7 @@ import { hashFunctionNamed, SHA2_256 } from '../../ipfs/cids.ts'
 import type { IpfsBlock } from '../../ports.ts'
 import { parseChunker } from './chunker.ts'
 import { AddError } from './errors.ts'
+import { type LeavesInit, leaves } from './leaves.ts'
 import { Rehash } from './rehash.ts'
 
 /** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
@@ -46,6 +47,7 @@ export type PutBlock = (block: IpfsBlock) => Promise<void>
 
 export class UnixfsWriter {
   readonly #options: ImporterOptions
+  readonly #leaves: Omit<LeavesInit, 'put'>
   readonly #rehash: Rehash | undefined
 
   /** @throws {AddError} `invalid-parameter` for an unknown chunker or hash */
@@ -57,13 +59,14 @@ export class UnixfsWriter {
     this.#rehash = isDefaultHash ? undefined : new Rehash(hash)
     const isBalanced = options.layout === 'balanced'
     const layout = isBalanced ? balanced : trickle
+    // CIDv0 supports only SHA2-256. Like Kubo, this uses CIDv1 for other hashes.
+    const cidVersion = isDefaultHash ? options.cidVersion : 1
+    const leafType = isBalanced ? 'file' : 'raw'
+    this.#leaves = { cidVersion, type: options.rawLeaves ? undefined : leafType }
     this.#options = {
-      // CIDv0 supports only SHA2-256. Like Kubo, this uses CIDv1 for other hashes.
-      cidVersion: isDefaultHash ? options.cidVersion : 1,
-      rawLeaves: options.rawLeaves,
+      cidVersion,
       chunker: parseChunker(options.chunker),
       layout: lean(layout({ maxChildrenPerNode: MAX_CHILDREN })),
-      leafType: isBalanced ? 'file' : 'raw',
       reduceSingleLeafToSelf: isBalanced,
       shardSplitStrategy: 'links-bytes',
       shardSplitThresholdBytes: SHARDING_THRESHOLD_BYTES,
@@ -78,6 +81,10 @@ export class UnixfsWriter {
     return this.#last(
       importer([{ content }], this.#store(put), {
         ...this.#options,
+        bufferImporter: leaves({
+          ...this.#leaves,
+          put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
+        }),
         onProgress(event) {
           if (event.type === 'unixfs:importer:progress:file:read') onRead(Number(event.detail.bytesRead))
         }
@@ -101,12 +108,15 @@ export class UnixfsWriter {
   #store(put: PutBlock): WritableStorage {
     return {
       put: async (cid, bytes) => {
-        const made = { cid, bytes: bytes as Uint8Array }
-        const block = this.#rehash?.remake(made) ?? made
-        await put({ cid: block.cid.toString(), bytes: block.bytes, isHashed: true })
+        await put(this.#block(cid, bytes as Uint8Array))
         return cid
       }
     }
+  }
+
+  #block(cid: CID, bytes: Uint8Array): IpfsBlock {
+    const block = this.#rehash?.remake({ cid, bytes }) ?? { cid, bytes }
+    return { cid: block.cid.toString(), bytes: block.bytes, isHashed: true }
   }
 
   /** Returns the last result, which is the root. */
@@ -121,19 +131,14 @@ export class UnixfsWriter {
 type MadeNode = Awaited<ReturnType<FileLayout>>
 
 function lean(layout: FileLayout): FileLayout {
-  async function* leanLeaves(leaves: AsyncIterable<MadeNode> | Iterable<MadeNode>) {
-    for await (const leaf of leaves) yield leanNode(leaf)
-  }
-  return (leaves, reduce) => layout(leanLeaves(leaves), async (children) => leanNode(await reduce(children)))
+  return (nodes, reduce) => layout(nodes, async (children) => leanNode(await reduce(children)))
 }
 
-/** Keeps only the data that the parent needs: CID, size, and length of the file content. A single leaf is the root of its file and stays complete. */
+/** Keeps only the data that the parent needs: CID, size, and length of the file content. */
 function leanNode(node: MadeNode): MadeNode {
-  if ('single' in node && node.single === true) return node
   const { cid, size, unixfs } = node
   if (unixfs === undefined) return { cid, size }
   const fileBytes = unixfs.fileSize()
-  delete unixfs.data
   unixfs.blockSizes = [fileBytes]
   return { cid, size, unixfs }
 }

@@ -7,7 +7,7 @@ import type { CidString } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 import { inlineBytes, parseCid } from '../../ipfs/cids.ts'
 import { walkDag } from '../../ipfs/embedded/dag-walk.ts'
-import { isLeafCodec, linksOf } from '../../ipfs/embedded/links.ts'
+import { isLeafCodec, mayHaveLinks } from '../../ipfs/embedded/links.ts'
 import { MultihashSet, NodeSet } from '../../ipfs/embedded/multihash-set.ts'
 import type { AbortOptions, IpfsConnector } from '../../ports.ts'
 import { AddError } from './errors.ts'
@@ -41,14 +41,5 @@ export class UploadedDag {
       reread: read,
       signal
     })
-  }
-}
-
-/** True also if the links cannot be read. The walk then tells why. */
-function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
-  try {
-    return linksOf(cid, bytes).length > 0
-  } catch {
-    return true
   }
 }

@@ -98,6 +98,32 @@ describe('BlockStore', () => {
     assert.equal(await put(blocks[0]!), false)
   })
 
+  it('shares no memory with its callers', async () => {
+    const block = randomBlock(100_000)
+    const given = Buffer.from(block.bytes)
+    await put({ ...block, bytes: given })
+    given.fill(0)
+    store.get(CID.parse(block.cid))!.fill(0)
+    await store.commit()
+    assertHas(block)
+  })
+
+  it('does not confirm a large block of which only a part fits on the disk', {
+    skip: !existsSync(PRLIMIT)
+  }, async () => {
+    const [small, large] = [randomBlock(), randomBlock(2_000_000)]
+    await put(small)
+    await store.commit()
+    limitFileSize(1024 * 1024)
+    await put(large)
+    await assert.rejects(store.commit(), { name: 'IpfsRequestError' }).finally(() => limitFileSize('unlimited'))
+    assert.equal(has(large), false)
+    assert.equal(statSync(packs()[0]!).size, store.bytes)
+    await put(large)
+    await store.commit()
+    for (const block of [small, large]) assertHas(block)
+  })
+
   it('finds a block by its multihash, with any version and codec of the CID', async () => {
     const block = randomBlock()
     await put(block)

@@ -1,5 +1,6 @@
 /**
  * Pins and unpins random DAGs that share blocks on an embedded node, and collects garbage at the same time. As a program, it continues until it is
+ * killed.
  *
  *   churn.ts <folder> <seed>
  */
@@ -33,10 +34,12 @@ export function forest(seed: number): readonly Root[] {
   const made: { readonly block: IpfsBlock; readonly below: ReadonlySet<IpfsBlock> }[] = []
   for (let i = 0; i < 80; i++) {
     const isLeaf = i < 30
+    // Groups with one of the large leaves bypass the page cache.
+    const leafBytes = i % 15 === 0 ? 1024 * 1024 : 1
     const children = isLeaf ? [] : Array.from({ length: 1 + random() * 4 }, () => made[Math.floor(random() * i)]!)
     const block = node(
       [...new Set(children)].map((child) => child.block),
-      Buffer.alloc(isLeaf ? 1 + random() * 3000 : 8, `${seed}/${i}`)
+      Buffer.alloc(isLeaf ? leafBytes + random() * 3000 : 8, `${seed}/${i}`)
     )
     made.push({ block, below: new Set([block, ...children.flatMap(({ below }) => [...below])]) })
   }
