@@ -95,7 +95,8 @@ async function* content(clusters: readonly Peers[], size: Size): AsyncGenerator<
     what: `an added file of ${fileBytes / 1e6} MB, until all have it`,
     unit: 's',
     goal: { ratio: 3 },
-    values: await inTurns(clusters, size, ({ apis }) => {
+    // More runs, because the speed of the disk varies most.
+    values: await inTurns(clusters, { ...size, runs: 3 * size.runs }, ({ apis }) => {
       const upload = randomUpload(fileBytes)
       return secondsOf(async () => pinnedEverywhere(apis, [await addFile(apis[0]!, upload)]))
     })

@@ -12,7 +12,6 @@
 import { parseArgs } from 'node:util'
 import { printMachine } from '../support/machine.ts'
 import { median, withSpread } from '../support/statistics.ts'
-import { bareCopySeconds } from './floor.ts'
 import { startIpfsCluster } from './ipfs-cluster.ts'
 import { BEHIND_LIMIT_MS, type Figure, fullSize, type MeasureName, measures, shortSize } from './measures.ts'
 import { startQuorate, startQuorateWithKubo } from './quorate.ts'
@@ -48,9 +47,6 @@ export async function runClusterBench(
       for (const name of names) {
         for await (const figure of measures[name](clusters, size))
           table[figure.what] = rowOf(figure, clusters, start === startQuorate && !short)
-        if (name !== 'content') continue
-        const bare = (await bareCopySeconds(size.fileBytes, size.warmUps + size.runs)).slice(size.warmUps)
-        console.log(`  three bare Node processes copy the large file in ${withSpread(bare, 2)} s`)
       }
     } finally {
       console.table(table)
