@@ -2,8 +2,8 @@
  * Builds what the package `quorate` ships: the two programs, with all libraries in a few files, and the web page. `npm pack` runs this first. The
  * test runner gives another folder for the result, because the end-to-end tests use the same programs.
  *
- * Only `classic-level` stays a dependency, because it contains native code. Without the bundle, npm would install hundreds of packages, and a start would
- * read more than a thousand files.
+ * Only `classic-level` and `@node-rs/crc32` stay dependencies, because they contain native code. Without the bundle, npm would install hundreds of
+ * packages, and a start would read more than a thousand files.
  */
 
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

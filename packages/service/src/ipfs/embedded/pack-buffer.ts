@@ -5,7 +5,7 @@
  * garbage to collect.
  */
 
-import { crc32 } from 'node:zlib'
+import { checksumOf } from './checksum.ts'
 import { encodeHeader, type Place, paddingAt } from './pack-format.ts'
 import { SEGMENT_BYTES, type SegmentPool } from './segment-pool.ts'
 
@@ -26,7 +26,7 @@ export class PackBuffer {
   }
 
   add(key: string, block: Uint8Array): void {
-    const checksum = crc32(block)
+    const checksum = checksumOf(block)
     this.#append(encodeHeader(key, block.length, checksum))
     const offset = this.#bytes
     this.#append(block)

@@ -6,7 +6,7 @@
  */
 
 import { readSync } from 'node:fs'
-import { crc32 } from 'node:zlib'
+import { checksumOf } from './checksum.ts'
 
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
@@ -38,7 +38,7 @@ export function paddingAt(offset: number): Uint8Array {
   if (offset % PAGE_BYTES === 0) return new Uint8Array(0)
   const start = offset + HEADER_BYTES + PADDING_KEY.length
   const zeros = Buffer.alloc(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
-  return Buffer.concat([encodeHeader(PADDING_KEY, zeros.length, ~crc32(zeros) >>> 0), zeros])
+  return Buffer.concat([encodeHeader(PADDING_KEY, zeros.length, ~checksumOf(zeros) >>> 0), zeros])
 }
 
 /** Returns undefined if the bytes are damaged or missing. */
@@ -49,7 +49,7 @@ export function readBlock(file: number, { offset, bytes, checksum }: Place): Uin
     if (count === 0) return undefined
     at += count
   }
-  return crc32(data) === checksum ? data : undefined
+  return checksumOf(data) === checksum ? data : undefined
 }
 
 /** Yields the location of each block in a pack, damaged ones included, up to the first record that cannot be read. */

@@ -1,0 +1,27 @@
+/**
+ * Computes the CRC-32 of a block, for the packs. `@node-rs/crc32` is three times as fast as Node, but takes 6 MB, so the first large block loads it. The
+ * package is optional, because it has native code only for common systems.
+ */
+
+import { createRequire } from 'node:module'
+import { crc32 } from 'node:zlib'
+
+type Crc32 = (bytes: Uint8Array) => number
+
+const LARGE_BYTES = 64 * 1024
+
+let fastest: Crc32 | undefined
+
+export function checksumOf(bytes: Uint8Array): number {
+  if (bytes.length < LARGE_BYTES) return crc32(bytes)
+  fastest ??= loadNative() ?? crc32
+  return fastest(bytes)
+}
+
+function loadNative(): Crc32 | undefined {
+  try {
+    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32
+  } catch {
+    return undefined
+  }
+}
