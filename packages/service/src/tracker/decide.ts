@@ -4,6 +4,7 @@
  */
 
 import type { PeerIdString, Pin, PinMode } from '@quorate/client/api'
+import type { PinsetChange } from '../ports.ts'
 import { queuedOperation } from './operation.ts'
 import type { Entry } from './operation-store.ts'
 
@@ -28,27 +29,29 @@ export function covers(state: IpfsPinState, pin: Pick<Pin, 'mode'>): boolean {
   return state === 'recursive' || state === pin.mode
 }
 
-/**
- * Returns the new entry of a CID after its pin was added, changed or removed.
- * @param pin the current pin; undefined if it was removed
- * @param removed the pin that was removed
- */
-export function decideOnChange(
-  entry: Entry,
-  pin: Pin | undefined,
-  removed: Pin | undefined,
-  peerId: PeerIdString,
-  nowMs: number
-): Entry {
-  if (pin !== undefined && concerns(pin, peerId)) {
+/** The change of one pin. */
+export type PinChange = Exclude<PinsetChange, { type: 'restored' }>
+
+/** Returns one change with the effect of two successive changes of the same CID. */
+export function mergeChanges(first: PinChange | undefined, second: PinChange): PinChange {
+  if (first === undefined || second.type === 'unpin') return second
+  const before = first.type === 'pin' ? first.before : undefined
+  return { type: 'pin', pin: second.pin, ...(before && { before }) }
+}
+
+/** Returns the new entry of a CID after its pin was added, changed or removed. */
+export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdString, nowMs: number): Entry {
+  if (change.type === 'pin' && concerns(change.pin, peerId)) {
+    const { pin, before } = change
+    // A pin keeps its timestamp when it is moved between other peers or protected. The copy here must not look incomplete then.
+    const isSameRequest = before?.timestampMs === pin.timestampMs && before.mode === pin.mode
+    if (isSameRequest && concerns(before, peerId) && entry.held && entry.operation === undefined) return entry
     // Queued even if it was pinned before, because the IPFS node may have lost the pin. If not, the operation ends at once.
     return { operation: queuedOperation('pin', pin, nowMs, entry.operation), held: true }
   }
   // Unpins only CIDs that this peer has pinned for the cluster. The removed pin counts too, in case the tracker's data was lost.
-  const ours = entry.held || entry.operation !== undefined || (removed !== undefined && concerns(removed, peerId))
-  const last = pin ?? removed ?? entry.operation?.pin
-  if (!ours || last === undefined) return entry
-  return { operation: queuedOperation('unpin', last, nowMs, entry.operation), held: true }
+  const ours = entry.held || entry.operation !== undefined || (change.type === 'unpin' && concerns(change.pin, peerId))
+  return ours ? { operation: queuedOperation('unpin', change.pin, nowMs, entry.operation), held: true } : entry
 }
 
 /**

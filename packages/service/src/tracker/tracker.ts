@@ -14,7 +14,6 @@ import {
   type CidString,
   type IpfsId,
   type PeerIdString,
-  type Pin,
   type PinInfo,
   PinNotFoundError,
   type StatusCounts,
@@ -40,7 +39,7 @@ import { noteDamage, openRenewable } from '../state/renewable-store.ts'
 import { isDamage } from '../state/state-store.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
-import { concerns, covers, decideOnChange } from './decide.ts'
+import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
 import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
@@ -115,7 +114,7 @@ class DurableTracker implements LocalPinTracker {
   readonly #listings: Listings
   readonly #stopping = new AbortController()
   #parts: Parts | undefined
-  #inbox: PinsetChange[] = []
+  #inbox: PinChange[] = []
   /** Number of changes received, and number of changes written or dropped. The others are in the inbox or in the current batch. */
   #received = 0
   #drained = 0
@@ -400,12 +399,12 @@ class DurableTracker implements LocalPinTracker {
 
   async #drainBatch({ store, runner }: Parts): Promise<void> {
     await store.exclusive(async () => {
-      // Only the latest change of each CID matters, because the earlier ones were never started.
-      const latest = new Map<string, PinsetChange>()
+      // One change for each CID is enough, because the earlier ones were never started.
+      const latest = new Map<string, PinChange>()
       const changes = this.#inbox.splice(0, DRAIN_CHANGES)
       for (const change of changes) {
-        if (change.type === 'pin') latest.set(idOf(change.pin.cid), change)
-        else if (change.type === 'unpin') latest.set(idOf(change.cid), change)
+        const id = idOf(change.pin.cid)
+        latest.set(id, mergeChanges(latest.get(id), change))
       }
       try {
         await this.#write(store, runner, await this.#decide(store, latest))
@@ -433,16 +432,14 @@ class DurableTracker implements LocalPinTracker {
     clearTimeout(timer)
   }
 
-  async #decide(store: OperationStore, changes: ReadonlyMap<string, PinsetChange>): Promise<Update[]> {
+  async #decide(store: OperationStore, changes: ReadonlyMap<string, PinChange>): Promise<Update[]> {
     const ids = [...changes.keys()]
     const entries = await store.entries(ids)
     const updates: Update[] = []
     for (const [position, id] of ids.entries()) {
       const [before, change] = [entries[position], changes.get(id)]
-      if (before === undefined || change === undefined || change.type === 'restored') continue
-      const [pin, removed]: [Pin | undefined, Pin | undefined] =
-        change.type === 'pin' ? [change.pin, undefined] : [undefined, change.pin]
-      const after = decideOnChange(before, pin, removed, this.#components.peerId, this.#clock.now())
+      if (before === undefined || change === undefined) continue
+      const after = decideOnChange(before, change, this.#components.peerId, this.#clock.now())
       if (after !== before) updates.push({ id, before, after })
     }
     return updates

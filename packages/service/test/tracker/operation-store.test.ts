@@ -45,8 +45,8 @@ describe('pins that were missed and are found by a comparison', () => {
     const [older, missed, newer] = [1000, 2000, 3000].map((timestampMs, number) => testPin(number, { timestampMs }))
     const placeholder = () => assert.fail('the pin is known')
     const entries = new Map([
-      [older!, decideOnChange(none, older, undefined, 'self', 1000)],
-      [newer!, decideOnChange(none, newer, undefined, 'self', 3000)],
+      [older!, decideOnChange(none, { type: 'pin', pin: older! }, 'self', 1000)],
+      [newer!, decideOnChange(none, { type: 'pin', pin: newer! }, 'self', 3000)],
       // Found last.
       [missed!, decideOnCompare(none, missed, 'absent', 'self', 4000, placeholder)]
     ])

@@ -72,6 +72,14 @@ class Peer {
     return pin.cid
   }
 
+  change(cid: string, changes: Partial<Pin>): void {
+    const before = this.pinset.pins.get(cid)
+    assert.ok(before)
+    const pin = { ...before, ...changes }
+    this.pinset.pins.set(cid, pin)
+    this.tracker.onChange({ type: 'pin', pin, before })
+  }
+
   unpin(cid: string): void {
     const pin = this.pinset.pins.get(cid)
     assert.ok(pin)
@@ -113,6 +121,26 @@ describe('the tracker', () => {
     assert.deepEqual(await peer.all(), expected)
     for (const [cid, status] of Object.entries(expected)) assert.equal(await peer.statusOf(cid), status)
     assert.equal(await peer.statusOf(testCid(99)), 'unpinned')
+  })
+
+  it('keeps a copy pinned while its pin moves between other peers', async (t) => {
+    const peer = await Peer.start(t)
+    const cid = peer.pin(1, { allocations: ['peerA', SELF] })
+    await peer.settle()
+    peer.ipfs.hangs.add(cid)
+    peer.change(cid, { allocations: ['peerB', SELF] })
+    assert.equal(await peer.statusOf(cid), 'pinned')
+  })
+
+  it('restores a lost copy if a user pins it again just before it moves', async (t) => {
+    const peer = await Peer.start(t)
+    const cid = peer.pin(1, { allocations: ['peerA', SELF] })
+    await peer.settle()
+    peer.ipfs.pins.delete(cid)
+    peer.change(cid, { timestampMs: peer.clock.now() + 1 })
+    peer.change(cid, { allocations: ['peerB', SELF] })
+    await peer.settle()
+    assert.equal(peer.ipfs.pins.get(cid), 'recursive')
   })
 
   it('pins and unpins what was due before the clock was set back', async (t) => {
