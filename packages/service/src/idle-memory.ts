@@ -8,8 +8,11 @@ import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 
 const CHECK_INTERVAL_MS = 2000
-/** After a collection, so many checks are left out. Otherwise a peer with a little to do all the time would collect every few seconds. */
-const PAUSE_CHECKS = 14
+/**
+ * The thread must be idle at so many checks in a row, except for its first collection. A collection makes V8 discard much of its compiled code, which
+ * would slow down clients that only pause between their requests.
+ */
+const IDLE_CHECKS = 15
 /** A thread is idle if it has used less than this part of the last interval. A collection blocks it for about 50 ms. */
 const IDLE_SHARE = 0.1
 /**
@@ -27,22 +30,19 @@ export function returnMemoryWhenIdle(): () => void {
   let lastUse = performance.eventLoopUtilization()
   let lastCpuMs = cpuMs()
   let keptBytes = 0
-  let pausedChecks = 0
+  let idleChecks = 0
   const timer = setInterval(() => {
     const use = performance.eventLoopUtilization()
     const { utilization } = performance.eventLoopUtilization(use, lastUse)
     lastUse = use
     const isQuiet = cpuMs() - lastCpuMs < QUIET_PROCESS_SHARE * CHECK_INTERVAL_MS
     lastCpuMs = cpuMs()
-    if (pausedChecks > 0) {
-      pausedChecks--
-      return
-    }
-    if (!isQuiet || utilization > IDLE_SHARE || heldBytes() < keptBytes + GROWTH_BYTES) return
+    idleChecks = isQuiet && utilization <= IDLE_SHARE ? idleChecks + 1 : 0
+    if (idleChecks < (keptBytes === 0 ? 1 : IDLE_CHECKS) || heldBytes() < keptBytes + GROWTH_BYTES) return
     // Other flavors keep the pages of the young generation.
     gc({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     keptBytes = heldBytes()
-    pausedChecks = PAUSE_CHECKS
+    idleChecks = 0
   }, CHECK_INTERVAL_MS)
   timer.unref()
   return () => clearInterval(timer)

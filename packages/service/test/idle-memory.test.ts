@@ -67,6 +67,22 @@ describe('the memory of a thread', () => {
     assert.equal(used.length, 32 * 1024 * 1024)
   })
 
+  it('is not returned again during short pauses of the work', () => {
+    utilization = 0
+    mock.timers.tick(CHECK_MS)
+    const used = Buffer.alloc(32 * 1024 * 1024)
+    for (let pause = 0; pause < 3; pause++) {
+      utilization = 0.5
+      mock.timers.tick(CHECK_MS)
+      utilization = 0
+      mock.timers.tick(HALF_MINUTE_MS - CHECK_MS)
+    }
+    assert.equal(collections, 1)
+    mock.timers.tick(CHECK_MS)
+    assert.equal(collections, 2)
+    assert.equal(used.length, 32 * 1024 * 1024)
+  })
+
   it('is not returned any more after the end', () => {
     utilization = 0
     stop()

@@ -17,6 +17,13 @@ const OPTIONS = [
   // For `idle-memory.ts`.
   '--expose-gc'
 ]
+/** These take effect in a running process. An option that a version of V8 does not know would stop Node on the command line. */
+const LATE_OPTIONS = [
+  // Otherwise V8 collects all garbage after every 64 MiB of buffers, however many it keeps.
+  '--external-memory-accounted-in-global-limit',
+  // The young generation is small, so further threads cost more processor time than they save.
+  '--no-parallel-scavenge'
+]
 /** For large uploads (`docs/decisions/0038-large-files.md`). Other C libraries ignore these. */
 const GLIBC_TUNABLES = [
   // Buffers of up to 4 MiB come from the heap, which keeps 32 MiB of free memory. Otherwise each message of blocks would need new pages.
@@ -39,9 +46,7 @@ export function argvWithSmallHeap({ execPath, execArgv, argv, env }: Start): rea
 
 /** Returns if the process has restarted already, or cannot be replaced: on Windows, and under Node's permission model. */
 export function restartWithSmallHeap(): void {
-  // Without this, V8 collects all garbage after every 64 MiB of buffers, however many it keeps. An option that a version of V8 does not know
-  // would stop Node on the command line, but not here.
-  setFlagsFromString('--external-memory-accounted-in-global-limit')
+  for (const option of LATE_OPTIONS) setFlagsFromString(option)
   const argv = argvWithSmallHeap(process)
   if (argv === undefined) return
   try {
