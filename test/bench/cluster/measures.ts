@@ -70,6 +70,9 @@ const POLL_MS = 20
 /** A pin that takes longer is not waited for. */
 export const BEHIND_LIMIT_MS = 10_000
 
+/** For figures that are near their goals, and whose runs differ by a third. */
+const moreRuns = ({ warmUps, runs }: Repetitions): Repetitions => ({ warmUps, runs: 3 * runs })
+
 async function* content(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
   const { files, fileBytes } = size
   const addSmall = (api: string, query?: string) =>
@@ -95,8 +98,7 @@ async function* content(clusters: readonly Peers[], size: Size): AsyncGenerator<
     what: `an added file of ${fileBytes / 1e6} MB, until all have it`,
     unit: 's',
     goal: { ratio: 3 },
-    // More runs, because the speed of the disk varies most.
-    values: await inTurns(clusters, { ...size, runs: 3 * size.runs }, ({ apis }) => {
+    values: await inTurns(clusters, moreRuns(size), ({ apis }) => {
       const upload = randomUpload(fileBytes)
       return secondsOf(async () => pinnedEverywhere(apis, [await addFile(apis[0]!, upload)]))
     })
@@ -109,7 +111,7 @@ async function* pins(clusters: readonly Peers[], size: Size): AsyncGenerator<Fig
       what: `pins at ${peer}, ${IN_FLIGHT} requests at a time`,
       unit: '/s',
       goal: { ratio: 2 },
-      values: await inTurns(clusters, size, async ({ apis }) => {
+      values: await inTurns(clusters, moreRuns(size), async ({ apis }) => {
         const cids = absentCids(size.pins)
         return cids.length / (await secondsOf(() => pinEach(apis[at]!, cids, IN_FLIGHT)))
       })

@@ -6,13 +6,14 @@
  * too long to repeat for each block. The announcer therefore processes the key space region by region: it finds all peers of a region once,
  * then sends each peer all its records over one stream. Kubo calls this a provide sweep.
  *
- * A sweep starts every 22 hours. New pins are announced individually between sweeps. If too many wait, the next sweep starts early. A
- * restarted node continues the interrupted sweep.
+ * A sweep starts every 22 hours. New pins are announced individually, and again if that fails. If too many wait, the next sweep starts as
+ * soon as possible. A restarted node continues the interrupted sweep.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
 import type { AnnounceStatus, Logger } from '../../ports.ts'
+import { retry } from '../../retry.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { closestTo, commonPrefixBits, isWithin, keyOfMultihash, multihashNear, withBitFlipped } from './key-space.ts'
 
@@ -55,6 +56,8 @@ export interface AnnouncerInit {
   readonly replication?: number
   /** @default 22 hours */
   readonly sweepIntervalMs?: number
+  /** The pause after the first failure. It doubles with each further one. @default 5 seconds */
+  readonly firstRetryMs?: number
 }
 
 interface Content {
@@ -71,10 +74,11 @@ export class Announcer {
   readonly #components: AnnouncerComponents
   readonly #replication: number
   readonly #sweepIntervalMs: number
+  readonly #firstRetryMs: number
   readonly #stopped = new AbortController()
   readonly #slots = new Semaphore(CONCURRENT_PINS)
   #waitingPins = 0
-  /** Ends the pause before the next sweep. */
+  /** Aborted if a new pin was left out since the last sweep began. The next sweep then follows without a pause. */
   #sweepNow = new AbortController()
   /**
    * True once a lookup has found `replication` peers. Later lookups that find fewer have failed; before that, the network may simply be
@@ -88,6 +92,7 @@ export class Announcer {
     this.#components = components
     this.#replication = init.replication ?? REPLICATION
     this.#sweepIntervalMs = init.sweepIntervalMs ?? SWEEP_INTERVAL_MS
+    this.#firstRetryMs = init.firstRetryMs ?? FIRST_RETRY_MS
   }
 
   get status(): AnnounceStatus {
@@ -105,25 +110,30 @@ export class Announcer {
 
   /** Announces a new pin in the background. */
   add(multihash: Uint8Array): void {
-    if (this.#waitingPins >= MAX_WAITING_PINS) {
+    if (this.#waitingPins >= MAX_WAITING_PINS || !this.#components.dht.isReachable) {
       this.#sweepNow.abort()
       return
     }
     this.#waitingPins++
-    void this.#addOne(multihash).finally(() => this.#waitingPins--)
+    const { signal } = this.#stopped
+    retry(() => this.#addOne(multihash), { firstPauseMs: this.#firstRetryMs, longestPauseMs: LONGEST_RETRY_MS, signal })
+      // It fails only when the announcer stops.
+      .catch(() => undefined)
+      .finally(() => this.#waitingPins--)
   }
 
   async #addOne(multihash: Uint8Array): Promise<void> {
     const release = await this.#slots.acquire()
-    const signal = this.#stopped.signal
+    const { signal } = this.#stopped
     try {
-      if (signal.aborted) return
+      signal.throwIfAborted()
       const peers = await this.#closestPeers(multihash, signal)
-      await this.#announce([{ key: keyOfMultihash(multihash), multihash }], peers)
+      const announced = await this.#announce([{ key: keyOfMultihash(multihash), multihash }], peers)
+      if (announced === 0) throw new Error(`none of the ${peers.length} closest peers accepted the record`)
     } catch (error) {
-      // The next sweep announces it.
       if (!signal.aborted)
         this.#components.logger.debug({ error: (error as Error).message }, 'cannot announce a new pin yet')
+      throw error
     } finally {
       release()
     }
@@ -132,7 +142,7 @@ export class Announcer {
   /** Never rejects. */
   async #run(): Promise<void> {
     const { signal } = this.#stopped
-    let retryMs = FIRST_RETRY_MS
+    let retryMs = this.#firstRetryMs
     while (!signal.aborted) {
       try {
         const last = this.#components.loadProgress()
@@ -141,11 +151,11 @@ export class Announcer {
         if (waitMs > 0) await this.#pause(waitMs)
         if (signal.aborted) return
         await this.#sweep(last === undefined || isDone ? { startedAtMs: Date.now(), nextKey: Buffer.alloc(32) } : last)
-        retryMs = FIRST_RETRY_MS
+        retryMs = this.#firstRetryMs
       } catch (error) {
         if (signal.aborted) return
         // Logged at `info` for the first failure only.
-        const level = retryMs === FIRST_RETRY_MS ? 'info' : 'debug'
+        const level = retryMs === this.#firstRetryMs ? 'info' : 'debug'
         this.#components.logger[level]({ error: (error as Error).message }, 'cannot announce content to the DHT yet')
         await delay(retryMs, undefined, { signal }).catch(() => undefined)
         retryMs = Math.min(2 * retryMs, LONGEST_RETRY_MS)
@@ -154,7 +164,6 @@ export class Announcer {
   }
 
   async #pause(ms: number): Promise<void> {
-    this.#sweepNow = new AbortController()
     // `setTimeout` fires at once if the delay is longer than 24 days.
     await delay(Math.min(ms, this.#sweepIntervalMs), undefined, {
       signal: AbortSignal.any([this.#stopped.signal, this.#sweepNow.signal])
@@ -169,6 +178,11 @@ export class Announcer {
       )
     }
     let next: Buffer = Buffer.from(nextKey ?? Buffer.alloc(32))
+    // A sweep from the first key on includes the pins that were left out so far. It is saved first, so that a failure does not cancel it.
+    if (partOf(next) === 0) {
+      await saveProgress({ startedAtMs, nextKey: next })
+      this.#sweepNow = new AbortController()
+    }
     let count = 0
     for await (const _multihash of content()) count++
     const slices = Math.max(1, Math.ceil(count / KEYS_IN_MEMORY))
@@ -245,8 +259,8 @@ export class Announcer {
     return ids.map((id) => ({ id, key: keyOfMultihash(id.toMultihash().bytes) }))
   }
 
-  /** Sends each peer the records for which it is one of the closest peers. */
-  async #announce(contents: readonly Content[], peers: readonly Peer[]): Promise<void> {
+  /** Sends each peer the records for which it is one of the closest peers. Returns the number of records that at least one has accepted. */
+  async #announce(contents: readonly Content[], peers: readonly Peer[]): Promise<number> {
     const { signal } = this.#stopped
     const byPeer = new Map<Peer, number[]>()
     for (const [i, { key }] of contents.entries()) {
@@ -280,6 +294,7 @@ export class Announcer {
       announced: status.announced + announced,
       failed: status.failed + contents.length - announced
     }
+    return announced
   }
 }
 

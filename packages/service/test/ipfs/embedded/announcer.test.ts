@@ -32,7 +32,7 @@ async function until(what: string, condition: () => boolean | Promise<boolean>):
 
 /** A DHT that answers immediately and stores the records of each peer. */
 class SimulatedDht implements AnnouncerDht {
-  readonly isReachable = true
+  isReachable = true
   readonly peers: readonly { readonly id: PeerId; readonly key: Uint8Array }[]
   readonly records = new Map<string, Set<string>>()
   lookups = 0
@@ -68,17 +68,20 @@ class SimulatedDht implements AnnouncerDht {
 }
 
 function simulate(dht: SimulatedDht, contents: readonly Uint8Array[], progress: { saved: SweepProgress | undefined }) {
-  return new Announcer({
-    dht,
-    async *content() {
-      yield* contents
+  return new Announcer(
+    {
+      dht,
+      async *content() {
+        yield* contents
+      },
+      loadProgress: () => progress.saved,
+      saveProgress: async (saved) => {
+        progress.saved = saved
+      },
+      logger: quiet
     },
-    loadProgress: () => progress.saved,
-    saveProgress: async (saved) => {
-      progress.saved = saved
-    },
-    logger: quiet
-  })
+    { firstRetryMs: 10 }
+  )
 }
 
 describe('the announcer', { timeout: 120_000 }, () => {
@@ -126,6 +129,49 @@ describe('the announcer', { timeout: 120_000 }, () => {
     await until('it is announced', () => announcer.status.announced === 1)
     await announcer.stop()
     dht.assertHas(multihash)
+  })
+
+  it('announces a new pin when the network is back', async (t) => {
+    const dht = new SimulatedDht(100)
+    dht.failFrom = 0
+    const announcer = simulate(dht, [], { saved: { startedAtMs: Date.now(), nextKey: undefined } })
+    announcer.start()
+    t.after(() => announcer.stop())
+    const multihash = randomMultihash()
+    announcer.add(multihash)
+    await until('the lookup has failed', () => dht.lookups > 0)
+    dht.failFrom = Number.POSITIVE_INFINITY
+    await until('it is announced', () => announcer.status.announced === 1)
+    dht.assertHas(multihash)
+  })
+
+  it('announces a new pin only when other nodes can reach this one', async (t) => {
+    const dht = new SimulatedDht(100)
+    dht.isReachable = false
+    const multihash = randomMultihash()
+    const announcer = simulate(dht, [multihash], { saved: { startedAtMs: Date.now(), nextKey: undefined } })
+    announcer.start()
+    t.after(() => announcer.stop())
+    announcer.add(multihash)
+    await new Promise(setImmediate)
+    assert.equal(dht.lookups, 0)
+    dht.isReachable = true
+    await until('it is announced', () => announcer.status.announced === 1)
+  })
+
+  it('announces thousands of pins that are made during a sweep', async (t) => {
+    const dht = new SimulatedDht(20)
+    const contents = [randomMultihash()]
+    const announcer = simulate(dht, contents, { saved: undefined })
+    const addProvider = t.mock.method(dht, 'addProvider', async () => {
+      addProvider.mock.restore()
+      contents.push(...Array.from({ length: 2000 }, randomMultihash))
+      for (const multihash of contents.slice(1)) announcer.add(multihash)
+    })
+    announcer.start()
+    t.after(() => announcer.stop())
+    const isKnown = (records: ReadonlySet<string>) => records.has(textOf(contents.at(-1)!))
+    await until('the last pin is announced', () => contents.length > 1 && dht.records.values().some(isKnown))
   })
 
   it('announces content to real DHT nodes, where other nodes find it', async () => {
