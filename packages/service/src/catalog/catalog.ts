@@ -4,6 +4,7 @@
  */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { isPrivateIp } from '@libp2p/utils'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import type { Agent } from '../ports.ts'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from './types.ts'
@@ -186,9 +187,10 @@ function hostAndPort(address: string): { readonly host: string; readonly port: n
   return { host, port: Number(port) || 0 }
 }
 
-/** The first address that other machines can reach; without one, the first. */
+/** The first address that other machines can reach, a private one if possible; without one, the first. */
 function reachable(addresses: readonly string[]): string | undefined {
-  return addresses.find((address) => !isLoopback(address) && !/^fe80:/i.test(address)) ?? addresses[0]
+  const others = addresses.filter((address) => !isLoopback(address) && !/^fe80:/i.test(address))
+  return others.find((address) => isPrivateIp(address)) ?? others[0] ?? addresses[0]
 }
 
 export const isLoopback = (address: string): boolean => address.startsWith('127.') || address === '::1'

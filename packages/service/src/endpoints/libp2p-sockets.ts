@@ -12,6 +12,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { boundedYamux, StreamSocket } from '@quorate/wire'
 import { createLibp2p } from 'libp2p'
+import { announceListenAddresses } from '../network/own-addresses.ts'
 
 const HTTP_PROTOCOL = '/libp2p-http'
 const MAX_CONNECTIONS = 256
@@ -42,7 +43,7 @@ export async function listenOverLibp2p({ listen, privateKey, onSocket }: Libp2pS
       inboundConnectionThreshold: MAX_CONNECTIONS,
       maxIncomingPendingConnections: MAX_CONNECTIONS
     },
-    services: { identify: identify() }
+    services: { announceListenAddresses, identify: identify() }
   })
   await libp2p.handle(
     HTTP_PROTOCOL,

@@ -6,6 +6,7 @@
  */
 
 import { join } from 'node:path'
+import { isPrivateIp } from '@libp2p/utils'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { errorMessage } from '@quorate/wire'
@@ -235,9 +236,10 @@ const tagsOf = (
   ...(wideAreaAddresses.length === 0 ? {} : { wan: wideAreaAddresses.slice(0, 4).join() })
 })
 
-/** `172.20.20.10:9096`; the first address that is not of loopback, if there is one. */
+/** `172.20.20.10:9096`; the first address that is not of loopback, if there is one, and a private one if possible. */
 export function hostAndPort(addresses: readonly string[]): string {
-  const address = addresses.find((text) => !/^\/ip[46]\/(127\.|::1\/)/.test(text)) ?? addresses[0]
+  const others = addresses.filter((text) => !/^\/ip[46]\/(127\.|::1\/)/.test(text))
+  const address = others.find((text) => isPrivateIp(text.split('/')[2] ?? '')) ?? others[0] ?? addresses[0]
   const [, protocol, host, , port] = address?.split('/') ?? []
   if (host === undefined || port === undefined) return ''
   return protocol === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`

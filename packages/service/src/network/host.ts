@@ -29,6 +29,8 @@ import {
 import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { ConnectionLimits } from './connection-limits.ts'
+import { DialOrder } from './dial-order.ts'
+import { announceListenAddresses, without, withoutPeerId } from './own-addresses.ts'
 
 /** The DHT protocol of the cluster network. It is separate from that of IPFS. */
 const DHT_PROTOCOL = '/quorate/kad/1'
@@ -91,8 +93,6 @@ const isTcp = (address: string): boolean => {
   return names.includes('tcp') && !names.includes('ws') && !names.includes('wss')
 }
 
-const withoutPeerId = (address: Multiaddr): string => address.toString().replace(/\/p2p\/[^/]+$/, '')
-
 /**
  * Opens the host and starts listening.
  *
@@ -108,7 +108,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
     onMismatch: init.onSecretMismatch,
     answerInvited: init.answerInvited
   })
-  const hidden = new Set(init.noAnnounceMultiaddrs)
+  const dialOrder = new DialOrder(() => true)
   let ownAddresses = (): string[] => []
   try {
     const libp2p = await createLibp2p({
@@ -117,10 +117,10 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       addresses: {
         listen: init.listenMultiaddrs.filter(isTcp),
         announce: [...init.announceMultiaddrs],
-        announceFilter: (addresses) => addresses.filter((address) => !hidden.has(address.toString()))
+        announceFilter: without(init.noAnnounceMultiaddrs)
       },
       metrics: init.metrics,
-      transports: [tcp()],
+      transports: [dialOrder.watch(tcp())],
       connectionEncrypters: [fastNoise(noise())],
       streamMuxers: [boundedYamux(yamux())],
       connectionProtector: () => limits.watch(protector()),
@@ -138,6 +138,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         denyOutboundEncryptedConnection: (peer, connection) => !init.mayConnect(peer.toString(), connection.remoteAddr)
       },
       connectionManager: {
+        addressSorter: dialOrder.compare,
         dialTimeout: init.dialTimeoutMs,
         // These three limits reject the newest connection, so they are disabled. `ConnectionLimits` closes other connections instead.
         maxConnections: Number.POSITIVE_INFINITY,
@@ -148,6 +149,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       peerStore: { maxAddressAge: Number.POSITIVE_INFINITY },
       connectionMonitor: { pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
       services: {
+        announceListenAddresses,
         identify: identify(),
         // libp2p closes a connection when one ping fails for any reason, and its DHT also sends pings. By default, only one ping may run at
         // a time, so two concurrent pings would close a healthy connection.

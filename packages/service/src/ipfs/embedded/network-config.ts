@@ -15,6 +15,8 @@ import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { boundedYamux, bulkNoise, fastNoise } from '@quorate/wire'
 import type { Libp2pOptions } from 'libp2p'
+import { DialOrder } from '../../network/dial-order.ts'
+import { announceListenAddresses } from '../../network/own-addresses.ts'
 import type { EmbeddedNetwork } from './init.ts'
 
 /** The bootstrap nodes of the public network, over TCP. Their names are resolved at each dial. */
@@ -45,15 +47,17 @@ export interface HostInit {
 /** Returns options for `createLibp2p`. Loads the DHT library only for a public network. */
 export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   const isPublic = init.network === 'public'
-  const basic = { identify: identify(), ping: ping() }
+  const basic = { announceListenAddresses, identify: identify(), ping: ping() }
+  const dialOrder = new DialOrder(init.isClusterNode)
   return {
     start: false,
     privateKey: init.privateKey,
     addresses: { listen: [...init.listenMultiaddrs], appendAnnounce: [...(init.announceMultiaddrs ?? [])] },
-    transports: [tcp()],
+    transports: [dialOrder.watch(tcp())],
     connectionEncrypters: [bulkNoise(fastNoise(noise()))],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
+      addressSorter: dialOrder.compare,
       maxConnections: isPublic ? 300 : 1000,
       // The defaults (5 connections a second, 10 at once) would reject members that share an IP address.
       inboundConnectionThreshold: 100,
