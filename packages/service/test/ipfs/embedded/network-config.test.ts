@@ -25,7 +25,7 @@ const init = {
 describe('hostOptions', () => {
   it('configures a private node without a DHT and discovery, and allows it to dial only the nodes of the cluster', async () => {
     const options = await hostOptions({ ...init, network: 'private' })
-    assert.deepEqual(Object.keys(options.services ?? {}).sort(), ['identify', 'ping'])
+    assert.deepEqual(Object.keys(options.services ?? {}).sort(), ['announceListenAddresses', 'identify', 'ping'])
     assert.equal(options.peerDiscovery, undefined)
     assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr(stranger)), true)
     assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr('/ip4/127.0.0.1/tcp/4001')), true)
