@@ -110,7 +110,7 @@ export class Announcer {
 
   /** Announces a new pin in the background. */
   add(multihash: Uint8Array): void {
-    if (this.#waitingPins >= MAX_WAITING_PINS || !this.#components.dht.isReachable) {
+    if (this.#waitingPins >= MAX_WAITING_PINS) {
       this.#sweepNow.abort()
       return
     }
@@ -127,6 +127,7 @@ export class Announcer {
     const { signal } = this.#stopped
     try {
       signal.throwIfAborted()
+      this.#assertReachable()
       const peers = await this.#closestPeers(multihash, signal)
       const announced = await this.#announce([{ key: keyOfMultihash(multihash), multihash }], peers)
       if (announced === 0) throw new Error(`none of the ${peers.length} closest peers accepted the record`)
@@ -163,6 +164,13 @@ export class Announcer {
     }
   }
 
+  #assertReachable(): void {
+    if (this.#components.dht.isReachable) return
+    throw new Error(
+      'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
+    )
+  }
+
   async #pause(ms: number): Promise<void> {
     // `setTimeout` fires at once if the delay is longer than 24 days.
     await delay(Math.min(ms, this.#sweepIntervalMs), undefined, {
@@ -171,12 +179,8 @@ export class Announcer {
   }
 
   async #sweep({ startedAtMs, nextKey }: SweepProgress): Promise<void> {
-    const { content, dht, saveProgress, logger } = this.#components
-    if (!dht.isReachable) {
-      throw new Error(
-        'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
-      )
-    }
+    const { content, saveProgress, logger } = this.#components
+    this.#assertReachable()
     let next: Buffer = Buffer.from(nextKey ?? Buffer.alloc(32))
     // A sweep from the first key on includes the pins that were left out so far. It is saved first, so that a failure does not cancel it.
     if (partOf(next) === 0) {
