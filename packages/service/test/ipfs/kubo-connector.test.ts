@@ -1,7 +1,4 @@
-/**
- * Tests the Kubo connector. The suite for all connectors runs on a real daemon if `KUBO_RPC` has its RPC address, e.g.
- * `/ip4/127.0.0.1/tcp/5001`. The other tests need no daemon.
- */
+/** Tests the Kubo connector with a fake daemon. `test/e2e/kubo.e2e.ts` runs the suite for all connectors on a real one. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -14,21 +11,7 @@ import { withRoot } from '../../src/ipfs/kubo/car-batch.ts'
 import { createKuboConnector } from '../../src/ipfs/kubo/kubo-connector.ts'
 import type { Logger } from '../../src/ports.ts'
 import { collect, randomBlock, streamOf } from './blocks.ts'
-import { ipfsConnectorSuite } from './connector-suite.ts'
-import { embeddedNode, quiet } from './embedded-node.ts'
-
-const { KUBO_RPC } = process.env
-
-ipfsConnectorSuite('Kubo', {
-  skip: KUBO_RPC === undefined ? 'KUBO_RPC does not name the RPC address of a Kubo daemon' : undefined,
-  create: async () => {
-    const connector = createKuboConnector({ nodeMultiaddress: KUBO_RPC ?? '', logger: quiet })
-    await connector.start()
-    return { connector, remove: () => connector.stop() }
-  },
-  createOther: () => embeddedNode(),
-  keepsRecursivePins: true
-})
+import { quiet } from './embedded-node.ts'
 
 describe('createKuboConnector', () => {
   let server: Server | undefined

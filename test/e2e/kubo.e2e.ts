@@ -1,0 +1,23 @@
+/** The tests for all IPFS connectors, with the connector for Kubo and a real Kubo. */
+
+import { createKuboConnector } from '../../packages/service/src/ipfs/kubo/kubo-connector.ts'
+import { ipfsConnectorSuite } from '../../packages/service/test/ipfs/connector-suite.ts'
+import { embeddedNode, quiet } from '../../packages/service/test/ipfs/embedded-node.ts'
+import { Kubo, withoutKubo } from './support/kubo.ts'
+
+ipfsConnectorSuite('Kubo', {
+  skip: withoutKubo || undefined,
+  create: async () => {
+    const kubo = await Kubo.init()
+    try {
+      const connector = createKuboConnector({ nodeMultiaddress: (await kubo.start()).api, logger: quiet })
+      await connector.start()
+      return { connector, remove: () => connector.stop().finally(() => kubo.remove()) }
+    } catch (error) {
+      await kubo.remove()
+      throw error
+    }
+  },
+  createOther: () => embeddedNode(),
+  keepsRecursivePins: true
+})
