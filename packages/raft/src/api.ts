@@ -107,6 +107,11 @@ export interface RaftEvents {
   halt: { reason: string }
 }
 
+export interface ProposeOptions extends AbortOptions {
+  /** Appends the commands even if the disk is full, out of its reserve. For the few commands that free space. @default false */
+  readonly usesReserve?: boolean
+}
+
 /** A running node. After `halt` or `close` it refuses all requests; `status` and `metrics` still return its last state. */
 export interface Raft<Result> {
   /** As in its `RaftInit`. */
@@ -119,12 +124,12 @@ export interface Raft<Result> {
    * @throws {ProposalLostError} when it was appended and replaced by another leader's entry: it will never be applied
    * @throws {OutcomeUnknownError} when the signal aborts, or the node stops, before the outcome is known, or is not all of one kind
    */
-  propose(command: Uint8Array, options?: AbortOptions): Promise<Committed<Result>>
+  propose(command: Uint8Array, options?: ProposeOptions): Promise<Committed<Result>>
   /**
    * Appends several commands at once, all or none, at most 64 MiB. Resolves with the results in order when the last one is applied. If the leader
    * fails in between, some of them may be committed and others not; the call then rejects with `OutcomeUnknownError`. Errors as of `propose`.
    */
-  proposeMany(commands: readonly Uint8Array[], options?: AbortOptions): Promise<readonly Committed<Result>[]>
+  proposeMany(commands: readonly Uint8Array[], options?: ProposeOptions): Promise<readonly Committed<Result>[]>
   /**
    * Resolves once the local state includes every write acknowledged before the call. Works on any node (ReadIndex).
    *

@@ -16,7 +16,7 @@
  */
 
 import { errorMessage } from '@quorate/wire'
-import type { AbortOptions, Committed, Raft, RaftComponents, RaftEvents, RaftInit } from '../api.ts'
+import type { AbortOptions, Committed, ProposeOptions, Raft, RaftComponents, RaftEvents, RaftInit } from '../api.ts'
 import { membersOf } from '../core/members.ts'
 import type { Message } from '../core/messages.ts'
 import { defaultCoreOptions } from '../core/options.ts'
@@ -143,15 +143,15 @@ class Driver<Result> implements Raft<Result> {
 
   // --- what the application asks for ------------------------------------------------------------------------------------------
 
-  async propose(command: Uint8Array, options: AbortOptions = {}): Promise<Committed<Result>> {
+  async propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Committed<Result>> {
     const [committed] = await this.proposeMany([command], options)
     return committed!
   }
 
-  proposeMany(commands: readonly Uint8Array[], options: AbortOptions = {}): Promise<readonly Committed<Result>[]> {
+  proposeMany(commands: readonly Uint8Array[], options: ProposeOptions = {}): Promise<readonly Committed<Result>[]> {
     if (this.#stopped !== undefined) return Promise.reject(new ProposalRefusedError('stopped', this.#stopped))
-    // The remaining space is needed for entries of other leaders, votes and compaction.
-    if (this.#space === 'none') {
+    // The remaining space is needed for entries of other leaders, votes, compaction, and commands that free space.
+    if (this.#space === 'none' && options.usesReserve !== true) {
       return Promise.reject(new ProposalRefusedError('disk-full', 'the disk of this node is nearly full'))
     }
     return this.#parts.proposals.add(commands, options.signal)

@@ -17,7 +17,7 @@ import type {
   StateSnapshot,
   Transport
 } from '../ports.ts'
-import { StorageFailedError } from '../storage/errors.ts'
+import { isSystemFailure, StorageFailedError } from '../storage/errors.ts'
 import { delay } from './clock.ts'
 
 /** The most bytes of a snapshot in flight to this node. More would delay consensus messages. */
@@ -54,8 +54,8 @@ export async function* storedChunks(store: SnapshotStore, manifest: SnapshotMani
 }
 
 /**
- * Replaces the state by a stored snapshot. If the snapshot cannot be restored, it is deleted, so that the next start does not use it either. The
- * state is then unchanged.
+ * Replaces the state by a stored snapshot. If the snapshot cannot be restored, the state is unchanged. The snapshot is then deleted, so that
+ * the next start does not use it either, unless the system has failed and the snapshot may be sound.
  *
  * @throws the error of the state machine
  */
@@ -67,7 +67,7 @@ export async function restoreFrom(
   try {
     await stateMachine.restore(manifest.base.index, storedChunks(store, manifest))
   } catch (error) {
-    await store.discard?.(manifest)
+    if (!isSystemFailure(error)) await store.discard?.(manifest)
     throw error
   }
 }

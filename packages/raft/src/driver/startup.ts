@@ -14,6 +14,7 @@ import { defaultCoreOptions } from '../core/options.ts'
 import type { ClusterConfig, HardState, Index, LogBase } from '../core/types.ts'
 import { QuarantineNeededError, RaftStartError } from '../errors.ts'
 import type { LoadedLog, SnapshotManifest } from '../ports.ts'
+import { isSystemFailure } from '../storage/errors.ts'
 import { configInForce, type Log, logHolds } from '../storage/stored-log.ts'
 import { Connection } from './connection.ts'
 import { Healing } from './healing.ts'
@@ -124,7 +125,7 @@ async function restored(components: RaftComponents<unknown>, snapshot: SnapshotM
     await restoreFrom(snapshots, snapshot, stateMachine)
     return true
   } catch (error) {
-    if (snapshots.discard === undefined) throw error
+    if (snapshots.discard === undefined || isSystemFailure(error)) throw error
     logger?.warn(`The snapshot at ${snapshot.base.index} cannot be restored and was deleted: ${errorMessage(error)}`)
     return false
   }

@@ -10,6 +10,7 @@ import { randomBytes } from 'node:crypto'
 import type { Index, Term } from '../core/types.ts'
 import type { NodeStart } from '../ports.ts'
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts'
+import { openDiskReserve } from './disk-reserve.ts'
 import { type FileSystem, nodeFileSystem, writeFileAtomically } from './file-system.ts'
 
 const BOOT_FILE = 'boot.json'
@@ -28,7 +29,7 @@ export interface DiskPosition {
 }
 
 /**
- * Counts this start, durably.
+ * Counts this start, durably. If the disk is full, the space comes from the ballast file of the log.
  *
  * @param folder - the folder of the log; must exist
  * @returns the counted start, or a text that says why the log is older than its counter. In that case nothing was changed.
@@ -44,7 +45,10 @@ export async function countBoot(
     return `its term on disk is ${term}, and it was ${counted.term} when the node was started last: the log was lost, or put back to an older copy`
   }
   const boot = (counted?.boot ?? 0) + 1
-  await writeFileAtomically(fileSystem, folder, BOOT_FILE, encodeCheckedJson({ boot, term }))
+  const content = encodeCheckedJson({ boot, term })
+  await openDiskReserve({ folder, fileSystem }).spend(content.length, () =>
+    writeFileAtomically(fileSystem, folder, BOOT_FILE, content)
+  )
   return { boot, bootId: randomBytes(8).toString('hex'), term, lastIndex }
 }
 

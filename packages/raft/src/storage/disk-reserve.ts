@@ -1,10 +1,12 @@
 /**
- * Reserves disk space for writes that must not fail: a ballast file beside the log, which is deleted when a write finds the disk full, or shortly
- * before. It also watches the free space. `segment-log.ts` asks for the ballast to be deleted. The driver learns how much space there is; without any
- * to spare, it refuses proposals and hands leadership over. Once there is space again, the ballast is written again and normal work resumes.
+ * Reserves disk space for writes that must not fail, in a ballast file, and watches the free space. The driver learns how much space there is; without
+ * any to spare, it refuses proposals and hands leadership over.
+ *
+ * The program that has filled the disk usually takes all space that becomes free. So `spend` frees only as much as one write needs, just before that
+ * write, and takes the rest back right after it. Once the disk has space again, the ballast grows to its full size and normal work resumes.
  *
  * The ballast is random bytes, because a file system that compresses would store zeros in almost no space. It is not synced: a ballast that a crash
- * cut short is written again.
+ * cut short is completed.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -21,16 +23,27 @@ const LARGEST_BALLAST_BYTES = 64 * 1024 * 1024
 const VOLUME_PART = 16
 const STEP_BYTES = 1024 * 1024
 const DEFAULT_INTERVAL_MS = 1000
-/** If less than this part of the reserve is free, the ballast file is deleted at once, not only when a write fails. */
+/** The ballast grows only while this part of the reserve stays free. See also `releasesEarly`. */
 const RELEASE_PART = 0.25
+/** A write needs this much beside its bytes, because files have whole blocks, and the file system has its own records. */
+const MARGIN_BYTES = 32 * 1024
+/** A write gets space from the ballast if less than this would be free after it. */
+const TIGHT_BYTES = 1024 * 1024
+/** If the last check found this much more than a write needs, the write begins without another check. */
+const PLENTY_BYTES = 64 * 1024 * 1024
 /** After the space ran out, this many times the reserve must be free before it counts as available again. */
 const RELIEF = 1.25
 
 export interface DiskReserveInit {
-  /** The folder of the log. */
+  /** The folder of the log, or of the other files that the reserve is for. */
   readonly folder: string
   /** Size of the ballast file, and of the space that should stay free beside it, in bytes. @default 64 MiB, or a sixteenth of a smaller volume */
   readonly ballastBytes?: number
+  /**
+   * Whether the ballast file is deleted when the disk is nearly full. This helps writers that do not call `spend`, but any program may take the space.
+   * @default true
+   */
+  readonly releasesEarly?: boolean
   /** Time between two checks of the free space. @default 1000 */
   readonly intervalMs?: number
   /** @default timers of Node that do not keep the process alive */
@@ -40,13 +53,26 @@ export interface DiskReserveInit {
   readonly logger?: RaftLogger
 }
 
+export interface SpendOptions {
+  /** If the reserve is used up, tries again after each check of the free space, until the reserve is stopped. @default false */
+  readonly waits?: boolean
+}
+
 export interface DiskReserve extends DiskWatch {
+  /**
+   * Calls `write`, with space from the ballast file if the disk is full. Also works before `start` and after `stop`, but does not wait then.
+   *
+   * @param bytes - about how much space `write` needs
+   * @param write - is called again if it fails because the disk is full, so it must undo or repeat what it has begun
+   * @throws the error of `write`: that the disk is full only if the reserve is used up
+   */
+  spend<T>(bytes: number, write: () => Promise<T>, options?: SpendOptions): Promise<T>
   /** Deletes the ballast file, because the disk is full. @returns whether there was one */
   release(): Promise<boolean>
 }
 
 /**
- * Creates the reserve for the volume of `folder`. It does nothing until the node starts it.
+ * Creates the reserve for the volume of `folder`. It creates its file when the node starts it.
  *
  * @example
  * const disk = openDiskReserve({ folder })
@@ -62,7 +88,13 @@ class Reserve implements DiskReserve {
   readonly #fileSystem: FileSystem
   #onSpace: (space: SpaceLeft) => void = () => {}
   #space: SpaceLeft = 'enough'
-  #stopped = false
+  /** The free space at the last check. */
+  #freeBytes = 0
+  /** The number of running writes that have space from the ballast. */
+  #loans = 0
+  #state: 'new' | 'started' | 'stopped' = 'new'
+  /** Resolves after the next check, or at `stop`. */
+  #checked = Promise.withResolvers<void>()
   #cancel: (() => void) | undefined
   /** Checks, creation and deletion run one after the other. */
   #turn: Promise<unknown> = Promise.resolve()
@@ -75,8 +107,42 @@ class Reserve implements DiskReserve {
 
   start(onSpace: (space: SpaceLeft) => void): void {
     this.#onSpace = onSpace
+    if (this.#state === 'new') this.#state = 'started'
     onSpace(this.#space)
     this.#watch(0)
+  }
+
+  async spend<T>(bytes: number, write: () => Promise<T>, { waits = false }: SpendOptions = {}): Promise<T> {
+    let wanted = bytes + MARGIN_BYTES
+    let isTight = this.#freeBytes < wanted + PLENTY_BYTES && (await this.#readFree()) < wanted + TIGHT_BYTES
+    for (let hasWaited = false; ; isTight = true) {
+      const lent = isTight ? await this.#alone(() => this.#lend(wanted)) : 0
+      let failure: unknown
+      let regained = 0
+      try {
+        return await write()
+      } catch (error) {
+        if (!isDiskFull(error)) throw error
+        failure = error
+      } finally {
+        if (lent > 0) regained = await this.#alone(() => this.#takeBack(lent))
+      }
+      this.#freeBytes = 0
+      this.#tell('none')
+      if (!isTight) continue
+      if (lent === wanted) {
+        // If the space is still there, it was too little. Otherwise another program was faster.
+        if (regained > lent / 2) wanted *= 2
+        continue
+      }
+      if (!waits || this.#state !== 'started') throw failure
+      if (!hasWaited)
+        this.#init.logger?.error(
+          `The disk of ${this.#init.folder} is full and its reserve is used up: a write waits for space`
+        )
+      hasWaited = true
+      await this.#checked.promise
+    }
   }
 
   release(): Promise<boolean> {
@@ -84,42 +150,73 @@ class Reserve implements DiskReserve {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
+    this.#state = 'stopped'
+    this.#checked.resolve()
     this.#cancel?.()
     await this.#turn
   }
 
   #watch(delayMs: number): void {
-    if (this.#stopped) return
+    if (this.#state === 'stopped') return
     const { clock = systemTimers, intervalMs = DEFAULT_INTERVAL_MS } = this.#init
     this.#cancel = clock.after(delayMs, () => {
       void this.#alone(() => this.#look())
         .catch((error: unknown) =>
           this.#init.logger?.warn(`Could not read the free disk space: ${errorMessage(error)}`)
         )
-        .finally(() => this.#watch(intervalMs))
+        .finally(() => {
+          this.#checked.resolve()
+          this.#checked = Promise.withResolvers()
+          this.#watch(intervalMs)
+        })
     })
   }
 
+  /** Infinity if it is unknown, because a write must not fail for that reason. */
+  async #readFree(): Promise<number> {
+    const volume = await this.#fileSystem.space?.(this.#init.folder).catch(() => undefined)
+    return volume?.freeBytes ?? Number.POSITIVE_INFINITY
+  }
+
   async #look(): Promise<void> {
+    // The space that is free now belongs to a write.
+    if (this.#loans > 0) return
     const volume = await this.#fileSystem.space?.(this.#init.folder)
     const part = volume === undefined ? LARGEST_BALLAST_BYTES : Math.floor(volume.totalBytes / VOLUME_PART)
-    const reserve = this.#init.ballastBytes ?? Math.min(LARGEST_BALLAST_BYTES, part)
-    let freeBytes = volume?.freeBytes ?? Number.POSITIVE_INFINITY
-    if ((await this.#fileSystem.size(this.#path)) !== reserve) {
-      if (freeBytes < 2 * reserve || !(await this.#make(reserve))) {
-        this.#tell('none')
-        return
-      }
-      freeBytes -= reserve
-    }
-    if (freeBytes < RELEASE_PART * reserve) {
-      // Other files on the volume, such as the state, cannot ask for the space.
+    const { ballastBytes: reserve = Math.min(LARGEST_BALLAST_BYTES, part), releasesEarly = true } = this.#init
+    this.#freeBytes = volume?.freeBytes ?? Number.POSITIVE_INFINITY
+    let missing = reserve - ((await this.#fileSystem.size(this.#path)) ?? 0)
+    const spare = Math.floor(this.#freeBytes - RELEASE_PART * reserve)
+    if (spare < 0 && releasesEarly) {
       await this.#giveUp()
       return
     }
+    if (missing < 0) await this.#shrink(-missing)
+    else if (missing > 0 && spare > 0) {
+      const grown = await this.#grow(Math.min(missing, spare))
+      missing -= grown
+      this.#freeBytes -= grown
+    }
     const least = this.#space === 'none' ? RELIEF * reserve : reserve
-    this.#tell(freeBytes < least ? 'none' : freeBytes < 2 * reserve ? 'low' : 'enough')
+    this.#tell(missing > 0 || this.#freeBytes < least ? 'none' : this.#freeBytes < 2 * reserve ? 'low' : 'enough')
+  }
+
+  /** @returns how many bytes became free */
+  async #lend(bytes: number): Promise<number> {
+    const lent = await this.#shrink(bytes).catch((error: unknown) => this.#cannot('use', error))
+    if (lent > 0) this.#loans++
+    return lent
+  }
+
+  /** @returns how many bytes were still free */
+  #takeBack(lent: number): Promise<number> {
+    this.#loans--
+    return this.#grow(lent).catch((error: unknown) => this.#cannot('refill', error))
+  }
+
+  #cannot(what: string, error: unknown): 0 {
+    this.#init.logger?.warn(`Could not ${what} the reserve ${this.#path}: ${errorMessage(error)}`)
+    return 0
   }
 
   /** @returns whether there was a ballast file */
@@ -131,31 +228,43 @@ class Reserve implements DiskReserve {
     return bytes > 0
   }
 
-  /** @returns whether there was enough space */
-  async #make(bytes: number): Promise<boolean> {
-    await this.#fileSystem.remove(this.#path)
+  /** @returns by how many bytes the file became shorter */
+  async #shrink(bytes: number): Promise<number> {
+    const size = (await this.#fileSystem.size(this.#path)) ?? 0
+    if (size === 0) return 0
+    const file = await this.#fileSystem.open(this.#path, 'update', false)
+    try {
+      await file.truncate(Math.max(0, size - bytes))
+    } finally {
+      await file.close()
+    }
+    return Math.min(size, bytes)
+  }
+
+  /** Stops when the disk is full. @returns by how many bytes the file became longer */
+  async #grow(bytes: number): Promise<number> {
+    const found = await this.#fileSystem.size(this.#path)
+    const size = found ?? 0
     const step = randomBytes(Math.min(STEP_BYTES, bytes))
     try {
-      const file = await this.#fileSystem.open(this.#path, 'create', false)
+      const file = await this.#fileSystem.open(this.#path, found === undefined ? 'create' : 'update', false)
       try {
-        for (let at = 0; at < bytes && !this.#stopped; at += step.length) {
-          await file.write([step.subarray(0, Math.min(step.length, bytes - at))], at)
+        for (let at = 0; at < bytes; at += step.length) {
+          await file.write([step.subarray(0, Math.min(step.length, bytes - at))], size + at)
         }
       } finally {
         await file.close()
       }
-      return true
     } catch (error) {
-      await this.#fileSystem.remove(this.#path)
-      if (isDiskFull(error)) return false
-      throw error
+      if (!isDiskFull(error)) throw error
     }
+    return ((await this.#fileSystem.size(this.#path)) ?? 0) - size
   }
 
   #tell(space: SpaceLeft): void {
     if (space === this.#space) return
     this.#space = space
-    this.#init.logger?.warn(`Space left on the disk of the log: ${space}`)
+    this.#init.logger?.warn(`Space left on the disk of ${this.#init.folder}: ${space}`)
     this.#onSpace(space)
   }
 

@@ -54,6 +54,17 @@ export class StorageFailedError extends Error {
 export function isDiskFull(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     if ('code' in at && (at.code === 'ENOSPC' || at.code === 'EDQUOT')) return true
+    // Native code, such as LevelDB, may have only the message of the system.
+    if (/: (no space left on device|dis[ck] quota exceeded|there is not enough space on the disk)/i.test(at.message))
+      return true
+  }
+  return false
+}
+
+/** Whether the system has refused or failed a call, for example for lack of file descriptors. Such an error says nothing about the content of a file. */
+export function isSystemFailure(error: unknown): boolean {
+  for (let at = error; at instanceof Error; at = at.cause) {
+    if (at.name === 'StorageFailedError' || ('code' in at && /^E[A-Z]+$/.test(String(at.code)))) return true
   }
   return false
 }

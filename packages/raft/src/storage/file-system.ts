@@ -5,14 +5,16 @@
  * What survives a power cut: a write, if the file was opened `durable` or after `sync`; a name (of a file created, renamed or removed) after
  * `syncFolder` of its folder. Syncing a file does not make its name durable. Unsynced writes may reach the disk in any order, in part, or not at all.
  *
- * Durable files use O_DSYNC, which takes one trip through the thread pool for a commit instead of two. Measured on ext4 and NVMe with one record of
- * 280 bytes per commit: 5,300 commits/s, against 4,900 with write and fdatasync.
+ * On Linux, durable files use O_DSYNC, which takes one trip through the thread pool for a commit instead of two. Measured on ext4 and NVMe with one record of
+ * 280 bytes per commit: 5,300 commits/s, against 4,900 with write and fdatasync. Other systems sync after each write: Windows has no O_DSYNC, and on
+ * macOS it leaves the data in the cache of the drive, which Node's `datasync` flushes.
  */
 
 import * as fs from 'node:fs'
 import * as fsp from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { StorageFailedError } from './errors.ts'
+import { type DiskSpace, type OperatingSystem, spaceOf, syncFolder, thisSystem } from './operating-system.ts'
 
 /** A file open for writing. One call at a time. */
 export interface WritableFile {
@@ -50,7 +52,7 @@ export interface FileSystem {
   removeFolder(path: string): Promise<void>
   syncFolder(path: string): Promise<void>
   /** Size and free space of the volume of a folder, in bytes, as available to this process; undefined if unknown. */
-  space?(path: string): Promise<{ readonly freeBytes: number; readonly totalBytes: number } | undefined>
+  space?(path: string): Promise<DiskSpace | undefined>
 }
 
 const isMissing = (error: unknown): boolean =>
@@ -117,11 +119,10 @@ function skipBytes(buffers: readonly Uint8Array[], count: number): readonly Uint
   return [buffers[first]!.subarray(left), ...buffers.slice(first + 1)]
 }
 
-const openFlags = (mode: OpenMode, durable: boolean): number =>
+const openFlags = (mode: OpenMode, kernelSyncs: boolean): number =>
   fs.constants.O_RDWR |
   (mode === 'create' ? fs.constants.O_CREAT | fs.constants.O_EXCL : 0) |
-  // Windows has neither O_DSYNC nor O_SYNC. There `nodeFileSystem` syncs after each write instead.
-  (durable ? (fs.constants.O_DSYNC ?? 0) : 0)
+  (kernelSyncs ? fs.constants.O_DSYNC : 0)
 
 /** Syncs after every write, for platforms on which the kernel cannot do it. */
 class SyncingFile extends NodeWritableFile {
@@ -131,25 +132,14 @@ class SyncingFile extends NodeWritableFile {
   }
 }
 
-async function makeFolder(path: string): Promise<void> {
+async function makeFolder(path: string, system: OperatingSystem): Promise<void> {
   const made = await fsp.mkdir(path, { recursive: true, mode: 0o700 })
   // Each new name is stored in its parent folder, so a crash could lose the whole branch. The last folder is synced even if it existed, because the
   // process that created it may have died before its sync.
   const top = made === undefined ? resolve(path) : resolve(made)
   for (let folder = resolve(path); ; folder = dirname(folder)) {
-    await syncFolder(dirname(folder))
+    await syncFolder(dirname(folder), system)
     if (folder === top || folder === dirname(folder)) return
-  }
-}
-
-async function syncFolder(path: string): Promise<void> {
-  // Windows cannot open folders, and its file systems journal names on their own.
-  if (process.platform === 'win32') return
-  const handle = await fsp.open(path, fs.constants.O_RDONLY)
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
   }
 }
 
@@ -185,9 +175,8 @@ async function readAt(path: string, position: number, bytes: number): Promise<Ui
   }
 }
 
-/** The file system of the machine. */
-export const nodeFileSystem: FileSystem = {
-  makeFolder,
+export const fileSystemOf = (system: OperatingSystem): FileSystem => ({
+  makeFolder: (path) => makeFolder(path, system),
   list: async (path) => (await unlessMissing(fsp.readdir(path)))?.sort(),
   readFile: (path) =>
     unlessMissing(
@@ -199,19 +188,19 @@ export const nodeFileSystem: FileSystem = {
   readAt,
   size: async (path) => (await unlessMissing(fsp.stat(path)))?.size,
   async open(path, mode, durable) {
-    const handle = await fsp.open(path, openFlags(mode, durable), 0o600)
-    return durable && fs.constants.O_DSYNC === undefined ? new SyncingFile(handle) : new NodeWritableFile(handle)
+    const kernelSyncs = durable && system.platform === 'linux'
+    const handle = await system.open(path, openFlags(mode, kernelSyncs), 0o600)
+    return durable && !kernelSyncs ? new SyncingFile(handle) : new NodeWritableFile(handle)
   },
   rename: (from, to) => fsp.rename(from, to),
   remove: async (path) => void (await unlessMissing(fsp.unlink(path))),
   removeFolder: async (path) => void (await unlessMissing(fsp.rmdir(path))),
-  syncFolder,
-  async space(path) {
-    const { bavail, blocks, bsize } = (await unlessMissing(fsp.statfs(path))) ?? { bavail: 0, blocks: 0, bsize: 0 }
-    // Some network file systems do not report this.
-    return blocks === 0 ? undefined : { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
-  }
-}
+  syncFolder: (path) => syncFolder(path, system),
+  space: (path) => unlessMissing((async () => spaceOf(path, system))())
+})
+
+/** The file system of the machine. */
+export const nodeFileSystem: FileSystem = fileSystemOf(thisSystem)
 
 /**
  * Writes a small file so that after a crash it has either the old content or the new: writes under a temporary name, syncs, renames, syncs the

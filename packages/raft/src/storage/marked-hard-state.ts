@@ -15,6 +15,8 @@ export interface MarkedHardStateInit {
   /** How far the mark may lag behind the commits, in milliseconds. Infinity: it is written only together with other changes. */
   readonly markDelayMs: number
   readonly clock: Pick<Clock, 'after'>
+  /** Repeats a write if the disk is full. A file system that never overwrites a block needs space for each change. */
+  readonly withRoom: <T>(write: () => Promise<T>) => Promise<T>
   /** The current durable end of the log; undefined to keep the present mark, because it proves a fault. */
   readonly currentMark: () => Omit<DurableMark, 'closed'> | undefined
   /** The error after which nothing may be written any more, if there is one. */
@@ -67,7 +69,7 @@ export class MarkedHardState {
    */
   async create(hardState: HardState): Promise<void> {
     const { fileSystem, folder, seed } = this.#init
-    this.#file = await HardStateFile.create(fileSystem, folder, seed, hardState)
+    this.#file = await this.#init.withRoom(() => HardStateFile.create(fileSystem, folder, seed, hardState))
   }
 
   /**
@@ -85,10 +87,10 @@ export class MarkedHardState {
       const value = next ?? this.#value
       const current = this.#init.currentMark()
       const mark = current === undefined ? this.#mark : { ...current, closed }
-      const { second } = await this.#file!.write(value, mark)
+      const { second } = await this.#init.withRoom(() => this.#file!.write(value, mark))
       return async () => {
         try {
-          await second()
+          await this.#init.withRoom(second)
           this.#value = value
           this.#mark = mark
         } catch (error) {

@@ -21,8 +21,8 @@
  *   disk. Before `load` returns, it writes everything after the mark again in place, with the same bytes, and syncs it. It cuts off an incomplete
  *   last frame. New frames always go to a new segment.
  *
- * **A damaged log** is not changed, except for the vote, until `replace` writes a whole one (`driver/repair.ts`). **A full disk** costs the ballast
- *   file (`disk-reserve.ts`), and no commit.
+ * **A damaged log** is not changed, except for the vote, until `replace` writes a whole one (`driver/repair.ts`). **A full disk** costs a part of the
+ *   ballast file (`disk-reserve.ts`), and no commit. If that is used up, the write waits for space.
  */
 
 import { randomInt } from 'node:crypto'
@@ -69,7 +69,7 @@ export interface SegmentLogInit {
   /** @default the file system of the machine */
   readonly fileSystem?: FileSystem
   /** Frees space when the disk is full, so that the write can be repeated. @default none: a full disk ends the log */
-  readonly reserve?: Pick<DiskReserve, 'release'>
+  readonly reserve?: Pick<DiskReserve, 'release'> & Partial<Pick<DiskReserve, 'spend'>>
   /** Draws the nonce of each segment, unsigned 32 bit. @default an unpredictable generator */
   readonly nonce?: () => number
 }
@@ -121,7 +121,7 @@ class SegmentLog implements LogStorage {
   readonly #segmentBytes: number
   readonly #seed: number
   readonly #fileSystem: FileSystem
-  readonly #reserve: Pick<DiskReserve, 'release'> | undefined
+  readonly #reserve: SegmentLogInit['reserve']
   readonly #nonce: () => number
 
   /** `faulty`: loaded with faults. `failed` and `closed` are final. */
@@ -161,6 +161,7 @@ class SegmentLog implements LogStorage {
       seed: this.#seed,
       markDelayMs: init.markDelayMs ?? DEFAULT_MARK_DELAY_MS,
       clock: init.clock ?? systemTimers,
+      withRoom: (write) => this.#withRoom(0, write),
       currentMark: () => this.#currentMark(),
       failure: () => (this.#state === 'failed' ? { error: this.#failure } : undefined),
       onFailed: (error) => this.#fail(error)
@@ -178,7 +179,7 @@ class SegmentLog implements LogStorage {
       if (stored instanceof LogUnusableError) return this.#loadPieces(stored)
       this.#take(stored)
       const sound = stored.faults.length === 0
-      if (sound) await this.#settle(stored)
+      if (sound) await this.#withRoom(0, () => this.#settle(stored))
       this.#state = sound ? 'open' : 'faulty'
       if (stored.hardState !== undefined) await this.#hardState.open(stored.hardState)
       const { base, entries, faults, remains } = stored
@@ -282,22 +283,27 @@ class SegmentLog implements LogStorage {
   }
 
   /**
-   * Writes one commit. If the disk is full, frees space and writes once more. This does not repeat a failed sync: the incomplete data is cut off,
+   * Writes one commit. If the disk is full, frees space and writes again. This does not repeat a failed sync: the incomplete data is cut off,
    * durably, and the whole commit goes to a new segment.
    */
   async #writeFrame(cutAfter: Index, entries: readonly Entry[]): Promise<void> {
-    try {
+    let isRepeated = false
+    await this.#withRoom(bodyBytesOf(entries), async () => {
+      if (isRepeated) await this.#takeBack()
+      isRepeated = true
       await this.#tryFrame(cutAfter, entries)
-    } catch (error) {
-      if (!(await this.#makeRoom(error))) throw error
-      await this.#takeBack()
-      await this.#tryFrame(cutAfter, entries)
-    }
+    })
   }
 
-  /** @returns whether the disk was full, and now has space again */
-  async #makeRoom(error: unknown): Promise<boolean> {
-    return isDiskFull(error) && this.#reserve !== undefined && (await this.#reserve.release())
+  /** Repeats `write` with space from the reserve if the disk is full. */
+  #withRoom<T>(bytes: number, write: () => Promise<T>): Promise<T> {
+    const reserve = this.#reserve
+    if (reserve === undefined) return write()
+    if (reserve.spend !== undefined) return reserve.spend(bytes, write, { waits: true })
+    return write().catch(async (error: unknown) => {
+      if (!isDiskFull(error) || !(await reserve.release())) throw error
+      return await write()
+    })
   }
 
   /** Removes the result of a failed write to a full disk: a segment that was created for it, or the incomplete end of an existing segment. */
@@ -493,10 +499,7 @@ class SegmentLog implements LogStorage {
   async #replaceBase(stored: StoredBase): Promise<void> {
     const write = () => writeBase(this.#fileSystem, this.#folder, this.#seed, stored, this.#baseRevision + 1)
     // The new file is written beside the old one, which stays until the new one is complete. So a second try loses nothing.
-    await write().catch(async (error: unknown) => {
-      if (!(await this.#makeRoom(error))) throw error
-      await write()
-    })
+    await this.#withRoom(0, write)
     this.#base = stored
     this.#baseRevision += 1
   }

@@ -3,9 +3,10 @@
  * table starts empty, which only makes rollbacks of peers harder to notice. The application opens it before the transport and closes it after.
  */
 
-import { readFile, rename, writeFile } from 'node:fs/promises'
+import { rename, writeFile } from 'node:fs/promises'
 import type { NodeId } from '../core/types.ts'
 import { decodeCheckedJson, encodeCheckedJson } from '../storage/checked-json.ts'
+import { nodeFileSystem } from '../storage/file-system.ts'
 import { PeersSeen, type Seen } from './peers-seen.ts'
 
 /** How often a changed table is written. */
@@ -17,7 +18,10 @@ export interface SeenFile {
   close(): Promise<void>
 }
 
-/** @param path - the file. Its folder must exist. */
+/**
+ * @param path - the file. Its folder must exist.
+ * @throws the error of the system if the file exists and cannot be opened
+ */
 export async function openSeenFile(path: string): Promise<SeenFile> {
   const seen = new PeersSeen(await read(path))
   let written = seen.changeCount
@@ -53,7 +57,7 @@ const toRow = (name: NodeId, seen: Omit<Seen, 'lost'>, lost: string | undefined)
   lost === undefined ? { name, ...seen } : { name, ...seen, lost }
 
 async function read(path: string): Promise<[NodeId, Seen][]> {
-  const bytes = await readFile(path).catch(() => undefined)
+  const bytes = await nodeFileSystem.readFile(path)
   const rows = bytes === undefined ? undefined : decodeCheckedJson(bytes)
   if (!Array.isArray(rows)) return []
   // The checksum is right, so this program wrote the file. An older version may have written fewer fields.
