@@ -192,7 +192,8 @@ class Reserve implements DiskReserve {
       return
     }
     if (missing < 0) await this.#shrink(-missing)
-    else if (missing > 0 && spare > 0) {
+    // A ballast that is deleted early must not cause that itself.
+    else if (missing > 0 && (releasesEarly ? this.#freeBytes >= missing + reserve : spare > 0)) {
       const grown = await this.#grow(Math.min(missing, spare))
       missing -= grown
       this.#freeBytes -= grown
@@ -204,7 +205,9 @@ class Reserve implements DiskReserve {
   /** @returns how many bytes became free */
   async #lend(bytes: number): Promise<number> {
     const lent = await this.#shrink(bytes).catch((error: unknown) => this.#cannot('use', error))
-    if (lent > 0) this.#loans++
+    if (lent === 0) return 0
+    this.#loans++
+    this.#tell('none')
     return lent
   }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'
 import type { LogBase } from '../../src/core/types.ts'
-import { Snapshotter } from '../../src/driver/snapshotter.ts'
+import { restoreFrom, Snapshotter } from '../../src/driver/snapshotter.ts'
 import type { SnapshotManifest, Transport } from '../../src/ports.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { MemoryDisk, MemorySnapshots } from '../support/memory-storage.ts'
@@ -72,6 +72,19 @@ function offering() {
   })
   return { clock, state, snapshotter }
 }
+
+describe('restoreFrom', () => {
+  for (const code of ['EMFILE', 'ENOSPC', 'EACCES', 'ENOMEM', 'invalid-record']) {
+    const isKept = code.startsWith('E')
+    it(`${isKept ? 'keeps' : 'deletes'} the snapshot after ${code}`, async (t) => {
+      const store = new MemorySnapshots(new MemoryDisk())
+      const discard = t.mock.fn(async () => {})
+      const restore = () => Promise.reject(Object.assign(new Error(code), { code }))
+      await assert.rejects(restoreFrom(Object.assign(store, { discard }), manifestOf(1), { restore }), { code })
+      assert.equal(discard.mock.callCount(), isKept ? 0 : 1)
+    })
+  }
+})
 
 describe('Snapshotter', () => {
   it('limits how often it makes one for peers that request newer and newer ones, and offers the existing one', async () => {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { SpaceLeft } from '../../src/ports.ts'
+import { countBoot } from '../../src/storage/boot-counter.ts'
 import { openDiskReserve } from '../../src/storage/disk-reserve.ts'
 import { openSegmentLog } from '../../src/storage/segment-log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -13,12 +14,12 @@ const settle = async (): Promise<void> => {
   for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate)
 }
 
-async function startReserve(disk: LimitedFileSystem, ballastBytes: number) {
+async function startReserve(disk: LimitedFileSystem, ballastBytes: number, releasesEarly = true) {
   const clock = new ManualClock()
   const told: SpaceLeft[] = []
   const { folder, fileSystem } = disk
   await fileSystem.makeFolder(folder)
-  const reserve = openDiskReserve({ folder, fileSystem, clock, ballastBytes, intervalMs: 100 })
+  const reserve = openDiskReserve({ folder, fileSystem, clock, ballastBytes, releasesEarly, intervalMs: 100 })
   reserve.start((space) => told.push(space))
   const look = async (): Promise<void> => {
     clock.jump(100)
@@ -51,7 +52,7 @@ describe('disk reserve', () => {
       for (const text of ['one', 'two', 'three']) await write(text)
       disk.capacity = disk.used + room
       for (const text of ['four', 'five', 'six']) await write(text)
-      assert.equal(told.includes('none'), room < 3 * 364 + 64)
+      assert.ok(told.includes('none'))
       // Some of the read data may be only in the page cache. A crash shows what is on disk.
       const loaded = await openSegmentLog({ folder, fileSystem: disk.disk.image(room) }).load()
       assert.deepEqual(loaded.faults, [])
@@ -60,20 +61,55 @@ describe('disk reserve', () => {
     }
   })
 
-  it('makes the log fail for good when there is no ballast file any more', async () => {
+  it('makes a write of the log wait for space when the reserve is used up', async () => {
     const disk = new LimitedFileSystem('/raft', 1_000_000)
     const { fileSystem, folder } = disk
-    const { reserve } = await startReserve(disk, 500)
+    const { reserve, look } = await startReserve(disk, 500)
     const log = openSegmentLog({ folder, fileSystem, reserve })
     await log.load()
     const entries = entriesAfter(emptyState, 0, 1, [Buffer.alloc(100), Buffer.alloc(3000)])
     await log.persist({ hardState: undefined, truncateFrom: undefined, entries: entries.slice(0, 1) })
     disk.capacity = disk.used
     const batch = { hardState: undefined, truncateFrom: undefined, entries: entries.slice(1) }
-    await assert.rejects(log.persist(batch), { name: 'StorageFailedError' })
+    let isWritten = false
+    const writing = log.persist(batch).then(() => {
+      isWritten = true
+    })
+    await look()
+    await look()
+    assert.equal(isWritten, false)
     disk.capacity = 1_000_000
-    await assert.rejects(log.persist(batch), { name: 'StorageFailedError' })
-    assert.equal((await openSegmentLog({ folder, fileSystem }).load()).entries.length, 1)
+    await look()
+    await writing
+    assert.equal((await openSegmentLog({ folder, fileSystem }).load()).entries.length, 2)
+
+    disk.capacity = disk.used
+    const more = entriesAfter({ ...emptyState, entries }, 2, 1, [Buffer.alloc(3000)])
+    const refused = assert.rejects(log.persist({ ...batch, entries: more }), { name: 'StorageFailedError' })
+    await settle()
+    await reserve.stop()
+    await refused
+  })
+
+  it('lasts for many writes while another program takes all free space between them', async () => {
+    const disk = new LimitedFileSystem('/raft', 1_000_000)
+    const { fileSystem, folder } = disk
+    const { reserve, look } = await startReserve(disk, 100_000, false)
+    const log = openSegmentLog({ folder, fileSystem, reserve })
+    await log.load()
+    const entries = entriesAfter(emptyState, 0, 1, Array(50).fill(Buffer.alloc(500)))
+    for (const entry of entries) {
+      disk.capacity = disk.used
+      await look()
+      disk.capacity = disk.used
+      await log.persist({ hardState: undefined, truncateFrom: undefined, entries: [entry] })
+    }
+    disk.capacity = disk.used
+    assert.equal(typeof (await countBoot(folder, { term: 1, lastIndex: 50 }, fileSystem)), 'object')
+    assert.equal((await openSegmentLog({ folder, fileSystem }).load()).entries.length, 50)
+    disk.capacity = 1_000_000
+    await look()
+    assert.equal(await fileSystem.size(`${folder}/ballast`), 100_000)
   })
 
   it('reports the free space, and creates the ballast file again when there is enough', async () => {

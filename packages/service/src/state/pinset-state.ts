@@ -243,7 +243,7 @@ class LevelPinsetState implements PinsetState {
     return this.#store.totals.appliedIndex
   }
 
-  digest(): number {
+  digest(): number | undefined {
     return this.#store.totals.digest
   }
 
@@ -394,7 +394,11 @@ async function fill(store: StateStore, index: number, chunks: AsyncIterable<Uint
     if (!(error instanceof MalformedError || error instanceof RangeError)) throw error
     throw new SnapshotUnreadableError(`cannot read the snapshot at index ${index}: ${error.message}`, { cause: error })
   }
-  await store.write(filling.writes, { appliedIndex: index, pinCount: filling.pinCount, digest: filling.digest })
+  await store.write(filling.writes, {
+    appliedIndex: index,
+    pinCount: filling.pinCount,
+    digest: filling.digest as number
+  })
 }
 
 class Filling {
@@ -402,7 +406,7 @@ class Filling {
   writes: StoreWrite[] = []
   bytes = 0
   pinCount = 0
-  digest = 0
+  digest: number | undefined = 0
   /** At most a few hundred, because the session table has a limit. */
   readonly sessions: { readonly key: string; readonly value: Uint8Array }[] = []
 
