@@ -9,6 +9,9 @@ import { fileURLToPath } from 'node:url'
 import { inNamespaces, whyNoNamespaces } from '../nemesis/sandbox.ts'
 import { defaultPrograms, run, secret } from './support/daemon.ts'
 
+/** Replaces the public bootstrap nodes. No node listens there, so the servers can find each other only on the local network. */
+const BOOTSTRAP = '/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWQuEk5Tca3uc9sd6kQEESD4CuK9vGBh6PecipVsd2KzsL'
+
 const missing = await whyNoNamespaces()
 
 it('three servers form a cluster without any address', { skip: missing ?? false }, async () => {
@@ -19,7 +22,10 @@ it('three servers form a cluster without any address', { skip: missing ?? false 
     const { code, stdout, stderr } = await run(
       inNamespaces(['sh', script, folder, service.join(' '), ctl.join(' ')]),
       [],
-      { env: { CLUSTER_SECRET: secret() }, timeoutMs: 180_000 }
+      {
+        env: { CLUSTER_SECRET: secret(), CLUSTER_AUTOJOINBOOTSTRAP: BOOTSTRAP, CLUSTER_EMBEDDED_NETWORK: 'private' },
+        timeoutMs: 180_000
+      }
     )
     assert.equal(code, 0, stderr)
     for (const number of [1, 2, 3])

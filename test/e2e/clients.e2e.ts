@@ -1,10 +1,9 @@
 /**
  * Programs that were written for IPFS Cluster and Kubo, unchanged, against a peer: the npm clients, and the command lines `ipfs-cluster-ctl` and `ipfs` if
- * `PEERS_BIN` names a folder that has them.
+ * they are installed.
  */
 
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +13,8 @@ import { create as createKuboClient } from 'kubo-rpc-client'
 import { ctlFlags, missingFlags } from '../conformance/compatibility-data.ts'
 import { absentCid } from './support/content.ts'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
+import { Kubo, withoutKubo } from './support/kubo.ts'
+import { outsideProgram } from './support/outside-programs.ts'
 
 const [proxyPort, pinningPort] = [await freePort(), await freePort()]
 let daemon: Daemon
@@ -133,9 +134,7 @@ describe('kubo-rpc-client', () => {
   })
 })
 
-const bin = process.env.PEERS_BIN
-const without = (program: string): string | false =>
-  bin !== undefined && existsSync(join(bin, program)) ? false : `PEERS_BIN does not name a folder with ${program}`
+const clusterCtl = outsideProgram('ipfs-cluster-ctl')
 
 /** Without times, and without the lines that only `quorate-ctl` prints. */
 const plain = (text: string): string =>
@@ -171,7 +170,7 @@ describe('quorate-ctl', () => {
   let secure: Daemon | undefined
   after(async () => secure?.remove())
 
-  it('has each flag of ipfs-cluster-ctl with the same effect', async (t) => {
+  it('accepts each flag of ipfs-cluster-ctl', async (t) => {
     const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
     const made = await run(
       ['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes'],
@@ -191,9 +190,6 @@ describe('quorate-ctl', () => {
       ...['--basic-auth', 'user:password']
     ]
     const ours = (words: readonly string[]) => run(secure!.programs.ctl, [...access, ...words])
-    const theirs = without('ipfs-cluster-ctl')
-      ? undefined
-      : (words: readonly string[]) => run([join(bin!, 'ipfs-cluster-ctl')], [...access, ...words])
 
     const file = join(folder, 'site', 'a.txt')
     const add = async (...words: string[]) => (await ours(['add', '-Q', ...words])).stdout.trim()
@@ -210,6 +206,7 @@ describe('quorate-ctl', () => {
     const car = await fetch(`http://127.0.0.1:${proxyPort}/api/v0/dag/export?arg=${cid}`, { method: 'POST' })
     await writeFile(names.CAR!, await car.bytes())
 
+    const comparable: { line: string; filled: string[]; prepare: () => Promise<void> }[] = []
     const used = new Set(['--host', '--https', '--no-check-certificate', '--basic-auth'])
     for (const [command, lines] of Object.entries(flagLines)) {
       for (const line of lines) {
@@ -224,10 +221,7 @@ describe('quorate-ctl', () => {
         await prepare()
         const answer = await ours(filled)
         assert.equal(answer.code, 0, `${line}: ${answer.stderr}`)
-        if (theirs === undefined || line.startsWith('--help') || line.startsWith('--version')) continue
-        await prepare()
-        const reference = await theirs(filled)
-        assert.deepEqual([answer.code, plain(answer.stdout)], [reference.code, plain(reference.stdout)], line)
+        if (!line.startsWith('--help') && !line.startsWith('--version')) comparable.push({ line, filled, prepare })
       }
     }
     // Only an API without HTTPS can show it.
@@ -240,12 +234,22 @@ describe('quorate-ctl', () => {
         assert.equal(isUsed, missingFlags[`ctl ${full}`] === undefined, `${full} is not in the test`)
       }
     }
+
+    await t.test('and prints what ipfs-cluster-ctl prints for it', { skip: clusterCtl.skip }, async () => {
+      for (const { line, filled, prepare } of comparable) {
+        await prepare()
+        const answer = await ours(filled)
+        await prepare()
+        const reference = await run(clusterCtl.command, [...access, ...filled])
+        assert.deepEqual([answer.code, plain(answer.stdout)], [reference.code, plain(reference.stdout)], line)
+      }
+    })
   })
 })
 
-describe('ipfs-cluster-ctl', { skip: without('ipfs-cluster-ctl') }, () => {
+describe('ipfs-cluster-ctl', { skip: clusterCtl.skip }, () => {
   const ctl = async (...words: string[]) =>
-    run([join(bin!, 'ipfs-cluster-ctl')], ['--host', `/ip4/127.0.0.1/tcp/${daemon.apiPort}`, ...words])
+    run(clusterCtl.command, ['--host', `/ip4/127.0.0.1/tcp/${daemon.apiPort}`, ...words])
   /** Runs both command lines, which must print the same. */
   async function same(...words: string[]): Promise<string> {
     const [theirs, ours] = [await ctl(...words), await daemon.ctl(...words)]
@@ -298,17 +302,13 @@ describe('ipfs-cluster-ctl', { skip: without('ipfs-cluster-ctl') }, () => {
   })
 })
 
-describe('ipfs', { skip: without('ipfs') }, () => {
-  const repo = { IPFS_PATH: '', IPFS_TELEMETRY: 'off', DO_NOT_TRACK: '1' }
-  const ipfs = async (...words: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await run([join(bin!, 'ipfs')], words, { env: repo })
-    assert.equal(code, 0, `ipfs ${words.join(' ')}: ${stderr}`)
-    return stdout.trim()
-  }
+describe('ipfs', { skip: withoutKubo }, () => {
+  let kubo: Kubo | undefined
+  const ipfs = (...words: string[]): Promise<string> => kubo!.ipfs(...words)
   before(async () => {
-    repo.IPFS_PATH = join(folder, 'repo')
-    await ipfs('init', '--profile=test')
+    kubo = await Kubo.init()
   })
+  after(() => kubo?.remove())
 
   it('--api uses the cluster as its node', async () => {
     const cluster = (...words: string[]) => ipfs('--api', `/ip4/127.0.0.1/tcp/${proxyPort}`, ...words)

@@ -9,7 +9,8 @@ import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
+import { cleanUp, Daemon, freePort, run, secret, until } from './support/daemon.ts'
+import { outsideProgram } from './support/outside-programs.ts'
 
 interface Agent {
   readonly daemon: Daemon
@@ -19,6 +20,7 @@ interface Agent {
 
 const env = { CLUSTER_SECRET: secret() }
 const agents: Agent[] = []
+const consulProgram = outsideProgram('consul')
 let folder = ''
 
 async function createAgent(name: string): Promise<Agent> {
@@ -103,6 +105,23 @@ describe('two agents', () => {
     assert.equal(status, 0, stdout)
     assert.match(stdout, /status: NOERROR/)
     assert.match(stdout, /^agent-two\.node\.consul\.\s+0\s+IN\s+A\s+127\.0\.0\.1$/m)
+  })
+
+  it('are listed by the program consul, with their services', { skip: consulProgram.skip }, async () => {
+    const consul = async (...words: string[]): Promise<string> => {
+      const env = { CONSUL_HTTP_ADDR: new URL(one.consul).host, CHECKPOINT_DISABLE: '1' }
+      const { code, stdout, stderr } = await run(consulProgram.command, words, { env })
+      assert.equal(code, 0, `consul ${words.join(' ')}: ${stderr}`)
+      return stdout
+    }
+    await until('the service is in the catalog', async () => /^web$/m.test(await consul('catalog', 'services')))
+    const [members, nodes] = [await consul('members'), await consul('catalog', 'nodes')]
+    for (const { name, swarmPort } of [one.daemon, two.daemon]) {
+      assert.match(members, new RegExp(`^${name} +127\\.0\\.0\\.1:${swarmPort} +alive +server `, 'm'))
+      assert.match(nodes, new RegExp(`^${name} .* 127\\.0\\.0\\.1 +dc1$`, 'm'))
+    }
+    const providers = await consul('catalog', 'nodes', '-service=web')
+    assert.deepEqual(providers.match(/^agent-\w+/gm), ['agent-two'])
   })
 
   it('lead to a service while its check passes', async () => {

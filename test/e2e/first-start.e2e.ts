@@ -195,10 +195,10 @@ describe('a first start that is killed again and again', () => {
   it('succeeds in the end', async () => {
     daemons = await initPeers(3)
     for (const daemon of daemons) await configure(daemon, daemons, daemons)
-    for (const waitMs of [800, 1400, 2000]) {
+    for (const waitMs of [1000, 1600, 2200]) {
       for (const daemon of daemons) daemon.start()
       // Not a wait for a condition: the point is to hit whatever the peers are doing.
-      await delay(waitMs + 400 * Math.random())
+      await delay(waitMs)
       await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
     }
     for (const daemon of daemons) daemon.start()

@@ -9,10 +9,13 @@ import { after, before, describe, it } from 'node:test'
 import { allocationsOf, folderBytes, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
 import { PinLoad } from './support/pin-load.ts'
+import { tier } from './support/tier.ts'
 
 const PINS = 500
 /** The peers are killed after this many answers, so that the other requests are in all stages. */
 const ANSWERS_BEFORE_KILL = 100
+/** How often each peer is killed in turn. */
+const ROUNDS = tier === 'release' ? 70 : 1
 const MIB = 1024 * 1024
 
 describe('kill -9', () => {
@@ -57,13 +60,15 @@ describe('kill -9', () => {
   }
 
   it('of each peer in turn during 500 concurrent pins loses no acknowledged pin', async (t) => {
-    for (const victim of daemons) {
-      await killDuringPins([victim])
-      await restart([victim])
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const victim of daemons) {
+        await killDuringPins([victim])
+        await restart([victim])
+      }
     }
     t.diagnostic(`${load.acknowledged.size} of ${load.asked.size} pins were acknowledged`)
     // Only requests to the killed peer can fail, because the other peers find the new leader by themselves.
-    assert.ok(load.acknowledged.size >= 2 * PINS, `only ${load.acknowledged.size} were acknowledged`)
+    assert.ok(load.acknowledged.size >= 2 * PINS * ROUNDS, `only ${load.acknowledged.size} were acknowledged`)
     await assertNothingLost()
   })
 

@@ -12,7 +12,14 @@ ipfsConnectorSuite('Kubo', {
     try {
       const connector = createKuboConnector({ nodeMultiaddress: (await kubo.start()).api, logger: quiet })
       await connector.start()
-      return { connector, remove: () => connector.stop().finally(() => kubo.remove()) }
+      const remove = async (): Promise<void> => {
+        try {
+          await connector.stop()
+        } finally {
+          await kubo.remove()
+        }
+      }
+      return { connector, remove }
     } catch (error) {
       await kubo.remove()
       throw error

@@ -1,4 +1,4 @@
-/** A cluster with a million pins: it counts them at once, fits into little memory, and takes in a new peer while clients write. */
+/** A cluster with a million pins, or ten million before a release: it counts them at once, fits into little memory, and takes in a new peer while clients write. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -6,11 +6,13 @@ import { anonymousMib } from '../bench/support/process.ts'
 import { absentCid } from './support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 import { importPins, withoutRepair } from './support/many-pins.ts'
+import { tier } from './support/tier.ts'
 
-const PINS = 1_000_000
-const PATIENCE_MS = 240_000
+const MILLIONS = tier === 'release' ? 10 : 1
+const PINS = MILLIONS * 1_000_000
+const PATIENCE_MS = MILLIONS * 240_000
 
-describe('a cluster with a million pins', () => {
+describe(`a cluster with ${PINS.toLocaleString('en')} pins`, () => {
   let daemons: readonly Daemon[] = []
   const untilCount = (daemon: Daemon, pins: number): Promise<unknown> =>
     until(

@@ -1,10 +1,9 @@
 /**
- * `quorate-service state`: the content of a backup of a running peer or after `kill -9`, and the effects of a restore. With `PEERS_BIN=<folder>`, files are
- * exchanged with the `ipfs-cluster-service` in that folder.
+ * `quorate-service state`: the content of a backup of a running peer or after `kill -9`, and the effects of a restore. If `ipfs-cluster-service` is
+ * installed, files are exchanged with it.
  */
 
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,6 +12,7 @@ import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, type Finished, run, until } from './support/daemon.ts'
 import { ipfsClusterFolder } from './support/ipfs-cluster-folder.ts'
 import { statusOf } from './support/leader.ts'
+import { outsideProgram } from './support/outside-programs.ts'
 import { PinLoad } from './support/pin-load.ts'
 
 const state = (daemon: Daemon, ...words: string[]): Promise<Finished> =>
@@ -175,9 +175,9 @@ describe('the folder of an IPFS Cluster peer', () => {
   })
 })
 
-const theirs = join(process.env.PEERS_BIN ?? '', 'ipfs-cluster-service')
+const theirs = outsideProgram('ipfs-cluster-service')
 
-describe('ipfs-cluster-service', { skip: existsSync(theirs) ? false : `there is no ${theirs}` }, () => {
+describe('ipfs-cluster-service', { skip: theirs.skip }, () => {
   let daemon: Daemon
   let folder: string
   before(async () => {
@@ -195,7 +195,7 @@ describe('ipfs-cluster-service', { skip: existsSync(theirs) ? false : `there is 
     return stdout
   }
   const cluster = (path: string, ...words: string[]): Promise<string> =>
-    succeeds(run([theirs], words, { env: { IPFS_CLUSTER_PATH: path } }))
+    succeeds(run(theirs.command, words, { env: { IPFS_CLUSTER_PATH: path } }))
   const pinsIn = (text: string): Map<string, unknown> =>
     new Map(
       text

@@ -1,5 +1,5 @@
 /**
- * Runs each fault once, for a short time, on three daemons with active clients. `run.ts` does this in a separate process, and can also run for
+ * Runs each fault once (ten times before a release), for a short time, on three daemons with active clients. `run.ts` does this in a separate process, and can also run for
  * longer.
  */
 
@@ -10,12 +10,15 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { run } from '../e2e/support/daemon.ts'
+import { tier } from '../e2e/support/tier.ts'
 import { faultNames } from './faults.ts'
 import type { Report } from './report.ts'
 
 const script = fileURLToPath(new URL('run.ts', import.meta.url))
+const SEED = process.env.QUORATE_SEED ?? '816466'
 const LONGEST_HOLD_S = 3
-const TIMEOUT_MS = 300_000
+const ROUNDS = tier === 'release' ? 10 : 1
+const TIMEOUT_MS = ROUNDS * 300_000
 
 describe('three daemons, while each fault comes over them', () => {
   let out: string
@@ -26,7 +29,7 @@ describe('three daemons, while each fault comes over them', () => {
     out = await mkdtemp(join(tmpdir(), 'quorate-nemesis-report-'))
     temporary = await mkdtemp(join(tmpdir(), 'quorate-nemesis-'))
     const command = [process.execPath, '--conditions=quorate-source', script]
-    const words = ['--rounds=1', `--max-hold=${LONGEST_HOLD_S}`, `--out=${out}`]
+    const words = [`--seed=${SEED}`, `--rounds=${ROUNDS}`, `--max-hold=${LONGEST_HOLD_S}`, `--out=${out}`]
     const { stdout, stderr } = await run(command, words, { timeoutMs: TIMEOUT_MS, env: { TMPDIR: temporary } })
     output = `${stdout}\n${stderr}`
     const text = await readFile(join(out, 'report.json'), 'utf8').catch(() => undefined)
@@ -57,7 +60,7 @@ describe('three daemons, while each fault comes over them', () => {
         return
       }
       const met = report.faults.filter(({ names }) => names.includes(name))
-      assert.equal(met.length, 1, output)
+      assert.equal(met.length, ROUNDS, output)
       for (const { details, longestWriteGapMs } of met) {
         t.diagnostic(`${details.join('; ')}: longest write gap ${longestWriteGapMs} ms`)
       }

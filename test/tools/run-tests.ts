@@ -1,158 +1,112 @@
 /**
- * Runs the tests of the whole repository, each file in a process of its own, and ends with one line of totals.
- *
- * `npm test` runs everything: the static checks, then the groups below in order of cost. `--only=unit,e2e` picks groups,
- * further words pick files by a part of their path.
- *
- * If the first failure in a file is that something did not happen in time, the file runs once more, alone, and the output says so: the machine may have been
- * busy. All other failures are final, above all wrong data.
+ * The commands `npm test`, `npm run test:long` and `npm run test:release`. Runs each test file in a process of its own, and ends with the totals.
+ * docs/testing.md describes the tiers, the groups and the rules.
  */
-import { spawnSync } from 'node:child_process'
-import { globSync } from 'node:fs'
-import { join, relative } from 'node:path'
-import { run } from 'node:test'
-import { spec } from 'node:test/reporters'
+
+import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { TIERS } from '../e2e/support/tier.ts'
 import { buildPrograms } from './build-programs.ts'
+import { deleteSettings } from './runner/environment.ts'
+import { GROUPS, type Job, jobsOf, type Selection } from './runner/plan.ts'
+import { type FileResult, mayRepeat, runFile } from './runner/run-file.ts'
+import { runStaticChecks } from './runner/static-checks.ts'
+import { seconds, sumUp } from './runner/totals.ts'
 
-interface Group {
-  readonly name: string
-  /** Patterns, in the order in which their files run. */
-  readonly files: readonly string[]
-  /** Files at a time. */
-  readonly concurrency: number
-  /** Most milliseconds for one test. */
-  readonly timeoutMs: number
-}
+const GROUP_NAMES = ['check', ...GROUPS.map(({ name }) => name)]
 
-const groups: readonly Group[] = [
-  {
-    name: 'unit',
-    files: ['packages/*/test/**/*.test.ts', 'test/conformance/**/*.test.ts', 'test/nemesis/**/*.test.ts'],
-    concurrency: 2,
-    timeoutMs: 180_000
-  },
-  {
-    name: 'simulation',
-    // The longest one first, so that it does not run alone at the end.
-    files: ['packages/simulator/test/simulation/seeds.sim.ts', 'packages/*/test/**/*.sim.ts'],
-    concurrency: 2,
-    timeoutMs: 900_000
-  },
-  {
-    name: 'e2e',
-    files: ['test/e2e/**/*.e2e.ts', 'test/attacks/**/*.e2e.ts', 'test/nemesis/**/*.e2e.ts'],
-    // Most of them wait for daemons most of the time. What is late because of the other file runs again, alone.
-    concurrency: 2,
-    timeoutMs: 600_000
-  }
-]
+const USAGE = `Usage: npm test -- [options] [parts of paths]
+  --tier=NAME    one of ${TIERS.join(', ')}
+  --only=A,B     some of the groups ${GROUP_NAMES.join(', ')}
+  --list         print the files and run nothing
+  --root=FOLDER  take the test files from another folder`
 
-interface Totals {
-  passed: number
-  failed: number
-  skipped: number
-}
+/** Files at a time. The time limits in the tests are for two processors. */
+const CONCURRENCY = 2
 
-/** The results of one file. */
-interface FileResult extends Totals {
-  /** The first failure: `late` may go away on a machine that is less busy. */
-  first: 'late' | 'final' | undefined
-}
+const COMPILE_CACHE = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url))
 
-const isLate = (error: unknown): boolean =>
-  error instanceof Error &&
-  (/waited .*in vain/i.test(error.message) || /timed out after/.test(error.message) || isLate(error.cause))
-
-/** The test did not run, because its suite failed. */
-const isCancelled = (error: unknown): boolean => error instanceof Error && /was cancelled/.test(error.message)
-
-const root = fileURLToPath(new URL('../..', import.meta.url))
-
-async function runGroup(group: Group, words: readonly string[], totals: Totals): Promise<void> {
-  const found = new Set(group.files.flatMap((pattern) => globSync(pattern, { cwd: root }).sort()))
-  const files = [...found]
-    .filter(
-      (file) => !file.includes('node_modules') && (words.length === 0 || words.some((word) => file.includes(word)))
-    )
-    .map((file) => join(root, file))
-  if (files.length === 0) return
-  if (group.name === 'e2e') buildPrograms()
-  console.log(`\n── ${group.name}: ${files.length} files`)
-  const results = await runFiles(files, group)
-  const late = [...results].filter(([, { first }]) => first === 'late').map(([file]) => file)
-  if (late.length > 0) {
-    console.log(
-      `\n── again, because something did not happen in time: ${late.map((file) => relative(root, file)).join(', ')}`
-    )
-    for (const [file, result] of await runFiles(late, { ...group, concurrency: 1 })) results.set(file, result)
-  }
-  for (const { passed, failed, skipped } of results.values()) {
-    totals.passed += passed
-    totals.failed += failed
-    totals.skipped += skipped
-  }
-}
-
-async function runFiles(files: readonly string[], group: Group): Promise<Map<string, FileResult>> {
-  const results = new Map<string, FileResult>()
-  const resultOf = ({ file = '' }: { readonly file?: string | undefined }): FileResult => {
-    const result = results.get(file) ?? { passed: 0, failed: 0, skipped: 0, first: undefined }
-    results.set(file, result)
-    return result
-  }
-  // Each process enforces the time limit itself, which it cannot do in an endless loop.
-  const hung = new AbortController()
-  const watchdog = setTimeout(() => hung.abort(new Error('the test process hangs')), 1.5 * group.timeoutMs)
-  const stream = run({
-    files,
-    signal: hung.signal,
-    concurrency: group.concurrency,
-    timeout: group.timeoutMs,
-    execArgv: ['--conditions=quorate-source', '--enable-source-maps']
-  })
-  stream.on('test:complete', () => watchdog.refresh())
-  stream.on('test:pass', (event) => {
-    if (event.details.type === 'suite') return
-    if (event.skip === undefined || event.skip === false) resultOf(event).passed++
-    else resultOf(event).skipped++
-  })
-  stream.on('test:fail', (event) => {
-    const result = resultOf(event)
-    const { error, type } = event.details
-    if (isLate(error)) result.first ??= 'late'
-    else if (type !== 'suite' && !isCancelled(error)) result.first ??= 'final'
-    if (type !== 'suite') result.failed++
-  })
-  const report = stream.compose(spec)
-  report.pipe(process.stdout, { end: false })
-  await new Promise<void>((resolve, reject) => {
-    report.on('end', resolve)
-    report.on('error', reject)
-  })
-  clearTimeout(watchdog)
-  return results
-}
-
-const { values, positionals: words } = parseArgs({ options: { only: { type: 'string' } }, allowPositionals: true })
-const only = values.only?.split(',')
-const unknown = only?.find((name) => name !== 'check' && !groups.some((group) => group.name === name))
-if (unknown !== undefined) {
-  console.error(
-    `There is no group of tests called ${unknown}; there are: check, ${groups.map((group) => group.name).join(', ')}`
-  )
+function refuse(message: string): never {
+  console.error(`${message}\n${USAGE}`)
   process.exit(1)
 }
 
-const totals: Totals = { passed: 0, failed: 0, skipped: 0 }
-if (only === undefined ? words.length === 0 : only.includes('check')) {
-  const { status } = spawnSync('npm', ['run', '--silent', 'check'], { cwd: root, stdio: 'inherit' })
-  if (status === 0) totals.passed++
-  else totals.failed++
+function parse(): Selection & { root: string; groups: readonly string[]; checks: boolean; lists: boolean } {
+  const string = { type: 'string' } as const
+  const options = { tier: string, only: string, root: string, list: { type: 'boolean' } } as const
+  try {
+    const { values, positionals: words } = parseArgs({ options, allowPositionals: true })
+    const named = TIERS.find((name) => name === values.tier)
+    if (named === undefined && values.tier !== undefined) refuse(`There is no tier called "${values.tier}"`)
+    const only = values.only?.split(',')
+    const unknown = only?.find((name) => !GROUP_NAMES.includes(name))
+    if (unknown !== undefined) refuse(`There is no group of tests called "${unknown}"`)
+    const tier = named ?? (only === undefined && words.length === 0 ? 'quick' : undefined)
+    return {
+      tier,
+      words,
+      root: resolve(values.root ?? fileURLToPath(new URL('../..', import.meta.url))),
+      groups: only ?? GROUP_NAMES,
+      checks: only?.includes('check') ?? (tier === 'quick' && words.length === 0),
+      lists: values.list ?? false
+    }
+  } catch (error) {
+    return refuse((error as Error).message)
+  }
 }
-for (const group of groups) {
-  if (only === undefined || only.includes(group.name)) await runGroup(group, words, totals)
+
+const command = parse()
+const { root, words } = command
+const plan = GROUPS.filter(({ name }) => command.groups.includes(name)).map((group) => ({
+  name: group.name,
+  jobs: jobsOf(root, group, command)
+}))
+const allJobs = plan.flatMap(({ jobs }) => jobs)
+const unused = words.find((word) => !allJobs.some(({ file }) => file.includes(word)))
+if (unused !== undefined) refuse(`No selected test file has "${unused}" in its path`)
+
+const results: FileResult[] = []
+const repeated: FileResult[] = []
+
+function print(result: FileResult): FileResult {
+  console.log(`\n── ${result.file} (${seconds(result.durationMs)})\n${result.output.trimEnd()}`)
+  return result
 }
-console.log(`\n${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
-process.exit(totals.failed > 0 || totals.passed === 0 ? 1 : 0)
+
+async function runGroup(jobs: readonly Job[], concurrency: number): Promise<void> {
+  const again: Job[] = []
+  const waiting = jobs.values()
+  const work = async (): Promise<void> => {
+    for (const job of waiting) {
+      const result = print(await runFile(root, job))
+      if (mayRepeat(result)) {
+        repeated.push(result)
+        again.push(job)
+      } else results.push(result)
+    }
+  }
+  await Promise.all(Array.from({ length: concurrency }, work))
+  for (const job of again) {
+    console.log(`\n── ${job.file} runs again, alone, because its cluster could not be set up`)
+    results.push(print(await runFile(root, job)))
+  }
+}
+
+if (command.lists) {
+  for (const { file, tier } of allJobs) console.log(`${tier} ${file}`)
+} else {
+  const isCi = !['', '0', 'false'].includes(process.env.CI ?? '')
+  deleteSettings(process.env)
+  if (command.checks) results.push(print(await runStaticChecks(root)))
+  for (const { name, jobs } of plan) {
+    // Most of the time of a small test file goes into compiling what it imports. Daemons start as they do for users.
+    if (name === 'e2e') delete process.env.NODE_COMPILE_CACHE
+    else process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
+    if (name === 'e2e' && jobs.length > 0) buildPrograms()
+    await runGroup(jobs, command.tier === 'release' ? 1 : CONCURRENCY)
+  }
+  const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })
+  console.log(text)
+  process.exitCode = hasPassed ? 0 : 1
+}

@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { SetupError } from './setup-error.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 /** A peer writes this when it serves. */
@@ -319,7 +320,11 @@ export function initPeers(
   )
 }
 
-/** Three or more peers, the first alone, the others bootstrapped to it one after the other. */
+/**
+ * Three or more peers, the first alone, the others bootstrapped to it one after the other.
+ *
+ * @throws {SetupError} if one of them does not become ready
+ */
 export async function bootstrapCluster(...peers: Parameters<typeof initPeers>): Promise<readonly Daemon[]> {
   const daemons = await initPeers(...peers)
   try {
@@ -329,6 +334,6 @@ export async function bootstrapCluster(...peers: Parameters<typeof initPeers>): 
   } catch (error) {
     // The caller has none of them yet.
     await cleanUp(daemons)
-    throw error
+    throw new SetupError(error)
   }
 }

@@ -7,14 +7,18 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { faultsAsEnd, runCases } from './suite.ts'
 
-it('loses nothing and recovers in 5,000 cases of damage to a minority of 3 and 5 nodes', async (t) => {
-  const totals = await runCases({ firstSeed: 1, cases: 5_000 })
+/** `npm test` runs a share of the seeds. */
+const SHARE = process.env.QUORATE_TESTS === 'quick' ? 0.1 : 1
+const CASES = 5_000 * SHARE
+
+it(`loses nothing and recovers in ${CASES} cases of damage to a minority of 3 and 5 nodes`, async (t) => {
+  const totals = await runCases({ firstSeed: 1, cases: CASES })
   t.diagnostic(JSON.stringify(totals))
   // Damage without a repair, or power failures without an effect, would prove nothing.
-  assert(totals.repaired > 1000, `${totals.repaired} nodes were repaired`)
-  assert(totals.quarantined > 250, `${totals.quarantined} nodes took a new name`)
-  assert(totals.powerCuts > 250, `the power went ${totals.powerCuts} times`)
-  assert(totals.ledByVictim > 1000, `a damaged node led ${totals.ledByVictim} times`)
+  assert(totals.repaired > CASES / 5, `${totals.repaired} nodes were repaired`)
+  assert(totals.quarantined > CASES / 20, `${totals.quarantined} nodes took a new name`)
+  assert(totals.powerCuts > CASES / 20, `the power went ${totals.powerCuts} times`)
+  assert(totals.ledByVictim > CASES / 5, `a damaged node led ${totals.ledByVictim} times`)
 })
 
 it('finds lost writes when the log ends at a fault instead of reporting it', async () => {

@@ -6,7 +6,11 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { describeViolation, findViolation } from './support.ts'
 
-it('keeps every invariant over 500 seeds of 5 nodes', (t) => {
+/** `npm test` runs a share of the seeds. */
+const SHARE = process.env.QUORATE_TESTS === 'quick' ? 0.1 : 1
+const SEEDS = 500 * SHARE
+
+it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {
   const seen = { simulatedMs: 0, events: 0, terms: 0, writes: 0, reads: 0, lost: 0 }
   const faults = {
     crashes: 0,
@@ -21,7 +25,7 @@ it('keeps every invariant over 500 seeds of 5 nodes', (t) => {
   }
   const found = findViolation(
     1,
-    500,
+    SEEDS,
     { nodes: 5, faultsMs: 60_000 },
     ({ simulatedMs, events, terms, workload, nemesis, network }) => {
       seen.simulatedMs += simulatedMs
@@ -46,8 +50,8 @@ it('keeps every invariant over 500 seeds of 5 nodes', (t) => {
   )
   assert(found === undefined, found && describeViolation(found))
   // Runs without faults or without work would prove nothing.
-  for (const [fault, count] of Object.entries(faults)) assert(count > 500, `${fault} happened ${count} times`)
-  assert(seen.writes > 100_000, `${seen.writes} writes were acknowledged`)
-  assert(seen.reads > 50_000, `${seen.reads} reads were served`)
-  assert(seen.terms > 5000, `there were ${seen.terms} terms with a leader`)
+  for (const [fault, count] of Object.entries(faults)) assert(count > SEEDS, `${fault} happened ${count} times`)
+  assert(seen.writes > 200 * SEEDS, `${seen.writes} writes were acknowledged`)
+  assert(seen.reads > 100 * SEEDS, `${seen.reads} reads were served`)
+  assert(seen.terms > 10 * SEEDS, `there were ${seen.terms} terms with a leader`)
 })

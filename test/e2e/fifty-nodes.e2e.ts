@@ -1,0 +1,51 @@
+/** Three servers and 47 clients, each in a process of its own. It needs several GB of memory, so it runs only before a release. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { readContent, untilStatus } from './support/content.ts'
+import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
+
+const NODES = 50
+const SERVERS = 3
+const PATIENCE_MS = 180_000
+
+describe('fifty nodes', () => {
+  const env = { CLUSTER_SECRET: secret(), CLUSTER_MONITORPINGINTERVAL: '15s' }
+  const daemons: Daemon[] = []
+  before(async () => {
+    daemons.push(...(await bootstrapCluster(SERVERS, { env })))
+  })
+  after(() => cleanUp(daemons))
+
+  const untilListed = (asked: Daemon, status: string, count: number): Promise<unknown> =>
+    until(
+      `${asked.name} lists ${count} nodes as ${status}`,
+      async () => (await asked.ctl('members')).stdout.match(new RegExp(` ${status} `, 'g'))?.length === count,
+      PATIENCE_MS
+    )
+
+  it('join through any node, and each lists all others', async () => {
+    while (daemons.length < NODES) {
+      const contact = daemons.at(-1)!
+      const client = await Daemon.init({ name: `client${daemons.length}`, env })
+      daemons.push(client)
+      await client.start(['--client', '--join', contact.address]).ready(PATIENCE_MS)
+    }
+    for (const daemon of daemons) await untilListed(daemon, 'alive', NODES)
+  })
+
+  it('all store a file that one client adds', async () => {
+    const content = 'for fifty nodes'
+    const form = new FormData()
+    form.append('file', new File([content], 'file.txt'))
+    const answer = await fetch(`${daemons.at(-1)!.api}/add`, { method: 'POST', body: form })
+    const { cid } = (await answer.json()) as { cid: string }
+    await untilStatus(daemons, cid, 'pinned')
+    for (const daemon of daemons) assert.equal((await readContent(daemon, cid)).toString(), content, daemon.name)
+  })
+
+  it('notice that five clients were killed', async () => {
+    await Promise.all(daemons.slice(-5).map((daemon) => daemon.stop('SIGKILL')))
+    for (const daemon of daemons.slice(0, -5)) await untilListed(daemon, 'failed', 5)
+  })
+})

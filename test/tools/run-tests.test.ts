@@ -1,0 +1,117 @@
+/** Runs the command `npm test` on small test files, and checks the lists of files of this repository. */
+
+import assert from 'node:assert/strict'
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { run } from '../e2e/support/daemon.ts'
+import { TIERS } from '../e2e/support/tier.ts'
+import { deleteSettings } from './runner/environment.ts'
+import { GROUPS, jobsOf, LISTED } from './runner/plan.ts'
+import { Samples } from './runner/samples.ts'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+
+/** @returns the exit code, all output, and the number of repeats followed by the last line */
+async function runner(t: TestContext, files: Record<string, string>, words: string[], env: NodeJS.ProcessEnv = {}) {
+  const samples = new Samples({ check: 'exit 3' })
+  t.after(() => samples.remove())
+  for (const [file, code] of Object.entries(files)) samples.write(`test/${file}`, code)
+  const { code, stdout, stderr } = await run(
+    [process.execPath, join(root, 'test/tools/run-tests.ts'), `--root=${samples.root}`],
+    words,
+    { env: { NODE_TEST_CONTEXT: undefined, CI: '', QUORATE_TEST_PROGRAMS: samples.root, ...env } }
+  )
+  return { code, output: stdout + stderr, totals: /(\d+ repeated)\n(.*)\n$/.exec(stdout)?.slice(1).join('; ') }
+}
+
+/** A file whose test calls `first` in its first run, and passes in its second run. */
+const onlyOnce = (first: string): string => `
+  import { existsSync, writeFileSync } from 'node:fs'
+  it('t', () => {
+    if (existsSync(import.meta.filename + '.ran')) return
+    writeFileSync(import.meta.filename + '.ran', '')
+    ${first}
+  })`
+
+describe('the runner', () => {
+  it('repeats a file whose set-up failed, and says so in the totals', async (t) => {
+    const { code, output, totals } = await runner(t, { 'a.e2e.ts': onlyOnce('failSetup()') }, ['--tier=long'])
+    assert.deepEqual([code, totals], [0, '1 repeated; 1 passed, 0 failed, 0 skipped'])
+    assert.match(output, /── repeated\ntest\/a\.e2e\.ts: t: .*the port is taken/)
+    assert.match(output, /── slowest files\n +[\d.]+ s {2}test\/a\.e2e\.ts/)
+  })
+
+  it('repeats it only once', async (t) => {
+    const { code, totals } = await runner(t, { 'a.e2e.ts': `it('t', failSetup)` }, ['--tier=long'])
+    assert.deepEqual([code, totals], [1, '1 repeated; 0 passed, 1 failed, 0 skipped'])
+  })
+
+  it('fails after a wait for a lost pin, although a second run would pass', async (t) => {
+    const lost = onlyOnce(`throw new Error('Waited 60000 ms in vain until peer1 has every acknowledged pin')`)
+    const { code, totals } = await runner(t, { 'kill.e2e.ts': lost }, ['kill'])
+    assert.deepEqual([code, totals], [1, '0 repeated; 0 passed, 1 failed, 0 skipped'])
+  })
+
+  it('fails if the static checks fail', async (t) => {
+    const { code, totals } = await runner(t, { 'a.test.ts': `it('t', pass)` }, [])
+    assert.deepEqual([code, totals], [1, '0 repeated; 1 passed, 1 failed, 0 skipped'])
+  })
+
+  it('allows any skip outside of CI, and only the listed ones in CI', async (t) => {
+    const files = {
+      'a.test.ts': `it('t', pass); describe('u', { skip: 'ipfs is not installed' }, pass)
+        describe('v', { skip: 'ipfs-cluster-ctl is not installed' }, pass)`
+    }
+    const outside = await runner(t, files, ['--only=unit'])
+    assert.deepEqual([outside.code, outside.totals], [0, '0 repeated; 1 passed, 0 failed, 2 skipped'])
+    assert.match(outside.output, /── skipped\ntest\/a\.test\.ts: u: ipfs is not installed/)
+    const inside = await runner(t, files, ['--only=unit'], { CI: 'true' })
+    assert.deepEqual([inside.code, inside.totals], [1, '0 repeated; 1 passed, 1 failed, 1 skipped'])
+  })
+
+  it('gives tests their tier, a fixed seed, and no setting of the caller', async (t) => {
+    const test = `import fc from '${import.meta.resolve('fast-check')}'
+      const { QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH } = process.env
+      it('t', () => assert.deepEqual(
+        [QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH, fc.readConfigureGlobal().seed], ['quick', undefined, undefined, 1]))`
+    const env = { QUORATE_TESTS: 'release', CLUSTER_SECRET: 'x', IPFS_CLUSTER_PATH: 'x', QUORATE_SEED: undefined }
+    const { code, output } = await runner(t, { 'a.test.ts': test }, ['a.test'], env)
+    assert.equal(code, 0, output)
+  })
+
+  it('refuses a word that selects nothing, and unknown options', async (t) => {
+    for (const word of ['absent', '--tier=absent', '--only=absent', '--absent']) {
+      const { code, output } = await runner(t, { 'a.test.ts': `it('t', pass)` }, ['a.test', word])
+      assert.equal(code, 1)
+      assert.match(output, /^[^\n]*absent.*Usage: /s)
+    }
+  })
+})
+
+describe('the tiers of this repository', () => {
+  it('name only files that exist', () => {
+    assert.deepEqual(
+      Object.keys(LISTED).filter((file) => !existsSync(join(root, file))),
+      []
+    )
+  })
+
+  it('contain each test file', () => {
+    const jobs = GROUPS.flatMap((group) => TIERS.flatMap((tier) => jobsOf(root, group, { tier, words: [] })))
+    const exclude = (path: string): boolean => /(node_modules|dist)$/.test(path)
+    const files = globSync('{config,packages,test}/**/*.{test,sim,e2e}.ts', { cwd: root, exclude })
+    assert.deepEqual(new Set(jobs.map(({ file }) => join(file))), new Set(files))
+  })
+})
+
+it('hides each variable that the programs read from the tests', () => {
+  const names = globSync('packages/*/src/**/*.ts', { cwd: root }).flatMap(
+    (file) => readFileSync(join(root, file), 'utf8').match(/(?<=env\.)(QUORATE|CLUSTER|IPFS)_\w+/g) ?? []
+  )
+  assert.ok(names.includes('QUORATE_PATH'))
+  const env = Object.fromEntries([...names, 'QUORATE_SEED'].map((name) => [name, '1']))
+  deleteSettings(env)
+  assert.deepEqual(env, { QUORATE_SEED: '1' })
+})

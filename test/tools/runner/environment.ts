@@ -1,0 +1,10 @@
+/** Keeps the settings of the caller's own cluster away from the tests. Called by `run-tests.ts`. */
+
+/** The variables that Quorate, IPFS Cluster, Kubo and Consul read. The variables of the tests, such as `QUORATE_SEED`, are not among them. */
+const SETTINGS =
+  /^(CLUSTER_|IPFS_|CONSUL_|LIBP2P_|GOLOG_|QUORATE_LOG_|QUORATE_(PATH|HOST|TOKEN|DEMO_PATH|SERVERS|AGENTS_NETWORK|DATACENTERS_NETWORK)$)/i
+
+/** Deletes the settings from `env`. */
+export function deleteSettings(env: NodeJS.ProcessEnv): void {
+  for (const name of Object.keys(env)) if (SETTINGS.test(name)) delete env[name]
+}

@@ -1,0 +1,65 @@
+/** Decides which test files run, in which tier and in which order. Called by `run-tests.ts`. */
+
+import { globSync } from 'node:fs'
+import { TIERS, type Tier } from '../../e2e/support/tier.ts'
+
+export interface Group {
+  readonly name: string
+  /** Patterns of all its files. */
+  readonly files: readonly string[]
+  /** The tier of each file that `LISTED` does not name. So no file can be left out by mistake. */
+  readonly tier: Tier
+  /** The most milliseconds for one test, outside of the tier `release`. */
+  readonly timeoutMs: number
+}
+
+export const GROUPS: readonly Group[] = [
+  { name: 'unit', files: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'], tier: 'quick', timeoutMs: 180_000 },
+  { name: 'simulation', files: ['packages/*/test/**/*.sim.ts', 'test/**/*.sim.ts'], tier: 'long', timeoutMs: 900_000 },
+  { name: 'e2e', files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'], tier: 'long', timeoutMs: 600_000 }
+]
+
+const RELEASE_TIMEOUT_MS = 2 * 3_600_000
+
+/** The files with other tiers than that of their group. A file with several tiers takes its counts from `QUORATE_TESTS`. */
+export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
+  'packages/raft/test/damage/damage.sim.ts': ['quick', 'long'],
+  'packages/service/test/consensus/group-commit.sim.ts': ['quick', 'long'],
+  'packages/service/test/members/starts.sim.ts': ['quick', 'long'],
+  'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'long'],
+  'test/e2e/content.e2e.ts': ['quick'],
+  'test/e2e/damaged-folder.e2e.ts': ['quick', 'long'],
+  'test/e2e/fifty-nodes.e2e.ts': ['release'],
+  'test/e2e/kill.e2e.ts': ['quick', 'release'],
+  'test/e2e/million-pins.e2e.ts': ['long', 'release'],
+  'test/e2e/uploads.e2e.ts': ['long', 'release'],
+  'test/nemesis/nemesis.e2e.ts': ['long', 'release']
+}
+
+/** One file in one tier. */
+export interface Job {
+  /** Relative to the root, with slashes. */
+  readonly file: string
+  readonly tier: Tier
+  readonly timeoutMs: number
+}
+
+export interface Selection {
+  /** If it is undefined, each file runs once, in `long` if it has that tier and else in its first one. */
+  readonly tier: Tier | undefined
+  /** Parts of paths. Without a word and a tier, the files that are only in `release` are left out. */
+  readonly words: readonly string[]
+}
+
+export function jobsOf(root: string, group: Group, { tier, words }: Selection): Job[] {
+  const files = globSync([...group.files], { cwd: root, exclude: (path) => path.endsWith('node_modules') })
+    .map((file) => file.replaceAll('\\', '/'))
+    .filter((file) => words.length === 0 || words.some((word) => file.includes(word)))
+    .sort()
+  return files.flatMap((file) => {
+    const tiers = LISTED[file] ?? [group.tier]
+    const chosen = tier ?? (tiers.includes('long') ? 'long' : TIERS.find((each) => tiers.includes(each))!)
+    if (!tiers.includes(chosen) || (chosen === 'release' && tier === undefined && words.length === 0)) return []
+    return [{ file, tier: chosen, timeoutMs: chosen === 'release' ? RELEASE_TIMEOUT_MS : group.timeoutMs }]
+  })
+}

@@ -1,0 +1,6 @@
+/** Runs in the process of each test file, before that file. */
+
+import { configureGlobal } from 'fast-check'
+
+// Without a seed, fast-check takes one from the clock, and the same commit could pass once and fail once.
+configureGlobal({ seed: Number(process.env.QUORATE_SEED ?? 1) })
