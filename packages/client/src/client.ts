@@ -30,11 +30,11 @@ import { type Codec, DecodeError, encodeJson, parseJson } from './api/json.ts'
 import type { MirrorStatus } from './api/mirror-codec.ts'
 import { decodeLines, encodeLine, ndjsonType } from './api/ndjson.ts'
 import { errorBodyCodec } from './api/peer-codec.ts'
-import { pinRequestCodec } from './api/pin-many-codec.ts'
+import { pinOptionNames, pinRequestCodec } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
-import { type InviteQuery, type LogQuery, type Route, routes, routeTarget } from './api/routes.ts'
+import { type InviteQuery, type LogQuery, type PinManyQuery, type Route, routes, routeTarget } from './api/routes.ts'
 import type {
   AddedOutput,
   AddOptions,
@@ -79,7 +79,7 @@ export interface StatusAllOptions extends LocalOptions {
   readonly cids?: readonly string[]
 }
 
-/** One pin of {@link QuorateClient.pinMany}. Options that are missing have their default. */
+/** One pin of {@link QuorateClient.pinMany}. Options that are missing have their default. An item without any leaves a pin that exists as it is. */
 export interface PinManyItem extends Partial<Omit<PinOptions, 'pinUpdate'>> {
   readonly cid: string
 }
@@ -345,9 +345,9 @@ export class QuorateClient {
    */
   async *pinMany(
     pins: Iterable<PinManyItem | string> | AsyncIterable<PinManyItem | string>,
-    options: AbortOptions = {}
+    { merge = false, ...options }: AbortOptions & PinManyQuery = {}
   ): AsyncGenerator<PinAnswer> {
-    const exchange = await this.#exchange(routes.pinMany, {}, {}, options, {
+    const exchange = await this.#exchange(routes.pinMany, {}, { merge }, options, {
       contentType: ndjsonType,
       stream: encodePins(pins)
     })
@@ -593,7 +593,8 @@ async function* encodePins(
     if (typeof pin === 'string') text += `${pin}\n`
     else {
       const { cid, ...options } = pin
-      text += encodeLine(pinRequestCodec, { cid: parseCid(cid), options: { ...defaultPinOptions, ...options } })
+      const stated = pinOptionNames.filter((name) => name in options)
+      text += encodeLine(pinRequestCodec, { cid: parseCid(cid), options: { ...defaultPinOptions, ...options }, stated })
     }
     if (text.length < pinChunkLength) continue
     yield encoder.encode(text)

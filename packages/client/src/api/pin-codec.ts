@@ -10,6 +10,7 @@ import {
   type Codec,
   DecodeError,
   encodeJson,
+  type JsonObject,
   mapToJson,
   readBoolean,
   readInteger,
@@ -23,11 +24,38 @@ import {
 } from './json.ts'
 import { pinTypes } from './status.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { Pin, PinMode, PinType } from './types.ts'
+import type { Pin, PinType } from './types.ts'
 
-/** An unknown mode is read as recursive, as in IPFS Cluster. */
-function readMode(text: string): PinMode {
-  return text === 'direct' ? 'direct' : 'recursive'
+/**
+ * `mode` and `max_depth` say the same, so each stands in for the other. A missing depth must not be read as 0, because that is a direct pin, which
+ * does not keep the content below its first block. An unknown mode is read as recursive, as in IPFS Cluster.
+ */
+function readDepth(json: JsonObject, type: PinType, at: string): Pick<Pin, 'mode' | 'maxDepth'> {
+  const text = readString(json, 'mode', at)
+  const usual = text === 'direct' || type === 'clusterdag-pin' ? 0 : type === 'shard-pin' ? 1 : -1
+  const maxDepth = (json.max_depth ?? null) === null ? usual : readInteger(json, 'max_depth', at)
+  const isDirect = text === '' ? maxDepth === 0 : text === 'direct'
+  return { mode: isDirect ? 'direct' : 'recursive', maxDepth }
+}
+
+/**
+ * Checks `mode` and `max_depth` of a pin that is to be stored. The decoder does not, because IPFS Cluster sends answers in which they disagree.
+ *
+ * @throws {DecodeError} if one is invalid, or they contradict each other
+ */
+export function checkPinDepth(json: JsonObject): void {
+  const mode = readString(json, 'mode', 'pin')
+  if (mode !== '' && mode !== 'recursive' && mode !== 'direct')
+    throw new DecodeError('pin.mode', `${JSON.stringify(mode.slice(0, 80))} is neither "recursive" nor "direct"`)
+  if ((json.max_depth ?? null) === null) return
+  const depth = readInteger(json, 'max_depth', 'pin')
+  if (depth < -1) throw new DecodeError('pin.max_depth', `${depth} is less than -1`)
+  // IPFS Cluster sets only the depth of the pin that lists the shards.
+  if (mode === '' || (mode === 'direct') === (depth === 0) || json.type === 'clusterdag-pin') return
+  throw new DecodeError(
+    'pin',
+    `mode is "${mode}", but max_depth is ${depth}. A direct pin has max_depth 0, and a recursive one -1. Correct or remove one of them`
+  )
 }
 
 function readType(text: string): PinType {
@@ -83,21 +111,24 @@ export const pinCodec: Codec<Pin> = {
   decode: (value) => {
     const at = 'pin'
     const json = readObject(value, at)
+    const cid = readRequired(json, 'cid', at, parseCid)
+    const type = readRequired(json, 'type', at, readType)
+    const { mode, maxDepth } = readDepth(json, type, at)
     return {
       replicationFactorMin: readInteger(json, 'replication_factor_min', at),
       replicationFactorMax: readInteger(json, 'replication_factor_max', at),
       name: readString(json, 'name', at),
-      mode: readMode(readString(json, 'mode', at)),
+      mode,
       shardSizeBytes: readInteger(json, 'shard_size', at),
       userAllocations: readStrings(json, 'user_allocations', at, parsePeerId),
       expireAtMs: readOptional(json, 'expire_at', at, parseTime),
       metadata: readMetadata(json, at),
       pinUpdate: readOptional(json, 'pin_update', at, parseCid),
       origins: readStrings(json, 'origins', at, parseMultiaddr),
-      cid: readRequired(json, 'cid', at, parseCid),
-      type: readRequired(json, 'type', at, readType),
+      cid,
+      type,
       allocations: readStrings(json, 'allocations', at, parsePeerId),
-      maxDepth: readInteger(json, 'max_depth', at),
+      maxDepth,
       reference: readOptional(json, 'reference', at, parseCid),
       timestampMs: readOptional(json, 'timestamp', at, parseTime) ?? 0,
       ...(readBoolean(json, 'protected', at) && { protected: true })

@@ -16,45 +16,67 @@ import {
   readString,
   readStrings
 } from './json.ts'
-import { readMetadata } from './pin-codec.ts'
+import { checkPinDepth, readMetadata } from './pin-codec.ts'
 import { checkPinOptions } from './pin-limits.ts'
 import { parseOrigin } from './pin-options.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { PinAnswer, PinMode, PinRequest } from './types.ts'
+import type { PinAnswer, PinOptionName, PinOptions, PinRequest } from './types.ts'
 
 /** The members of a pin, and of the answers of `GET /pins`. Others are refused, because an option with a misspelled name would have no effect. */
-const members: ReadonlySet<string> = new Set(
+export const pinMembers: ReadonlySet<string> = new Set(
   (
     'cid name mode replication_factor_min replication_factor_max shard_size user_allocations expire_at metadata origins protected ' +
     'type allocations max_depth reference timestamp pin_update created peer_map'
   ).split(' ')
 )
 
-function readMode(text: string): PinMode {
-  if (text === '' || text === 'recursive' || text === 'direct') return text === 'direct' ? 'direct' : 'recursive'
-  throw new DecodeError('pin.mode', `${JSON.stringify(text.slice(0, 80))} is neither "recursive" nor "direct"`)
+/** The member of a line that has each option. */
+const memberOf: Readonly<Record<PinOptionName, string>> = {
+  name: 'name',
+  mode: 'mode',
+  replicationFactorMin: 'replication_factor_min',
+  replicationFactorMax: 'replication_factor_max',
+  shardSizeBytes: 'shard_size',
+  userAllocations: 'user_allocations',
+  expireAtMs: 'expire_at',
+  metadata: 'metadata',
+  origins: 'origins',
+  protected: 'protected'
 }
 
+export const pinOptionNames = Object.keys(memberOf) as readonly PinOptionName[]
+
+/** The options that a line states, also with an empty value or null. */
+export const statedOptions = (line: object): readonly PinOptionName[] =>
+  pinOptionNames.filter((name) => memberOf[name] in line)
+
 export const pinRequestCodec: Codec<PinRequest> = {
-  encode: ({ cid, options }) => ({
-    cid,
-    name: omitEmpty(options.name),
-    mode: options.mode === 'recursive' ? undefined : options.mode,
-    replication_factor_min: options.replicationFactorMin || undefined,
-    replication_factor_max: options.replicationFactorMax || undefined,
-    shard_size: options.shardSizeBytes || undefined,
-    user_allocations: options.userAllocations.length === 0 ? undefined : options.userAllocations,
-    expire_at: options.expireAtMs === undefined ? undefined : formatTime(options.expireAtMs),
-    metadata: Object.keys(options.metadata).length === 0 ? undefined : new Map(Object.entries(options.metadata)),
-    origins: options.origins.length === 0 ? undefined : options.origins,
-    protected: options.protected || undefined
-  }),
+  encode: ({ cid, options, stated }) => {
+    /** An option with its default value is left out, unless it is stated. */
+    const written = <T>(name: PinOptionName, isSet: boolean, value: T): T | undefined =>
+      isSet || stated?.includes(name) === true ? value : undefined
+    const { name, mode, replicationFactorMin: min, replicationFactorMax: max, userAllocations, origins } = options
+    const metadata = new Map(Object.entries(options.metadata))
+    return {
+      cid,
+      name: written('name', name !== '', name),
+      mode: written('mode', mode !== 'recursive', mode),
+      replication_factor_min: written('replicationFactorMin', min !== 0, min),
+      replication_factor_max: written('replicationFactorMax', max !== 0, max),
+      shard_size: written('shardSizeBytes', options.shardSizeBytes !== 0, options.shardSizeBytes),
+      user_allocations: written('userAllocations', userAllocations.length > 0, userAllocations),
+      expire_at: written('expireAtMs', options.expireAtMs !== undefined, formatTime(options.expireAtMs)),
+      metadata: written('metadata', metadata.size > 0, metadata),
+      origins: written('origins', origins.length > 0, origins),
+      protected: written('protected', options.protected === true, options.protected === true)
+    }
+  },
 
   decode: (value) => {
     const at = 'pin'
     const json = readObject(value, at)
     for (const member in json) {
-      if (!members.has(member)) throw new DecodeError(`pin.${member.slice(0, 80)}`, 'a pin has no such field')
+      if (!pinMembers.has(member)) throw new DecodeError(`pin.${member.slice(0, 80)}`, 'a pin has no such field')
     }
     const type = readString(json, 'type', at)
     if (type !== '' && type !== 'pin') {
@@ -63,11 +85,12 @@ export const pinRequestCodec: Codec<PinRequest> = {
         `${JSON.stringify(type.slice(0, 80))} belongs to a sharded DAG and cannot be pinned`
       )
     }
-    const options = {
+    checkPinDepth(json)
+    const options: PinOptions = {
       replicationFactorMin: readInteger(json, 'replication_factor_min', at),
       replicationFactorMax: readInteger(json, 'replication_factor_max', at),
       name: readString(json, 'name', at),
-      mode: readMode(readString(json, 'mode', at)),
+      mode: json.mode === 'direct' ? 'direct' : 'recursive',
       shardSizeBytes: readInteger(json, 'shard_size', at),
       userAllocations: readStrings(json, 'user_allocations', at, parsePeerId),
       expireAtMs: readOptional(json, 'expire_at', at, parseTime),

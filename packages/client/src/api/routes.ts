@@ -217,6 +217,15 @@ const localQuery: QueryCodec<LocalQuery> = {
   write: ({ local }) => new URLSearchParams(local ? { local: 'true' } : {})
 }
 
+export interface PinManyQuery {
+  /** A pin that exists keeps the options that its line does not state. Otherwise, a line with options replaces all of them. @default false */
+  readonly merge?: boolean
+}
+const pinManyQuery: QueryCodec<PinManyQuery> = {
+  read: (query) => ({ merge: booleanParameter(query, 'merge', false) }),
+  write: ({ merge }) => new URLSearchParams(merge === true ? { merge: 'true' } : {})
+}
+
 export interface StatusQuery extends LocalQuery {
   /** Undefined for all statuses. Ignored if `cids` is not empty. */
   readonly filter: ReadonlySet<TrackerStatus> | undefined
@@ -463,7 +472,7 @@ export interface Routes {
   readonly status: Route<CidParams, LocalQuery, undefined, ObjectAnswer<GlobalPinInfo>>
   readonly pin: Route<CidParams, PinOptions, undefined, ObjectAnswer<Pin>>
   /** Pins the CID in each line of the body, and returns one line for each. Not part of IPFS Cluster's API. */
-  readonly pinMany: Route<None, None, undefined, StreamAnswer<PinAnswer>>
+  readonly pinMany: Route<None, PinManyQuery, undefined, StreamAnswer<PinAnswer>>
   readonly pinIpfs: PinPath
   readonly pinIpns: PinPath
   readonly pinIpld: PinPath
@@ -674,7 +683,15 @@ export const routes: Routes = {
     query: pinOptionsQuery,
     answer: objectOf(pinCodec)
   },
-  pinMany: { ...plain, role: 'pin', method: 'POST', path: '/pins', body: 'ndjson', answer: streamOf(pinAnswerCodec) },
+  pinMany: {
+    ...plain,
+    role: 'pin',
+    method: 'POST',
+    path: '/pins',
+    query: pinManyQuery,
+    body: 'ndjson',
+    answer: streamOf(pinAnswerCodec)
+  },
   pinIpfs: pinPath('ipfs'),
   pinIpns: pinPath('ipns'),
   pinIpld: pinPath('ipld'),

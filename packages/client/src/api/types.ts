@@ -86,7 +86,15 @@ export interface PinPage {
 export interface PinRequest {
   readonly cid: CidString
   readonly options: PinOptions
+  /**
+   * The options that the line states. If the CID is pinned already, the pin keeps all others, and `metadata` is added to that of the pin.
+   * Undefined: `options` replace all options of the pin.
+   */
+  readonly stated?: readonly PinOptionName[] | undefined
 }
+
+/** The options that a line of `POST /pins` can state. */
+export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate'>
 
 /** The answer to one line of `POST /pins`. */
 export interface PinAnswer {

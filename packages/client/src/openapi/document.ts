@@ -24,6 +24,7 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
   ...Object.fromEntries(
     [
       'local',
+      'merge',
       'protected',
       'prune',
       'wan',

@@ -123,7 +123,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   pinMany: {
     meaning:
       'Pins the CID in each line of the body, and [returns one line for each](#many-pins). Not part of IPFS Cluster’s API.',
-    parameters: none
+    parameters: ['merge']
   },
   pinIpfs: { meaning: 'Resolves a path and pins the content.', parameters: pinParameters },
   pinIpns: { meaning: 'The same for a path below `/ipns/`. Only Kubo can resolve it.', parameters: pinParameters },

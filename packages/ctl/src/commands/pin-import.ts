@@ -1,18 +1,12 @@
-/** `pin import`: pins all CIDs of a file in one request. */
+/** `pin import`: pins all CIDs of a file in one request. A pin that exists keeps the options that its line and the flags do not state. */
 
 import { createReadStream } from 'node:fs'
-import {
-  defaultPinOptions,
-  encodeJson,
-  maxLineBytes,
-  pinAnswerCodec,
-  pinRequestCodec,
-  splitLines
-} from '@quorate/client'
+import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'
+import { readPinList } from '../pin-list/read-pin-list.ts'
 
 export const pinImport: Command = {
   options: pinFlags,
@@ -21,15 +15,17 @@ export const pinImport: Command = {
     const { client, io, json, signal } = context
     const [path = '-'] = args.operands
     const options = { ...defaultPinOptions, ...readPinFlags(args) }
-    const defaults = JSON.parse(encodeJson(pinRequestCodec.encode({ cid: '', options }))) as object
+    const request = new ListRequest(JSON.parse(encodeJson(pinRequestCodec.encode({ cid: '', options }))))
     let [pinned, refused] = [0, 0]
-    for await (const answer of client.pinMany(readLines(path, defaults), { signal })) {
+    for await (const received of client.pinMany(request.lines(path), { signal, merge: true })) {
+      const answer = { ...received, ...request.takeCorrection(received.line) }
       if (answer.error === '') pinned++
       else refused++
       if (json) await context.print(pinAnswerCodec, answer, () => '')
       else if (answer.error !== '')
         await io.writeErr(`line ${answer.line}: ${printable([answer.cid, answer.error].join(' ').trim())}\n`)
     }
+    for (const note of request.notes) await io.writeErr(`note: ${printable(note)}\n`)
     if (!json) await io.writeOut(`pinned ${pinned} CIDs\n`)
     if (refused > 0) {
       throw new CtlError(`${refused} of ${pinned + refused} lines were refused`, {
@@ -40,36 +36,48 @@ export const pinImport: Command = {
   }
 }
 
-/**
- * Returns the lines in the format of the API. A line is a CID, or a JSON object whose fields replace `defaults`. An object may have several lines, as
- * `pin ls --enc json` prints it. It takes the place of its last line, and the others are empty, so that the numbers of all lines stay the same.
- */
-async function* readLines(path: string, defaults: object): AsyncGenerator<string> {
-  let object = ''
-  try {
-    for await (const lines of splitLines(path === '-' ? process.stdin : createReadStream(path), maxLineBytes)) {
-      for (const line of lines) {
-        const text = line.trim()
-        if (object !== '' || text === '{') {
-          object += text
-          const isComplete = line.startsWith('}')
-          yield isComplete ? withDefaults(object, defaults) : ''
-          if (isComplete) object = ''
-        } else if (text === '' || text.startsWith('{')) yield withDefaults(text, defaults)
-        else yield JSON.stringify({ ...defaults, cid: text })
-      }
-    }
-    if (object !== '') yield object
-  } catch (error) {
-    throw new CtlError(`cannot read ${path}: ${(error as Error).message}`, { cause: error })
-  }
+/** What the answer to a line must say in place of what the peer says. */
+interface Correction {
+  readonly line: number
+  readonly error?: string
 }
 
-function withDefaults(text: string, defaults: object): string {
-  try {
-    return JSON.stringify({ ...defaults, ...(JSON.parse(text) as object) })
-  } catch {
-    // The peer returns an error for this line.
-    return text
+/** Turns a file into the lines of `POST /pins`. */
+class ListRequest {
+  readonly notes = new Set<string>()
+  readonly #defaults: object
+  /** By the number of the line in the request, until it is answered. */
+  readonly #corrections = new Map<number, Correction>()
+
+  /** @param defaults - the fields of the flags. Those of a line replace them */
+  constructor(defaults: object) {
+    this.#defaults = defaults
+  }
+
+  /** Empty lines keep the numbers equal to those of the file, unless a line of the file has several pins. */
+  async *lines(path: string): AsyncGenerator<string> {
+    let sent = 0
+    try {
+      for await (const entry of readPinList(path === '-' ? process.stdin : createReadStream(path))) {
+        if ('note' in entry) {
+          this.notes.add(entry.note)
+          continue
+        }
+        while (++sent < entry.line) yield ''
+        if ('error' in entry) this.#corrections.set(sent, entry)
+        else if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })
+        // The peer refuses an empty object, so that the errors are printed in the order of the file.
+        if ('error' in entry) yield '{}'
+        else yield 'pin' in entry ? JSON.stringify({ ...this.#defaults, ...entry.pin }) : entry.invalidJson
+      }
+    } catch (error) {
+      throw new CtlError(`cannot read ${path}: ${(error as Error).message}`, { cause: error })
+    }
+  }
+
+  takeCorrection(sent: number): Correction | undefined {
+    const correction = this.#corrections.get(sent)
+    this.#corrections.delete(sent)
+    return correction
   }
 }

@@ -25,7 +25,7 @@ import {
   type ServiceConfig,
   sections
 } from './schema.ts'
-import { jsonFault, readTextFile, repeatedKeys } from './text-file.ts'
+import { jsonFault, plainJson, readTextFile, repeatedKeys } from './text-file.ts'
 
 export const configFileName = 'service.json'
 
@@ -75,22 +75,26 @@ export interface LoadOptions {
  */
 export async function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
   const file = join(resolve(folder), configFileName)
-  const repeated: string[] = []
-  const parse = (text: string, where: string): JsonObject => {
+  const aboutText: string[] = []
+  const onGuess = (path: string) => (): void =>
+    void aboutText.push(`${path} is not UTF-8 or UTF-16, and was read as Windows-1252. Save it as UTF-8`)
+  const parse = (written: string, where: string): JsonObject => {
+    const text = plainJson(written)
     const document = parseJson(text, where)
     for (const { key, line } of repeatedKeys(text))
-      repeated.push(`${where} has the key ${key} twice in one object, and the value in line ${line} counts`)
+      aboutText.push(`${where} has the key ${key} twice in one object, and the value in line ${line} counts`)
     return document
   }
-  const local = parse(await readConfigFile(folder, file), file)
+  const local = parse(await readConfigFile(folder, file, onGuess(file)), file)
   const files = await configFilesIn(options.files ?? [])
   const further: { where: string; document: JsonObject }[] = []
-  for (const path of files) further.push({ where: path, document: parse(await readFurtherFile(path), path) })
+  for (const path of files)
+    further.push({ where: path, document: parse(await readFurtherFile(path, onGuess(path)), path) })
   const read = (document: JsonObject, where: string): ServiceConfig => {
     const { documents, registrations } = takeRegistrations([{ where, document }, ...further])
     const merged = documents.reduce(mergeDocuments)
     const config = readDocument(merged, folder, env, [where, ...files].join(', '), options)
-    return { ...config, ...registrations, warnings: [...repeated, ...config.warnings] }
+    return { ...config, ...registrations, warnings: [...aboutText, ...config.warnings] }
   }
   const source = local.source
   if (source === undefined || source === null || source === '') return read(local, file)
@@ -112,18 +116,18 @@ export async function loadConfig(folder: string, env: Environment, options: Load
   return { ...config, source, warnings: [warning, ...config.warnings] }
 }
 
-async function readConfigFile(folder: string, file: string): Promise<string> {
+async function readConfigFile(folder: string, file: string, onGuess: () => void): Promise<string> {
   try {
-    return await readTextFile(file)
+    return await readTextFile(file, onGuess)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') throw noConfig(folder, { cause: error })
     throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${file}: ${errorMessage(error)}`, { cause: error })
   }
 }
 
-async function readFurtherFile(path: string): Promise<string> {
+async function readFurtherFile(path: string, onGuess: () => void): Promise<string> {
   try {
-    return await readTextFile(path)
+    return await readTextFile(path, onGuess)
   } catch (error) {
     throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${path}: ${errorMessage(error)}`, { cause: error })
   }

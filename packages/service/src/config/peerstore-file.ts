@@ -45,7 +45,7 @@ export class PeerstoreFile {
   write(learned: readonly string[]): Promise<void> {
     return this.#enqueue((text) => {
       const own = ownLines(text)
-      const kept = new Set(own.map((line) => line.trim()))
+      const kept = new Set(own.map(addressIn))
       const added = [...new Set(learned)].filter((address) => !kept.has(address) && !/[\r\n]/.test(address))
       return added.length === 0 ? own : [...own, marker, ...added]
     })
@@ -59,7 +59,7 @@ export class PeerstoreFile {
   async add(addresses: readonly string[]): Promise<number> {
     await this.#enqueue((text) => {
       const own = ownLines(text)
-      const kept = new Set(own.map((line) => line.trim()))
+      const kept = new Set(own.map(addressIn))
       return [...own, ...new Set(addresses.filter((address) => !kept.has(address))), ...learnedLines(text)]
     })
     return (await this.read()).addresses.length
@@ -97,8 +97,8 @@ export function parsePeerstore(text: string): PeerstoreContents {
   const addresses = new Set<string>()
   const problems: { line: number; text: string; reason: string }[] = []
   for (const [at, line] of linesOf(text).entries()) {
-    const address = line.trim()
-    if (!/^(?:- *|["'])?\//.test(address)) continue
+    const address = addressIn(line)
+    if (!/^(?:- *|["'])?\/(?!\/)/.test(address)) continue
     const reason = peerAddressFault(address)
     if (reason === undefined) addresses.add(address)
     else problems.push({ line: at + 1, text: address, reason })
@@ -106,9 +106,12 @@ export function parsePeerstore(text: string): PeerstoreContents {
   return { addresses: [...addresses], problems }
 }
 
+/** The line without a comment at its end. */
+const addressIn = (line: string): string => line.replace(/\s#.*/, '').trim()
+
 /** The lines, without the empty one after the last line break. */
 function linesOf(text: string): readonly string[] {
-  const lines = text.split(/\r?\n/)
+  const lines = text.split(/\r\n|\r|\n/)
   return lines.at(-1) === '' ? lines.slice(0, -1) : lines
 }
 

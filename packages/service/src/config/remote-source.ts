@@ -3,6 +3,7 @@
  * start. If this fails, the start fails, because an older copy could contain an outdated secret.
  */
 
+import { decodeText } from '@quorate/client/api'
 import { ConfigFolderError } from './errors.ts'
 
 const timeoutMs = 30_000
@@ -34,7 +35,7 @@ export async function fetchSource(address: string, options: { readonly signal?: 
       if (length > maxBytes) throw refuse(`the answer is longer than ${maxBytes} bytes`)
       chunks.push(chunk)
     }
-    return new TextDecoder().decode(Buffer.concat(chunks))
+    return decodeText(Buffer.concat(chunks))
   } catch (error) {
     if (error instanceof ConfigFolderError) throw error
     options.signal?.throwIfAborted()

@@ -3,8 +3,26 @@
 import { readFile } from 'node:fs/promises'
 import { decodeText } from '@quorate/client/api'
 
-/** @throws the error of `readFile` */
-export const readTextFile = async (path: string): Promise<string> => decodeText(await readFile(path))
+/**
+ * @param onGuess - called if the file is not Unicode, and is read as Windows-1252
+ * @throws the error of `readFile`
+ */
+export const readTextFile = async (path: string, onGuess?: () => void): Promise<string> =>
+  decodeText(await readFile(path), onGuess)
+
+const STRING = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/.source
+const COMMENTS = new RegExp(`(${STRING})|(?://|#).*|/\\*[^]*?\\*/`, 'g')
+/** A comma that follows no value stays, so that it is an error. */
+const LAST_COMMAS = new RegExp(`(${STRING}|[[{,]\\s*,)|,(?=\\s*[}\\]])`, 'g')
+
+/**
+ * Turns the text of a configuration file into JSON. Comments, and commas after the last item of an object or array, become spaces, so that errors name
+ * the right line and column.
+ */
+export function plainJson(text: string): string {
+  const blank = (found: string, kept: string | undefined): string => kept ?? found.replace(/[^\n]/g, ' ')
+  return text.replace(/\r\n?/g, '\n').replace(COMMENTS, blank).replace(LAST_COMMAS, blank)
+}
 
 /**
  * Says where a text stops being JSON. The message of the parser is no use: it quotes the text, which may be a secret, and often names no place.

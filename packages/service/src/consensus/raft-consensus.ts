@@ -73,6 +73,11 @@ export interface WriteOptions extends AbortOptions {
   readonly stamp?: SessionStamp
 }
 
+export interface PinsWriteOptions extends WriteOptions {
+  /** The CIDs were not pinned when the caller looked. A pin that another client has added since then stays as it is. */
+  readonly onlyNew?: boolean
+}
+
 /** The session of a client has expired, and its write was not applied now. An attempt at another server may have been applied. */
 export class ClientSessionExpiredError extends Error {
   static override readonly name = 'ClientSessionExpiredError'
@@ -169,8 +174,12 @@ export class RaftConsensus {
     else await this.#commitPins(() => [record], options)
   }
 
-  async #commitPins(records: () => readonly Uint8Array[], options: WriteOptions): Promise<void> {
-    const { result } = await this.#commit(() => ({ kind: 'batch', pins: records(), unpins: [] }), options)
+  async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
+    // Every pin of a client is newer than 1970. A member of an older version would apply the condition differently.
+    const isConditional =
+      options.onlyNew === true && this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
+    const condition = isConditional ? { untilMs: 0 } : {}
+    const { result } = await this.#commit(() => ({ kind: 'batch', pins: records(), unpins: [], ...condition }), options)
     // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
     if (result.ok || result.code === 'RESULT_GONE') return
     const [first, ...others] = records()
@@ -184,7 +193,7 @@ export class RaftConsensus {
    *
    * @param pins - encoded by `encodePin`, within the limits of `checkPin`
    */
-  async logPins(pins: readonly Uint8Array[], options: WriteOptions = {}): Promise<void> {
+  async logPins(pins: readonly Uint8Array[], options: PinsWriteOptions = {}): Promise<void> {
     if (pins.some(isProtected)) this.#requireProtection()
     await Promise.all(
       // Each command needs its own number in the session. The request of a client has only one number, and its pins fit into one command.

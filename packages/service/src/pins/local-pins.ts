@@ -14,7 +14,7 @@ import {
   type PinPage,
   type PinSearch
 } from '@quorate/client/api'
-import type { WriteOptions } from '../consensus/raft-consensus.ts'
+import type { PinsWriteOptions, WriteOptions } from '../consensus/raft-consensus.ts'
 import type {
   AbortOptions,
   PinPart,
@@ -26,7 +26,15 @@ import type {
 } from '../ports.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { encodePin } from '../state/pin-codec.ts'
-import { isEverywhere, neededBy, preparePin, prepareUpdate, type ReplicationDefaults, rootOf } from './pin-request.ts'
+import {
+  isEverywhere,
+  mergeOptions,
+  neededBy,
+  preparePin,
+  prepareUpdate,
+  type ReplicationDefaults,
+  rootOf
+} from './pin-request.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */
 export type AllocatePin = (request: {
@@ -40,7 +48,7 @@ export interface LocalPinsComponents {
     /** Resolves once the pin is committed and applied on this node. */
     logPin(pin: Pin, options?: WriteOptions): Promise<void>
     /** The same for many pins, as `encodePin` writes them. */
-    logPins(pins: readonly Uint8Array[], options?: WriteOptions): Promise<void>
+    logPins(pins: readonly Uint8Array[], options?: PinsWriteOptions): Promise<void>
     logUnpin(cid: CidString, options?: WriteOptions): Promise<Pin>
     logProtection(cid: CidString, isProtected: boolean, options?: WriteOptions): Promise<void>
     readBarrier(options?: AbortOptions): Promise<void>
@@ -55,6 +63,8 @@ export interface LocalPinsInit {
   /** How long a read waits for a leader before it uses local state. */
   readonly readTimeoutMs: number
 }
+
+const isExpired = (pin: Pin): boolean => pin.protected !== true && (pin.expireAtMs ?? Infinity) <= Date.now()
 
 export class LocalPins implements Pins {
   readonly #parts: LocalPinsComponents
@@ -89,15 +99,21 @@ export class LocalPins implements Pins {
 
   async pinMany(requests: readonly PinsetRequest[], call: WriteOptions = {}): Promise<readonly (Error | undefined)[]> {
     const { state, consensus } = this.#parts
+    // A pin that another peer has acknowledged must be seen here, or it would be replaced.
+    if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
     // The state reads everything that is asked for in one turn together.
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
     const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.get(cid)] as const)))
     const records = new Map<CidString, Uint8Array>()
+    let onlyNew = true
     const refusals = requests.map((request) => {
       const { cid, options } = request
       try {
         const source = options.pinUpdate === undefined ? undefined : pins.get(options.pinUpdate)
-        const pin = this.#prepare(request, pins.get(cid), source)
+        const existing = pins.get(cid)
+        const pin = this.#prepare(request, existing, source)
+        if (pin === existing) return undefined
+        onlyNew &&= existing === undefined && request.stated?.length === 0
         checkPin(pin)
         records.set(cid, encodePin(pin))
         // For a later request of the same CID.
@@ -107,16 +123,34 @@ export class LocalPins implements Pins {
         return error instanceof Error ? error : new Error(String(error))
       }
     })
-    await consensus.logPins([...records.values()], call)
+    await consensus.logPins([...records.values()], { ...call, onlyNew })
     return refusals
   }
 
-  /** @param source - the pin that `pinUpdate` names */
-  #prepare({ cid, options, part }: PinsetRequest, existing: Pin | undefined, source: Pin | undefined): Pin {
+  /**
+   * @param source - the pin that `pinUpdate` names
+   * @returns `existing` itself if it stays as it is
+   */
+  #prepare({ cid, options, part, stated }: PinsetRequest, existing: Pin | undefined, source: Pin | undefined): Pin {
+    // An expired pin only waits for its removal, so it is replaced.
+    if (stated !== undefined && existing !== undefined && !isExpired(existing))
+      return stated.length === 0 ? existing : this.#merged(existing, mergeOptions(existing, options, stated))
     if (source !== undefined) return prepareUpdate(cid, options, source, existing, Date.now())
     // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(cid, options, existing, part)
+  }
+
+  #merged(existing: Pin, options: PinOptions): Pin {
+    const { cid, allocations, timestampMs } = existing
+    const pin = preparePin(cid, options, existing, this.#init.replication, Date.now())
+    const keepsHolders =
+      pin.replicationFactorMin === existing.replicationFactorMin &&
+      pin.replicationFactorMax === existing.replicationFactorMax &&
+      options.userAllocations.length === 0
+    if (!keepsHolders) return this.#allocated(cid, options, existing)
+    const isSame = Buffer.compare(encodePin({ ...pin, allocations, timestampMs }), encodePin(existing)) === 0
+    return isSame ? existing : { ...pin, allocations }
   }
 
   search(query: PinSearch, call?: AbortOptions): Promise<PinPage> {

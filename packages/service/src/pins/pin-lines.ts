@@ -4,7 +4,7 @@
  * `cluster-peer.ts`.
  */
 
-import type { PinAnswer, PinRequest } from '@quorate/client/api'
+import type { CidString, PinAnswer, PinRequest } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import type { PinLine } from '../ports.ts'
 import type { Semaphore } from '../semaphore.ts'
@@ -29,6 +29,7 @@ export async function* pinLines(
   slots: Semaphore
 ): AsyncGenerator<readonly PinAnswer[]> {
   const source = lines[Symbol.asyncIterator]()
+  const pinInOrder = inOrder(pin)
   const batches: Promise<readonly PinAnswer[]>[] = []
   let next: Promise<IteratorResult<readonly PinLine[]>> | undefined = source.next()
   try {
@@ -43,7 +44,7 @@ export async function* pinLines(
       else if (step.done === true) next = undefined
       else {
         const release = await slots.acquire()
-        const batch = pinBatch(step.value, pin).finally(release)
+        const batch = pinBatch(step.value, pinInOrder).finally(release)
         batch.catch(() => undefined)
         batches.push(batch)
         next = source.next()
@@ -52,6 +53,21 @@ export async function* pinLines(
   } finally {
     next?.catch(() => undefined)
     await source.return?.()
+  }
+}
+
+/** Lets a batch wait for the earlier ones that have one of its CIDs, because it must see the pins that they make. */
+function inOrder(pin: PinRequests): PinRequests {
+  const latest = new Map<CidString, Promise<unknown>>()
+  return async (requests) => {
+    const earlier = new Set(requests.map(({ cid }) => latest.get(cid)))
+    const pinning = Promise.all(earlier).then(() => pin(requests))
+    for (const { cid } of requests) latest.set(cid, pinning)
+    try {
+      return await pinning
+    } finally {
+      for (const { cid } of requests) if (latest.get(cid) === pinning) latest.delete(cid)
+    }
   }
 }
 

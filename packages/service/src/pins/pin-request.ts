@@ -3,7 +3,15 @@
  * called by `local-pins.ts` (step 3 of `docs/life-of-a-pin.md`). Rules and error messages are the same as in `setupPin` of IPFS Cluster.
  */
 
-import { ApiError, type CidString, InvalidPinError, type Pin, type PinOptions, type PinType } from '@quorate/client/api'
+import {
+  ApiError,
+  type CidString,
+  InvalidPinError,
+  type Pin,
+  type PinOptionName,
+  type PinOptions,
+  type PinType
+} from '@quorate/client/api'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../mirrors/plan.ts'
 import type { PinPart } from '../ports.ts'
 
@@ -85,6 +93,23 @@ export function prepareUpdate(
     name: options.name === '' ? source.name : options.name,
     expireAtMs: options.expireAtMs ?? source.expireAtMs,
     timestampMs: nowMs
+  }
+}
+
+/** Returns the options of `existing`, changed by those that a request states. Metadata is added. */
+export function mergeOptions(existing: Pin, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
+  const merged: PinOptions = {
+    ...existing,
+    ...Object.fromEntries(stated.map((name) => [name, options[name]])),
+    metadata: { ...existing.metadata, ...options.metadata }
+  }
+  const { replicationFactorMin: min, replicationFactorMax: max } = merged
+  if (min === -1 ? max === -1 : min > 0 && min <= max) return merged
+  // The factor of the pin does not fit the stated one, so the default of the peer takes its place.
+  return {
+    ...merged,
+    replicationFactorMin: options.replicationFactorMin,
+    replicationFactorMax: options.replicationFactorMax
   }
 }
 

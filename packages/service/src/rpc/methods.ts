@@ -13,6 +13,7 @@ import {
   type PinInfoShort,
   type PinOptions,
   parseCid,
+  pinOptionNames,
   type RaftPeer,
   raftProgressStates,
   raftRoles,
@@ -246,6 +247,7 @@ const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
 /** The sizes are checked by `checkPin` when the pin is complete. */
+const statedOptions = z.array(z.enum(pinOptionNames)).max(pinOptionNames.length).readonly()
 const pinOptions = z
   .object({
     replicationFactorMin: z.number().int(),
@@ -481,7 +483,9 @@ export const rpcMethods = {
       'Pins.pinMany',
       'member',
       z.object({
-        requests: z.array(z.object({ cid, options: pinOptions, part: pinPart.optional() })).max(MAX_PINS_AT_ONCE),
+        requests: z
+          .array(z.object({ cid, options: pinOptions, part: pinPart.optional(), stated: statedOptions.optional() }))
+          .max(MAX_PINS_AT_ONCE),
         stamp,
         after
       }),

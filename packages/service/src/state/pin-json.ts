@@ -3,7 +3,8 @@
  * of IPFS Cluster, this also reads objects with any layout, and the array that releases before 0.12 wrote. Used by `cli/state-command.ts`.
  */
 
-import { checkPin, decoderFor, encodeLine, type Pin, parseJson, pinCodec } from '@quorate/client/api'
+import { decodeChunks, encodeLine, type Pin, parseJson, pinCodec } from '@quorate/client/api'
+import { completePin } from './complete-pin.ts'
 
 /** The maximum size of one object. A pin has a few kilobytes. The limit matters for a file in which an object never ends. */
 const MAX_PIN_CHARACTERS = 16 * 1024 * 1024
@@ -20,22 +21,23 @@ export class PinFileError extends Error {
  * Reads the pins in the order of the file. Each result has all pins that ended in one chunk.
  *
  * @param name - the name of the file, for errors
- * @throws {PinFileError} with the number of the pin that cannot be read, or if there is none
+ * @throws {PinFileError} with the number and the line of the pin that cannot be read, or if there is none
  */
 export async function* readPins(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly Pin[]> {
   let number = 0
   for await (const texts of splitObjects(chunks, name)) {
     const pins: Pin[] = []
-    for (const text of texts) {
+    for (const { text, line } of texts) {
       number++
       try {
-        const pin = pinCodec.decode(parseJson(text, 'the text'))
-        checkPin(pin)
-        pins.push(pin)
+        pins.push(completePin(parseJson(text, 'the text') as Record<string, unknown>))
       } catch (error) {
-        throw new PinFileError(`Pin ${number} of ${name} cannot be imported: ${(error as Error).message}`, {
-          cause: error
-        })
+        throw new PinFileError(
+          `Pin ${number} of ${name} cannot be imported: ${(error as Error).message} (line ${line})`,
+          {
+            cause: error
+          }
+        )
       }
     }
     yield pins
@@ -44,6 +46,8 @@ export async function* readPins(chunks: AsyncIterable<Uint8Array>, name: string)
   if (number === 0) throw new PinFileError(`There are no pins in ${name}. Nothing was changed`)
 }
 
+const LINE_FEED = 0x0a
+const CARRIAGE_RETURN = 0x0d
 const QUOTE = 0x22
 const COMMA = 0x2c
 const OPEN_LIST = 0x5b
@@ -52,6 +56,8 @@ const CLOSE_LIST = 0x5d
 const OPEN = 0x7b
 const CLOSE = 0x7d
 const SPACE = 0x20
+/** In the middle of files that were joined. */
+const BYTE_ORDER_MARK = 0xfeff
 
 /**
  * Returns the end of the line that starts at `at`, if the line is one complete object. This is the usual case, and much faster than a
@@ -61,64 +67,77 @@ function endOfLine(text: string, at: number): number | undefined {
   if (text.charCodeAt(at) !== OPEN) return undefined
   const end = text.indexOf('\n', at)
   if (end < 0 || text.charCodeAt(end - 1) !== CLOSE) return undefined
-  return text.slice(at, end).includes('}{') ? undefined : end
+  return /\}[\s,]*\{|\r/.test(text.slice(at, end)) ? undefined : end
+}
+
+interface ObjectText {
+  readonly text: string
+  /** The line in which the object begins, from 1 on. */
+  readonly line: number
 }
 
 /**
  * Returns the texts of the objects that end in each chunk. Only white space, and the brackets and commas of an array, may be between them.
  */
-async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly string[]> {
-  let decoder: ReturnType<typeof decoderFor> | undefined
+async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly ObjectText[]> {
   let rest = ''
   /** The position in `rest` up to which the text was searched. */
   let at = 0
   let depth = 0
   let inString = false
-  const decode = (chunk?: Uint8Array): string => {
-    try {
-      if (chunk === undefined) return decoder?.decode() ?? ''
-      decoder ??= decoderFor(chunk, { fatal: true })
-      return decoder.decode(chunk, { stream: true })
-    } catch (error) {
-      throw new PinFileError(`${name} is not text in UTF-8 or UTF-16`, { cause: error })
-    }
-  }
-  for await (const chunk of chunks) {
-    rest += decode(chunk)
-    const texts: string[] = []
+  let inList = false
+  let line = 1
+  let firstLine = 1
+  let previous = 0
+  for await (const chunk of textOf(chunks, name)) {
+    rest += chunk
+    const texts: ObjectText[] = []
     let start = 0
+    // Without a line feed, each object would search the whole chunk for one.
+    const hasLines = chunk.includes('\n')
     for (; at < rest.length; at++) {
-      if (depth === 0) {
-        const end = endOfLine(rest, at)
-        if (end !== undefined) {
-          texts.push(rest.slice(at, end))
-          at = end
-          continue
-        }
+      const end = depth === 0 && hasLines ? endOfLine(rest, at) : undefined
+      if (end !== undefined) {
+        texts.push({ text: rest.slice(at, end), line: line++ })
+        at = end
+        previous = LINE_FEED
+        continue
       }
       const code = rest.charCodeAt(at)
+      if (code === CARRIAGE_RETURN || (code === LINE_FEED && previous !== CARRIAGE_RETURN)) line++
+      previous = code
       if (inString) {
         if (code === BACKSLASH) at++
         else if (code === QUOTE) inString = false
       } else if (code === QUOTE && depth > 0) inString = true
       else if (code === OPEN) {
-        if (depth++ === 0) start = at
+        if (depth++ === 0) [start, firstLine] = [at, line]
       } else if (code === CLOSE && depth > 0) {
-        if (--depth > 0) continue
-        texts.push(rest.slice(start, at + 1))
-        start = at + 1
-      } else if (depth === 0 && code > SPACE && code !== COMMA && code !== OPEN_LIST && code !== CLOSE_LIST) {
-        throw new PinFileError(
-          `${name} does not hold pins: ${JSON.stringify(rest.slice(at, at + 40))} is not a JSON object`
-        )
+        if (--depth === 0) texts.push({ text: rest.slice(start, at + 1), line: firstLine })
+      } else if (depth > 0 || code <= SPACE || code === COMMA || code === BYTE_ORDER_MARK) continue
+      else if (code === OPEN_LIST || code === CLOSE_LIST) inList = code === OPEN_LIST
+      else {
+        const found = JSON.stringify(rest.slice(at, at + 40))
+        throw new PinFileError(`${name} does not hold pins: ${found} is not a JSON object (line ${line})`)
       }
     }
     yield texts
     rest = depth === 0 ? '' : rest.slice(start)
     at = depth === 0 ? 0 : at - start
     if (rest.length > MAX_PIN_CHARACTERS)
-      throw new PinFileError(`${name} has an object of more than ${MAX_PIN_CHARACTERS} characters`)
+      throw new PinFileError(`${name} has an object of more than ${MAX_PIN_CHARACTERS} characters (line ${firstLine})`)
   }
-  decode()
-  if (depth > 0) throw new PinFileError(`${name} ends in the middle of a pin`)
+  // The import of the first part of a backup would unpin the rest.
+  if (depth > 0) throw new PinFileError(`${name} ends in the middle of a pin (line ${firstLine})`)
+  if (inList) throw new PinFileError(`${name} ends in the middle of its array: the closing bracket is missing`)
+}
+
+/** Programs write backups in Unicode, so other bytes are more likely damage than another encoding. */
+async function* textOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<string> {
+  try {
+    yield* decodeChunks(chunks)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_ENCODING_INVALID_ENCODED_DATA') throw error
+    throw new PinFileError(`${name} is not text in UTF-8 or UTF-16. Save it as UTF-8`, { cause: error })
+  }
 }

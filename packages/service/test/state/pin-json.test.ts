@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import fc from 'fast-check'
+import { decodePin, encodePin } from '../../src/state/pin-codec.ts'
 import { readPins, writePinLine } from '../../src/state/pin-json.ts'
 import { testPin } from './fixtures.ts'
 
@@ -69,5 +70,98 @@ describe('a file of pins', () => {
     ] as const) {
       await assert.rejects(read(text), { name: 'PinFileError', message })
     }
+  })
+})
+
+describe('a pin that lacks fields', () => {
+  const { cid } = testPin(1)
+  const peers = [
+    '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV',
+    '12D3KooWADahPq7bjc7pecLCkUty32uce3eGfqejLqf3FLJXpUjM'
+  ]
+  /** The pin as a peer stores it. */
+  async function stored(fields: object): Promise<Pin> {
+    const [pin] = await read(JSON.stringify({ cid, ...fields }))
+    return decodePin(encodePin(pin!)).pin
+  }
+
+  it('is direct only if it says so, or is the list of the shards of IPFS Cluster', async () => {
+    for (const [fields, depth] of [
+      [{ type: 'pin', mode: 'recursive' }, -1],
+      [{ type: 'pin', mode: 'recursive', max_depth: null }, -1],
+      [{}, -1],
+      [{ mode: 'direct' }, 0],
+      [{ Mode: 'direct', Type: 'pin' }, 0],
+      [{ max_depth: 0 }, 0],
+      [{ type: 'shard-pin' }, 1],
+      [{ type: 'clusterdag-pin' }, 0],
+      [{ type: 'clusterdag-pin', mode: 'recursive', max_depth: 0 }, 0]
+    ] as const) {
+      assert.equal((await stored(fields)).maxDepth, depth, JSON.stringify(fields))
+    }
+  })
+
+  it('keeps all of its copies', async () => {
+    for (const [fields, factors] of [
+      [{}, [-1, -1]],
+      [{ allocations: peers }, [2, 2]],
+      [{ replication_factor_min: -1 }, [-1, -1]],
+      [{ replication_factor_max: -1 }, [-1, -1]],
+      [{ replication_factor_min: 3 }, [3, 3]],
+      [{ replication_factor_min: 1, allocations: peers }, [1, 2]],
+      [{ replication_factor_max: 3, allocations: peers }, [2, 3]],
+      [{ replication_factor_max: 3 }, [3, 3]]
+    ] as const) {
+      const pin = await stored(fields)
+      assert.deepEqual([pin.replicationFactorMin, pin.replicationFactorMax], factors, JSON.stringify(fields))
+    }
+  })
+
+  it('stays recursive and keeps the fields that it has, whichever are left out', async () => {
+    const whole = JSON.parse(lines[0]!) as Record<string, unknown>
+    const optional = Object.keys(whole).filter((key) => key !== 'cid')
+    await fc.assert(
+      fc.asyncProperty(fc.subarray(optional), async (keys) => {
+        const pin = await stored(Object.fromEntries(keys.map((key) => [key, whole[key]])))
+        const written = JSON.parse(writePinLine(pin)) as Record<string, unknown>
+        for (const key of [...keys, 'mode', 'max_depth']) assert.deepEqual(written[key], whole[key], key)
+      }),
+      { seed: 6, numRuns: 200 }
+    )
+  })
+})
+
+describe('a file of pins that cannot be trusted', () => {
+  it('is refused with the line and the values that contradict each other', async () => {
+    const { cid } = testPin(9)
+    for (const [fields, message] of [
+      [{ mode: 'recursive', max_depth: 0 }, /mode is "recursive", but max_depth is 0/],
+      [{ mode: 'direct', max_depth: -1 }, /mode is "direct", but max_depth is -1/],
+      [{ mode: 'drect' }, /"drect" is neither "recursive" nor "direct"/],
+      [{ max_depth: -2 }, /max_depth: -2 is less than -1/],
+      [{ type: 'shard-pin', max_depth: 0 }, /a shard-pin cannot be direct/],
+      [{ replication_factor_min: 3, replication_factor_max: 2 }, /larger than max: 3 > 2/],
+      [{ replication_factor_min: -1, replication_factor_max: 2 }, /min is -1, max is 2/],
+      [{ type: undefined, reference: cid }, /has a reference, but no type/],
+      [{ meta: { a: 'b' } }, /pin\.meta: a pin has no such field/]
+    ] as const) {
+      const bad = JSON.stringify({ cid, type: 'pin', ...fields })
+      const pretty = JSON.stringify(JSON.parse(lines[1]!), undefined, 1)
+      for (const end of ['\n', '\r\n', '\r']) {
+        const text = `${lines[0]}\n${pretty}\n${bad}\n`.replaceAll('\n', end)
+        const line = new RegExp(`\\(line ${3 + pretty.split('\n').length}\\)$`)
+        for (const pieceBytes of [1, 7, 10_000]) {
+          await assert.rejects(read(text, pieceBytes), ({ message: actual }: Error) => {
+            assert.match(actual, message)
+            assert.match(actual, line)
+            return true
+          })
+        }
+      }
+    }
+  })
+
+  it('is refused if its array is cut off after a pin', async () => {
+    await assert.rejects(read(`[${lines[0]},${lines[1]}`), /ends in the middle of its array/)
   })
 })

@@ -13,7 +13,8 @@ import {
   pinAnswerCodec,
   pinRequestCodec,
   routes,
-  splitLines
+  splitLines,
+  statedOptions
 } from '@quorate/client/api'
 import type { ClusterPeer, PinLine } from '../../../ports.ts'
 import { whileAdmitted } from '../../authenticate.ts'
@@ -24,7 +25,7 @@ import { answerLines } from '../stream-answer.ts'
 const MAX_LINE_BYTES = 512 * 1024
 
 export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
-  server.raw(routes.pinMany, async ({ sender, signal }, request, reply) => {
+  server.raw(routes.pinMany, async ({ sender, signal, query }, request, reply) => {
     const type = request.headers['content-type']
     if (type?.split(';')[0]?.trim().toLowerCase() !== ndjsonType) {
       throw new BadRequestError(
@@ -33,7 +34,7 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
     }
     try {
       // The client may send lines for days.
-      const answers = peer.pinMany(whileAdmitted(sender, readPinLines(request.raw)), { signal })
+      const answers = peer.pinMany(whileAdmitted(sender, readPinLines(request.raw, query.merge === true)), { signal })
       const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
       if (failed !== undefined) server.report(request, failed.error)
     } finally {
@@ -43,14 +44,14 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
   })
 }
 
-async function* readPinLines(request: IncomingMessage): AsyncGenerator<readonly PinLine[]> {
+async function* readPinLines(request: IncomingMessage, merge: boolean): AsyncGenerator<readonly PinLine[]> {
   let line = 0
   try {
     for await (const texts of splitLines(request.iterator({ destroyOnReturn: false }), MAX_LINE_BYTES)) {
       const lines: PinLine[] = []
       for (const text of texts) {
         line++
-        if (text.trim() !== '') lines.push({ line, request: readPinLine(text) })
+        if (text.trim() !== '') lines.push({ line, request: readPinLine(text, merge) })
       }
       yield lines
     }
@@ -60,9 +61,13 @@ async function* readPinLines(request: IncomingMessage): AsyncGenerator<readonly 
   }
 }
 
-function readPinLine(text: string): PinLine['request'] {
+function readPinLine(text: string, merge: boolean): PinLine['request'] {
   try {
-    return pinRequestCodec.decode(parseJson(text, 'the line'))
+    const json = parseJson(text, 'the line')
+    const request = pinRequestCodec.decode(json)
+    const stated = statedOptions(json as object)
+    // A line without options only asks that the CID is pinned.
+    return merge || stated.length === 0 ? { ...request, stated } : request
   } catch (error) {
     return error instanceof Error ? error : new Error(String(error))
   }

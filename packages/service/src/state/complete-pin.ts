@@ -1,0 +1,48 @@
+/**
+ * Makes a pin from an object of a backup. People and scripts leave fields out. A missing field gets the value that keeps the most content and
+ * copies, and fields that contradict each other are refused. Called by `pin-json.ts`.
+ */
+
+import { checkPin, checkPinDepth, DecodeError, type Pin, pinCodec, pinMembers } from '@quorate/client/api'
+import { checkFactors } from '../pins/pin-request.ts'
+
+type Members = Readonly<Record<string, unknown>>
+
+/** @throws {Error} that names the invalid fields and their values */
+export function completePin(object: Members): Pin {
+  // An export has both. It may come from a later release, so its unknown fields are ignored.
+  const json = object.type !== undefined && object.max_depth !== undefined ? object : writtenByHand(object)
+  checkPinDepth(json)
+  const decoded = pinCodec.decode(json)
+  if (decoded.type === 'shard-pin' && decoded.maxDepth === 0)
+    throw new DecodeError('pin', 'a shard-pin cannot be direct (max_depth 0), because it would keep none of its blocks')
+  const pin = decoded.replicationFactorMin === 0 || decoded.replicationFactorMax === 0 ? withFactors(decoded) : decoded
+  checkFactors(pin.replicationFactorMin, pin.replicationFactorMax)
+  checkPin(pin)
+  return pin
+}
+
+/** Ignores the case of names, as IPFS Cluster does, and refuses unknown ones, because the value of a misspelled field would be lost. */
+function writtenByHand(object: Members): Members {
+  const json = Object.fromEntries(Object.entries(object).map(([name, value]) => [name.toLowerCase(), value]))
+  // `peer_map` belongs to the status of a pin, which lacks the mode, the expiry and the replication factors.
+  const unknown = Object.keys(json).find((name) => !pinMembers.has(name) || name === 'peer_map')
+  if (unknown !== undefined) throw new DecodeError(`pin.${unknown.slice(0, 80)}`, 'a pin has no such field')
+  if (json.type) return json
+  if (json.reference)
+    throw new DecodeError(
+      'pin.type',
+      'the pin has a reference, but no type. Add "meta-pin", "clusterdag-pin" or "shard-pin"'
+    )
+  return { ...json, type: 'pin' }
+}
+
+/** Each allocated peer keeps its copy. A pin without allocations and factors is held by all peers. */
+function withFactors(pin: Pin): Pin {
+  const { replicationFactorMin: min, replicationFactorMax: max } = pin
+  const copies = pin.allocations.length
+  if (min === -1 || max === -1 || (min === 0 && max === 0 && copies === 0))
+    return { ...pin, replicationFactorMin: -1, replicationFactorMax: -1 }
+  const most = max || Math.max(min, copies)
+  return { ...pin, replicationFactorMin: min || Math.min(copies || most, most), replicationFactorMax: most }
+}
