@@ -5,6 +5,7 @@
  */
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
+import { decode as decodePb } from '@ipld/dag-pb'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { inlineBytes } from '../../ipfs/cids.ts'
@@ -17,45 +18,59 @@ const MAX_LINKS = 1_000_000
 
 export interface CarContent {
   readonly root: CID
-  /** The blocks through which the path leads to the root. */
+  /** The blocks through which the path leads to the root, with the shards of large directories. */
   readonly above: readonly CID[]
-  /** Whether the blocks below the root are included. */
-  readonly withLinks: boolean
+  /** Which links are followed. `shards`: those that lead to the other blocks of a sharded directory. */
+  readonly links: 'all' | 'shards' | 'none'
   /** Only the blocks that hold these bytes of the file. */
   readonly bytes?: { readonly start: number; readonly length: number } | undefined
+  /** Whether inlined nodes are written as blocks too. Kubo's `dag export` does that, and its gateway does not. @default false */
+  readonly withInlined?: boolean
 }
 
-export async function* carFile(
-  { root, above, withLinks, bytes: range }: CarContent,
-  read: (cid: CID) => Promise<Uint8Array>
-): AsyncGenerator<Uint8Array> {
+type Read = (cid: CID) => Promise<Uint8Array>
+
+export async function* carFile(content: CarContent, read: Read): AsyncGenerator<Uint8Array> {
+  const { root, above, bytes: range, withInlined = false } = content
   // If the first block cannot be read, there is no answer that could break off.
-  const first = above[0] ?? root
-  if (inlineBytes(first) === undefined) await read(first)
+  await read(above[0] ?? root)
   yield section(encodeCbor({ version: 1, roots: [root] }))
-  for (const cid of above) yield section(cid.bytes, await read(cid))
+  const written = new NodeSet()
+  const isWanted = (cid: CID): boolean => (withInlined || inlineBytes(cid) === undefined) && written.add(cid)
+  for (const cid of above) if (isWanted(cid)) yield section(cid.bytes, await read(cid))
+  for await (const [cid, bytes] of range === undefined ? blocksBelow(content, read) : blocksOfRange(root, range, read))
+    if (isWanted(cid)) yield section(cid.bytes, bytes)
+}
+
+/** Yields inlined nodes like all others, because they can link to blocks that are not inlined. */
+async function* blocksBelow({ root, links }: CarContent, read: Read): AsyncGenerator<readonly [CID, Uint8Array]> {
   const seen = new NodeSet()
-  if (range !== undefined) {
-    for await (const [cid, bytes] of blocksOfRange(root, range, read))
-      if (inlineBytes(cid) === undefined && seen.add(cid)) yield section(cid.bytes, bytes)
-    return
-  }
   const next = [root]
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
-    if (inlineBytes(cid) !== undefined || !seen.add(cid)) continue
+    if (!seen.add(cid)) continue
     const bytes = await read(cid)
-    yield section(cid.bytes, bytes)
-    if (!withLinks) return
-    for (const link of linksOf(cid, bytes).reverse()) next.push(link)
+    yield [cid, bytes]
+    if (links === 'none') return
+    for (const link of (links === 'all' ? linksOf(cid, bytes) : await shardsOf(bytes)).reverse()) next.push(link)
     if (next.length > MAX_LINKS) throw new Error(`the DAG of ${root} has more than ${MAX_LINKS} links in one branch`)
   }
+}
+
+/** The name of a link to a shard is only the number of its branch. That of an entry goes on. */
+async function shardsOf(shard: Uint8Array): Promise<CID[]> {
+  const { UnixFS } = await import('ipfs-unixfs')
+  const { Data = new Uint8Array(), Links } = decodePb(shard)
+  const { fanout } = UnixFS.unmarshal(Data)
+  if (fanout === undefined) throw new Error('a shard of the directory does not say how many branches it has')
+  const digits = (fanout - 1n).toString(16).length
+  return Links.filter(({ Name }) => Name?.length === digits).map(({ Hash }) => Hash)
 }
 
 /** Reads a part of a file, and yields the blocks that this needed. */
 async function* blocksOfRange(
   root: CID,
   { start, length }: { start: number; length: number },
-  read: (cid: CID) => Promise<Uint8Array>
+  read: Read
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
   const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
   const needed: [CID, Uint8Array][] = []

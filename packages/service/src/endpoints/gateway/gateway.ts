@@ -129,8 +129,9 @@ class Answer {
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await this.#isOnThisNode())) return this.#reply.code(412).send()
     await this.#assertHeld()
     let path: readonly PathEntry[]
+    const above: CID[] = []
     try {
-      path = await this.#walk(names)
+      path = await this.#walk(names, above)
     } catch (error) {
       const redirect =
         isSubdomain && form === 'file' && codeOf(error) === 'content-not-found' ? await this.#redirectRule() : undefined
@@ -148,7 +149,7 @@ class Answer {
       this.#reply.header('Content-Location', `${address}?${search ? `${search}&` : ''}format=${form}`)
     }
     if (form === 'raw') return this.#sendBlock(cid)
-    if (form === 'car') return this.#sendCar(path.map((entry) => entry.cid))
+    if (form === 'car') return this.#sendCar(cid, above)
     const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
     const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
     if (form === 'tar') return this.#sendTar(entry, names.at(-1) ?? cid.toString())
@@ -225,14 +226,23 @@ class Answer {
     return this.#sendFile(page, names.at(-1) ?? 'index.html', status)
   }
 
-  /** The nodes from the root to the content. @throws {ApiError} if there is no such path */
-  async #walk(names: readonly string[]): Promise<readonly PathEntry[]> {
+  /**
+   * The nodes from the root to the content.
+   *
+   * @param needed - receives each block that is read on the way, also the shards of large directories
+   * @throws {ApiError} if there is no such path
+   */
+  async #walk(names: readonly string[], needed: CID[] = []): Promise<readonly PathEntry[]> {
     const { root } = this.#wanted
     const { walkPath } = await import('../../ipfs/unixfs-exporter.ts')
     const path = [root.toString(), ...names].join('/')
     const entries: PathEntry[] = []
+    const get = (cid: CID): AsyncGenerator<Uint8Array> => {
+      needed.push(cid)
+      return this.#blocks.get(cid)
+    }
     try {
-      for await (const entry of walkPath(path, this.#blocks, { signal: this.#signal })) entries.push(entry)
+      for await (const entry of walkPath(path, { get }, { signal: this.#signal })) entries.push(entry)
     } catch (cause) {
       this.#signal.throwIfAborted()
       if (codeOf(cause) !== 'internal') throw cause
@@ -259,8 +269,7 @@ class Answer {
       .send(this.#request.method === 'HEAD' ? undefined : Buffer.from(bytes))
   }
 
-  async #sendCar(path: readonly CID[]): Promise<FastifyReply> {
-    const root = path.at(-1)!
+  async #sendCar(root: CID, above: readonly CID[]): Promise<FastifyReply> {
     const scope = this.#wanted.query.get('dag-scope') ?? 'all'
     if (!['block', 'entity', 'all'].includes(scope))
       throw new ApiError('bad-request', `dag-scope ${JSON.stringify(scope.slice(0, 40))} is none of block, entity, all`)
@@ -268,7 +277,8 @@ class Answer {
     if (version !== '1')
       throw new ApiError('bad-request', `CAR version ${version.slice(0, 40)} is not supported: use 1`)
     const range = this.#wanted.query.get('entity-bytes')
-    const etag = `W/"${root}.car.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}"`
+    // The number changes whenever the choice of blocks does, so that caches do not keep other files.
+    const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}"`
     if (isCached(this.#request.raw, etag)) return this.#notModified(etag)
     const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
     const entry =
@@ -277,7 +287,8 @@ class Answer {
     const bytes = range === null ? undefined : entityBytes(range, isFile ? Number(entry.size) : 0)
     if (range !== null && bytes === undefined)
       throw new ApiError('bad-request', `entity-bytes ${JSON.stringify(range.slice(0, 40))} is not <from>:<to>`)
-    const withLinks = range === null && (scope === 'all' || isFile)
+    const isSharded = entry?.type === 'directory' && entry.unixfs.type === 'hamt-sharded-directory'
+    const links = isSharded ? 'shards' : isFile || (scope === 'all' && range === null) ? 'all' : 'none'
     const headers = {
       'Content-Type': 'application/vnd.ipld.car; version=1; order=dfs; dups=n',
       'Content-Disposition': contentDisposition('attachment', this.#wanted.query.get('filename') ?? `${root}.car`),
@@ -288,7 +299,7 @@ class Answer {
     return this.#stream(
       200,
       headers,
-      carFile({ root, above: path.slice(0, -1), withLinks, bytes }, (cid) => this.#blocks.read(cid))
+      carFile({ root, above, links, bytes: isFile ? bytes : undefined }, (cid) => this.#blocks.read(cid))
     )
   }
 

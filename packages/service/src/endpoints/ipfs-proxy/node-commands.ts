@@ -142,7 +142,9 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
     'dag/export': async (call) => {
       const root = await resolve(call)
       return {
-        bytes: carFile({ root, above: [], withLinks: true }, (cid) => readableBlocks(connector, call.signal).read(cid))
+        bytes: carFile({ root, above: [], links: 'all', withInlined: true }, (cid) =>
+          readableBlocks(connector, call.signal).read(cid)
+        )
       }
     },
     'dag/import': async function* (call) {

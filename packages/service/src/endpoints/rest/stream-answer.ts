@@ -83,8 +83,20 @@ export async function answerBytes(
       step = await iterator.next()
     }
     response.end()
+  } catch (error) {
+    if (response.headersSent && !response.chunkedEncoding) reset(response)
+    throw error
   } finally {
     await iterator.return?.()
+  }
+}
+
+/** Without chunks, as in HTTP/1.0, a connection that is closed in order looks like the end of the content. */
+function reset({ socket }: ServerResponse): void {
+  try {
+    socket?.resetAndDestroy()
+  } catch {
+    // Only plain TCP has a reset. The caller destroys other connections.
   }
 }
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
-import { importer } from 'ipfs-unixfs-importer'
+import { type ImporterOptions, importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import { createGateway } from '../../../src/endpoints/gateway/gateway.ts'
 import { blockKey, matchesCid } from '../../../src/ipfs/cids.ts'
@@ -18,7 +18,10 @@ export interface Answer {
 }
 
 /** Serves the files, whose common first folder is pinned. Its blocks are on another node. */
-export async function serveFiles(files: readonly { path: string; content: string | Buffer }[]) {
+export async function serveFiles(
+  files: readonly { path: string; content: string | Buffer }[],
+  options: ImporterOptions = {}
+) {
   const blocks = new Map<string, Uint8Array>()
   /** CIDs by path. */
   const cids = new Map<string, CID>()
@@ -52,7 +55,7 @@ export async function serveFiles(files: readonly { path: string; content: string
     }
   }
   const entries = files.map(({ path, content }) => ({ path, content: [Buffer.from(content)] }))
-  for await (const { path, cid } of importer(entries, store as never)) cids.set(path ?? '', cid)
+  for await (const { path, cid } of importer(entries, store as never, options)) cids.set(path ?? '', cid)
   const root = cids.get(files[0]!.path.split('/')[0]!)!.toString()
   pinned.add(root)
   await api.start()

@@ -61,7 +61,7 @@ describe('POST /pins', () => {
     assert.equal(answers[6]!.error, 'cannot decode pin.expire_in: a pin has no such field')
     assert.deepEqual(seen, [
       { cid: cidV0, options: { ...defaultPinOptions, name: 'a', metadata: { k: 'v' } } },
-      { cid: cidV1, options: defaultPinOptions }
+      { cid: cidV1, options: defaultPinOptions, stated: [] }
     ])
   })
 
