@@ -170,7 +170,7 @@ describe('quorate-ctl', () => {
   let secure: Daemon | undefined
   after(async () => secure?.remove())
 
-  it('accepts each flag of ipfs-cluster-ctl', async (t) => {
+  it('has each flag of ipfs-cluster-ctl with the same effect', async (t) => {
     const [cert, key] = [join(folder, 'cert.pem'), join(folder, 'key.pem')]
     const made = await run(
       ['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes'],

@@ -22,9 +22,6 @@ const USAGE = `Usage: npm test -- [options] [parts of paths]
   --list         print the files and run nothing
   --root=FOLDER  take the test files from another folder`
 
-/** Files at a time. The time limits in the tests are for two processors. */
-const CONCURRENCY = 2
-
 const COMPILE_CACHE = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url))
 
 function refuse(message: string): never {
@@ -59,7 +56,7 @@ function parse(): Selection & { root: string; groups: readonly string[]; checks:
 const command = parse()
 const { root, words } = command
 const plan = GROUPS.filter(({ name }) => command.groups.includes(name)).map((group) => ({
-  name: group.name,
+  ...group,
   jobs: jobsOf(root, group, command)
 }))
 const allJobs = plan.flatMap(({ jobs }) => jobs)
@@ -98,14 +95,17 @@ if (command.lists) {
 } else {
   const isCi = !['', '0', 'false'].includes(process.env.CI ?? '')
   deleteSettings(process.env)
-  if (command.checks) results.push(print(await runStaticChecks(root)))
-  for (const { name, jobs } of plan) {
+  // Most of the checks use one processor, so the first group runs beside them.
+  const checked = command.checks ? runStaticChecks(root).then((result) => results.push(print(result))) : undefined
+  for (const { name, concurrency, jobs } of plan) {
     // Most of the time of a small test file goes into compiling what it imports. Daemons start as they do for users.
     if (name === 'e2e') delete process.env.NODE_COMPILE_CACHE
     else process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
     if (name === 'e2e' && jobs.length > 0) buildPrograms()
-    await runGroup(jobs, command.tier === 'release' ? 1 : CONCURRENCY)
+    await runGroup(jobs, command.tier === 'release' ? 1 : concurrency)
+    await checked
   }
+  await checked
   const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })
   console.log(text)
   process.exitCode = hasPassed ? 0 : 1

@@ -9,6 +9,10 @@ const CHECK_MS = 2000
 const HALF_MINUTE_MS = 30_000
 const { gc } = globalThis
 
+/** The buffers are kept until the process ends. If V8 freed those of one test during the next one, the memory would not grow there. */
+const buffers: Buffer[] = []
+const grow = (): void => void buffers.push(Buffer.alloc(32 * 1024 * 1024))
+
 describe('the memory of a thread', () => {
   let collections: number
   let utilization: number
@@ -55,22 +59,20 @@ describe('the memory of a thread', () => {
     mock.timers.tick(CHECK_MS)
     mock.timers.tick(HALF_MINUTE_MS)
     assert.equal(collections, 1)
-    const used = Buffer.alloc(32 * 1024 * 1024)
+    grow()
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 2)
-    const more = Buffer.alloc(32 * 1024 * 1024)
+    grow()
     mock.timers.tick(HALF_MINUTE_MS - CHECK_MS)
     assert.equal(collections, 2)
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 3)
-    assert.equal(more.length, 32 * 1024 * 1024)
-    assert.equal(used.length, 32 * 1024 * 1024)
   })
 
   it('is not returned again during short pauses of the work', () => {
     utilization = 0
     mock.timers.tick(CHECK_MS)
-    const used = Buffer.alloc(32 * 1024 * 1024)
+    grow()
     for (let pause = 0; pause < 3; pause++) {
       utilization = 0.5
       mock.timers.tick(CHECK_MS)
@@ -80,7 +82,6 @@ describe('the memory of a thread', () => {
     assert.equal(collections, 1)
     mock.timers.tick(CHECK_MS)
     assert.equal(collections, 2)
-    assert.equal(used.length, 32 * 1024 * 1024)
   })
 
   it('is not returned any more after the end', () => {

@@ -9,14 +9,34 @@ export interface Group {
   readonly files: readonly string[]
   /** The tier of each file that `LISTED` does not name. So no file can be left out by mistake. */
   readonly tier: Tier
+  /** Files at a time on two processors, outside of the tier `release`. Many unit tests wait for timers and sockets. */
+  readonly concurrency: number
   /** The most milliseconds for one test, outside of the tier `release`. */
   readonly timeoutMs: number
 }
 
 export const GROUPS: readonly Group[] = [
-  { name: 'unit', files: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'], tier: 'quick', timeoutMs: 180_000 },
-  { name: 'simulation', files: ['packages/*/test/**/*.sim.ts', 'test/**/*.sim.ts'], tier: 'long', timeoutMs: 900_000 },
-  { name: 'e2e', files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'], tier: 'long', timeoutMs: 600_000 }
+  {
+    name: 'unit',
+    files: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'],
+    tier: 'quick',
+    concurrency: 3,
+    timeoutMs: 180_000
+  },
+  {
+    name: 'simulation',
+    files: ['packages/*/test/**/*.sim.ts', 'test/**/*.sim.ts'],
+    tier: 'long',
+    concurrency: 2,
+    timeoutMs: 900_000
+  },
+  {
+    name: 'e2e',
+    files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'],
+    tier: 'long',
+    concurrency: 2,
+    timeoutMs: 600_000
+  }
 ]
 
 const RELEASE_TIMEOUT_MS = 2 * 3_600_000

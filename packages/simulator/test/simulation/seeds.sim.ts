@@ -50,7 +50,9 @@ it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {
   )
   assert(found === undefined, found && describeViolation(found))
   // Runs without faults or without work would prove nothing.
-  for (const [fault, count] of Object.entries(faults)) assert(count > SEEDS, `${fault} happened ${count} times`)
+  // The rarest fault happens 1.4 times for each seed, which a few seeds need not reach.
+  const least = SHARE === 1 ? SEEDS : SEEDS / 2
+  for (const [fault, count] of Object.entries(faults)) assert(count > least, `${fault} happened ${count} times`)
   assert(seen.writes > 200 * SEEDS, `${seen.writes} writes were acknowledged`)
   assert(seen.reads > 100 * SEEDS, `${seen.reads} reads were served`)
   assert(seen.terms > 10 * SEEDS, `there were ${seen.terms} terms with a leader`)
