@@ -14,7 +14,7 @@ import { GossipCore } from './core/gossip-core.ts'
 import { DEFAULT_OPTIONS } from './core/options.ts'
 import type { Effects, Input, MemberRecord } from './core/types.ts'
 import { isPruned, memberOf, Names } from './member-view.ts'
-import { MembersFile } from './members-file.ts'
+import { MembersFile, type RememberedPeer } from './members-file.ts'
 import { CONTROL_CHARACTERS, type ReceivedRecord, readRecord, type Statement, signRecord } from './signed-record.ts'
 
 const PROTOCOL = '/quorate/gossip/1'
@@ -131,6 +131,7 @@ class Libp2pGossip implements Gossip {
   }
 
   async start(): Promise<void> {
+    const remembered = (await this.#file?.read()) ?? []
     await this.#links.start({
       onFrame: (peerId, frame) => this.#onFrame(peerId, frame),
       onUp: (peerId) => {
@@ -147,7 +148,7 @@ class Libp2pGossip implements Gossip {
     this.#ticker = setInterval(() => this.#onTick(), DEFAULT_OPTIONS.tickMs)
     this.#init.signal?.addEventListener('abort', () => void this.close(), { once: true })
     if (this.#init.signal?.aborted === true) await this.close()
-    await this.#remember()
+    await this.#remember(remembered)
   }
 
   get self(): Member {
@@ -456,10 +457,10 @@ class Libp2pGossip implements Gossip {
 
   // --- the file ---------------------------------------------------------------------------------------------------------------
 
-  async #remember(): Promise<void> {
+  async #remember(peers: readonly RememberedPeer[] | string): Promise<void> {
     if (this.#file === undefined) return
     try {
-      const peers = await this.#file.read()
+      if (typeof peers === 'string') throw new Error(peers)
       for (const { peerId } of peers) peerIdFromString(peerId)
       for (const peer of peers) await this.#learn(peer)
       this.#step({ type: 'remember', peerIds: peers.map((peer) => peer.peerId) })

@@ -2,6 +2,7 @@
 
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { errorMessage } from '@quorate/wire'
 
 export interface RememberedPeer {
   readonly peerId: string
@@ -26,18 +27,27 @@ export class MembersFile {
     this.path = join(folder, 'members.json')
   }
 
-  /** @returns no peers if there is no file. @throws {Error} if it cannot be read, or has something else */
-  async read(): Promise<readonly RememberedPeer[]> {
+  /**
+   * @returns no peers if there is no file, and the reason if the file is damaged
+   * @throws {Error} if the system does not let this process read it
+   */
+  async read(): Promise<readonly RememberedPeer[] | string> {
     let text: string
     try {
       text = await readFile(this.path, 'utf8')
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-      throw error
+      const { code } = error as NodeJS.ErrnoException
+      if (code === 'ENOENT') return []
+      // The disk has a bad sector there.
+      if (code === 'EIO') return errorMessage(error)
+      throw new Error(`Cannot read ${this.path}: ${errorMessage(error)}`, { cause: error })
     }
-    const peers: unknown = JSON.parse(text)
-    if (!Array.isArray(peers) || !peers.every(isPeer)) throw new Error('it is not a list of peers')
-    return peers
+    try {
+      const peers: unknown = JSON.parse(text)
+      return Array.isArray(peers) && peers.every(isPeer) ? peers : 'it is not a list of peers'
+    } catch (error) {
+      return errorMessage(error)
+    }
   }
 
   /** Replaces the file, if the peers are not those that it has. Calls are carried out in order. */

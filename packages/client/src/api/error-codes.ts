@@ -44,6 +44,7 @@ export type ErrorCode =
   | 'transfer-failed'
   | 'peer-unreachable'
   | 'read-only'
+  | 'disk-full'
   | 'ipfs-error'
   | 'ipfs-unavailable'
   | 'ipfs-timeout'
@@ -224,6 +225,13 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     meaning: 'This peer accepts no writes, because it is configured as a follower.',
     message: 'this peer is configured to be in follower mode. Write operations are disabled',
     pattern: /^this peer is configured to be in follower mode/
+  },
+  'disk-full': {
+    status: 507,
+    retryable: true,
+    meaning:
+      'The disk of the leader is full, and no other server can take over. Nothing was pinned. Pins can still be removed.',
+    message: 'the disk is full'
   },
   'ipfs-error': {
     status: 500,

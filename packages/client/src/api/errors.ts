@@ -128,6 +128,7 @@ export function createApiError(code: ErrorCode, message: string, options?: ApiEr
     case 'transfer-failed':
     case 'peer-unreachable':
     case 'read-only':
+    case 'disk-full':
     case 'ipfs-error':
     case 'ipfs-unavailable':
     case 'ipfs-timeout':

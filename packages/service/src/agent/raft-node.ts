@@ -102,7 +102,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     },
     logger: raftLogger(logger)
   })
-  const disk = openDiskReserve({ folder: dataFolder, logger: raftLogger(logger) })
+  const disk = openDiskReserve({ folder: dataFolder, releasesEarly: false, logger: raftLogger(logger) })
   const raft = await openRaft<OpResult>(
     {
       storage: openSegmentLog({ folder: dataFolder, seedContext: seedOf(group), reserve: disk }),

@@ -5,10 +5,10 @@
  * What clients register is written to a file, so that it is there again after a restart.
  */
 
-import { readFile, rename } from 'node:fs/promises'
 import { errorMessage } from '@quorate/wire'
 import { replaceFile } from '../config/atomic-file.ts'
 import type { Logger, Startable } from '../ports.ts'
+import { readRegistered } from './registered-file.ts'
 import { type ProbeResult, runProbe } from './run-probe.ts'
 import type {
   Check,
@@ -78,19 +78,9 @@ export class ServiceRegistry implements Startable {
     this.#init = init
   }
 
+  /** @throws {Error} if the file cannot be opened. It stays as it is then */
   async start(): Promise<void> {
-    const { file, logger } = this.#init
-    try {
-      this.#registered = JSON.parse(await readFile(file, 'utf8')) as Definitions
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') {
-        const damaged = `${file}.damaged`
-        await rename(file, damaged).catch(() => undefined)
-        logger.error(
-          `cannot read ${file}, so the services that clients registered are gone. It is now ${damaged}: ${errorMessage(error)}`
-        )
-      }
-    }
+    this.#registered = await readRegistered(this.#init.file, this.#init.logger)
     this.#isStarted = true
     this.#update()
   }

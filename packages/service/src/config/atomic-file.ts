@@ -6,6 +6,10 @@
 import { randomBytes } from 'node:crypto'
 import { open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { syncFolder } from '@quorate/raft/disk'
+import { withRoom } from './folder-reserve.ts'
+
+export { syncFolder }
 
 /**
  * @param path if this is a symbolic link, its target is replaced and the link stays
@@ -20,13 +24,25 @@ export async function replaceFile(
   const present = await stat(path).catch(missingIsUndefined)
   const file = present === undefined ? path : await realpath(path)
   const mode = present !== undefined && options.keepMode === true ? present.mode & 0o777 : options.mode
+  await withRoom(path, Buffer.byteLength(content), async () => {
+    await writeAndRename(file, content, mode, present !== undefined)
+    await syncFolder(dirname(file))
+  })
+}
+
+async function writeAndRename(
+  file: string,
+  content: string | Uint8Array,
+  mode: number,
+  exists: boolean
+): Promise<void> {
   // In the same folder, because a rename cannot cross file systems. The random name keeps concurrent writers apart.
   const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`
   try {
     const handle = await open(temporary, 'wx', mode)
     try {
       // The umask may have removed permissions from the mode given to `open`.
-      if (present !== undefined) await handle.chmod(mode)
+      if (exists) await handle.chmod(mode)
       await handle.writeFile(content)
       await handle.sync()
     } finally {
@@ -37,24 +53,9 @@ export async function replaceFile(
     await rm(temporary, { force: true })
     throw error
   }
-  await syncFolder(dirname(file))
 }
 
 function missingIsUndefined(error: unknown): undefined {
   if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
   throw error
-}
-
-/** Makes renames in a folder durable. */
-export async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, 'r')
-  try {
-    await handle.sync()
-  } catch (error) {
-    // Some file systems cannot sync a folder. A rename cannot be made more durable there.
-    if (!(error instanceof Error && 'code' in error && (error.code === 'EINVAL' || error.code === 'ENOTSUP')))
-      throw error
-  } finally {
-    await handle.close()
-  }
 }

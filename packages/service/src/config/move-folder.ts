@@ -3,9 +3,9 @@
  * (`agent/set-aside.ts`, `members/recover.ts`).
  */
 
-import { cp, open, readdir, rename, rm } from 'node:fs/promises'
+import { cp, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { syncFolder } from './atomic-file.ts'
+import { syncFile, syncFolder } from '@quorate/raft/disk'
 import { exists } from './exists.ts'
 
 /**
@@ -40,14 +40,7 @@ export async function syncAll(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     const path = join(folder, entry.name)
     if (entry.isDirectory()) await syncAll(path)
-    else if (entry.isFile()) {
-      const file = await open(path, 'r')
-      try {
-        await file.sync()
-      } finally {
-        await file.close()
-      }
-    }
+    else if (entry.isFile()) await syncFile(path)
   }
   await syncFolder(folder)
 }

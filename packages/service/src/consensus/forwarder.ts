@@ -6,6 +6,7 @@
  */
 
 import type { PeerIdString } from '@quorate/client/api'
+import { ApiError } from '@quorate/client/api'
 import { RpcRemoteError } from '@quorate/wire'
 import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/methods.ts'
 
@@ -123,6 +124,7 @@ function settle({ resolve, reject }: Write, leader: PeerIdString, outcome: Propo
   if (outcome === undefined) reject(new RpcRemoteError(leader, 'OutcomeUnknownError', '', 'the leader sent no outcome'))
   else if ('error' in outcome) {
     const { name, code, message } = outcome.error
-    reject(new RpcRemoteError(leader, name, code, message))
+    const isDiskFull = name === 'ApiError' && code === 'disk-full'
+    reject(isDiskFull ? new ApiError(code, message) : new RpcRemoteError(leader, name, code, message))
   } else resolve(outcome)
 }

@@ -199,9 +199,11 @@ export class Membership {
       isTemporary: (error) => error instanceof ApiError && error.code === 'peer-needed'
     })
     if ((!known && !this.isClient(peer)) || this.raft.status().role !== 'leader') return
-    await this.raft.propose(encodeOperation({ kind: 'peer-forget', peerId: peer }), options).catch((error: unknown) => {
-      this.logger.warn({ peer, error: String(error) }, 'removed a peer, but cannot delete its address record')
-    })
+    await this.raft
+      .propose(encodeOperation({ kind: 'peer-forget', peerId: peer }), { ...options, usesReserve: true })
+      .catch((error: unknown) => {
+        this.logger.warn({ peer, error: String(error) }, 'removed a peer, but cannot delete its address record')
+      })
   }
 
   /** All members with their names and addresses. */
@@ -244,7 +246,7 @@ export class Membership {
   }
 
   private async propose(record: PeerRecord, options: AbortOptions): Promise<void> {
-    await this.raft.propose(encodeOperation({ kind: 'peer-record', record }), options)
+    await this.raft.propose(encodeOperation({ kind: 'peer-record', record }), { ...options, usesReserve: true })
   }
 
   /** Changes the configuration once earlier changes are done. `next` returns undefined if nothing has to change. */

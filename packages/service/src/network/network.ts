@@ -11,9 +11,9 @@ import { Invitations } from '../access/invitations.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { Logger } from '../ports.ts'
 import { PeerRpc } from '../rpc/peer-rpc.ts'
-import { openReadableStore } from '../state/level-store.ts'
 import { openRenewable } from '../state/renewable-store.ts'
 import { AddressBook } from './address-book.ts'
+import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { connectedPeers } from './connected-peers.ts'
 import { type ClusterHost, openClusterHost } from './host.ts'
@@ -84,7 +84,7 @@ export async function openNetwork({ config, privateKey, logger, savePeerstore }:
     logger: logger('cluster')
   })
   const folder = join(config.folder, 'libp2p')
-  const datastore = await openRenewable(folder, logger('cluster'), () => openReadableStore(folder))
+  const datastore = await openRenewable(folder, logger('cluster'), () => openAddressStore(folder))
   const host = await openClusterHost({
     answerInvited: () => invitations.answerer(),
     metrics: bandwidth.metrics,

@@ -6,6 +6,7 @@
 
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { syncFolder } from '@quorate/raft/disk'
 
 const CURRENT = 'current'
 /** The folder for the latest damaged database. */
@@ -56,12 +57,7 @@ export async function makeCurrent(folder: string, name: string): Promise<void> {
     await file.close()
   }
   await rename(temporary, join(folder, CURRENT))
-  const directory = await open(folder, 'r')
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
+  await syncFolder(folder)
 }
 
 /** @returns undefined if there is none that can be read */

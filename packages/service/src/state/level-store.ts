@@ -1,11 +1,15 @@
 /**
- * Opens the LevelDB databases of a peer through `datastore-level`, with the settings that were fastest in measurements. Adds two functions that
- * the datastore lacks: reading a key range page by page, and syncing everything written so far. Used by `state/` and `tracker/`.
+ * Opens the LevelDB databases of a peer through `datastore-level`, with the settings that were fastest in measurements. Adds what the
+ * datastore lacks: reading a key range page by page, and batches that survive a full disk (`level-writes.ts`). Used by `state/` and `tracker/`.
  */
 
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
+import { reserveBytes } from '../config/folder-reserve.ts'
 import { KeyFilter } from './key-filter.ts'
+import { startSafely, writeSafely } from './level-writes.ts'
+
+export { makeDurable } from './level-writes.ts'
 
 type LevelDatabase = LevelDatastore['db']
 /** A consistent view of a database. */
@@ -20,10 +24,6 @@ const PAGE_BYTES = 64 * 1024
 /** The limit for the pages of all scans together, because thousands of clients may ask for a list and read it slowly. */
 const ALL_PAGES_ENTRIES = 16 * 1024
 const SHORTEST_PAGE_ENTRIES = 8
-
-interface Compactable {
-  compactRange(start: string, end: string): Promise<void>
-}
 
 /** Converts a string to a key without normalizing it. It must begin with `/` and must not contain `//`. */
 export function levelKey(key: string): Key {
@@ -42,39 +42,27 @@ const MANY_PINS = {
   maxOpenFiles: 200
 }
 
-/**
- * @param settings - of LevelDB. @default those for the pins of a cluster
- * @throws {Error} as `openDatabase`
- */
-export async function openLevelStore(folder: string, settings: object = MANY_PINS): Promise<LevelDatastore> {
-  const store = new LevelDatastore(folder, settings)
+/** A start writes the log of a database as a table, out of the reserve if the disk is full. So the log may only have this part of the reserve. */
+const LOG_PART = 0.5
+
+/** @throws {Error} as `openDatabase` */
+export async function openLevelStore(folder: string): Promise<LevelDatastore> {
+  const longestLogBytes = Math.floor(LOG_PART * (reserveBytes(folder) ?? Number.POSITIVE_INFINITY))
+  const store = new LevelDatastore(folder, {
+    ...MANY_PINS,
+    writeBufferSize: Math.min(MANY_PINS.writeBufferSize, longestLogBytes)
+  })
   await openDatabase(store, folder)
   return store
-}
-
-/** Opens a small database and reads all of it, because LevelDB notices some damage only then. @throws {Error} as `openDatabase` */
-export async function openReadableStore(folder: string): Promise<LevelDatastore> {
-  const store = await openLevelStore(folder, {})
-  try {
-    await store.db.iterator().all()
-    return store
-  } catch (error) {
-    await store.close()
-    throw error
-  }
 }
 
 /** @throws {Error} if another process uses the folder or the database is damaged. Its causes have the error codes of LevelDB */
 export async function openDatabase(store: LevelDatastore, folder: string): Promise<void> {
   try {
-    await store.open()
+    // Not with `open` of the datastore, which hides the reason of a failure.
+    await startSafely(store.db, () => store.db.open())
   } catch (error) {
-    // The datastore hides the reason. Opening the database directly gives it.
-    const reason = await store.db.open().then(
-      () => error,
-      (cause: unknown) => cause
-    )
-    throw new Error(`Cannot open the database in ${folder}: ${reasonsOf(reason)}`, { cause: reason })
+    throw new Error(`Cannot open the database in ${folder}: ${reasonsOf(error)}`, { cause: error })
   }
 }
 
@@ -84,9 +72,30 @@ function reasonsOf(error: unknown): string {
   return reasons.join(': ')
 }
 
+export interface LevelBatch {
+  put(key: string, value: Uint8Array): void
+  del(key: string): void
+  /** If the disk is full and the reserve is used up, waits for space. Only one write to a database at a time. */
+  write(): Promise<void>
+}
+
 /** Collects writes that become visible together with `write`. The batch of the datastore takes three times as long for each of them. */
-export function beginBatch(store: LevelDatastore) {
-  return store.db.batch()
+export function beginBatch({ db }: LevelDatastore): LevelBatch {
+  const writes: { readonly key: string; readonly value: Uint8Array | undefined }[] = []
+  let bytes = 0
+  const add = (key: string, value?: Uint8Array): void => {
+    writes.push({ key, value })
+    bytes += key.length + (value?.length ?? 0)
+  }
+  const write = async (): Promise<void> => {
+    const batch = db.batch()
+    for (const { key, value } of writes) {
+      if (value === undefined) batch.del(key)
+      else batch.put(key, value)
+    }
+    await batch.write()
+  }
+  return { put: add, del: add, write: () => writeSafely(db, bytes, write, { waits: true }) }
 }
 
 /** Returns undefined if there is no value. */
@@ -225,18 +234,4 @@ export async function* scanPages(
     openScans--
     await iterator.close()
   }
-}
-
-/**
- * Resolves once every earlier completed write is on disk.
- *
- * A write with `sync` does not ensure this. It syncs only the current log file, and LevelDB starts a new log file whenever its write buffer
- * is full, without syncing the old one. A compaction does ensure it, even for an empty key range: it first writes the buffer to a table,
- * which LevelDB syncs, and waits for an older buffer that is still being written. A failed compaction reports no error, but LevelDB then
- * rejects the next write.
- */
-export async function makeDurable(store: Pick<LevelDatastore, 'db'>): Promise<void> {
-  // The type of `Level` also covers browsers, where databases have no compaction.
-  await (store.db as unknown as Compactable).compactRange('/~', '/~~')
-  await store.db.batch<string, Uint8Array>([{ type: 'del', key: '/~' }], { sync: true })
 }

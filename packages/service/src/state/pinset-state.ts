@@ -11,10 +11,12 @@
  * were deleted in the meantime reappear.
  */
 
-import { rm, statfs } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
-import { type Command, SessionTable, type StateMachine, type StateSnapshot } from '@quorate/raft'
+import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
+import { spaceOf } from '@quorate/raft/disk'
+import { assertFree } from '../config/folder-reserve.ts'
 import type {
   AbortOptions,
   PageOptions,
@@ -253,7 +255,7 @@ class LevelPinsetState implements PinsetState {
 
   flush(): Promise<number> {
     return this.#inTurn(async () => {
-      await assertSpace(this.#folder)
+      assertSpace(this.#folder)
       return await this.#store.flush()
     })
   }
@@ -301,7 +303,9 @@ class LevelPinsetState implements PinsetState {
   }
 
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#inTurn(() => this.#restore(index, chunks))
+    return this.#inTurn(() => this.#restore(index, chunks)).catch((error: unknown) => {
+      throw isOfDatabase(error) ? new StorageFailedError('cannot restore the state', error) : error
+    })
   }
 
   async #restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -455,8 +459,14 @@ const FLUSH_PART = 1 / 32
  *
  * @throws {Error} with the code `ENOSPC` if that could happen
  */
-async function assertSpace(folder: string): Promise<void> {
-  const { bsize, bavail, blocks } = await statfs(folder)
-  if (bavail * bsize >= Math.min(FLUSH_BYTES, blocks * bsize * FLUSH_PART)) return
-  throw Object.assign(new Error(`the disk of ${folder} is full`), { code: 'ENOSPC' })
+function assertSpace(folder: string): void {
+  assertFree(folder, Math.min(FLUSH_BYTES, Math.floor((spaceOf(folder)?.totalBytes ?? 0) * FLUSH_PART)))
+}
+
+/** Whether LevelDB has failed. Consensus keeps the snapshot after a `StorageFailedError`. */
+function isOfDatabase(error: unknown): boolean {
+  return (
+    error instanceof Error &&
+    (('code' in error && String(error.code).startsWith('LEVEL_')) || isOfDatabase(error.cause))
+  )
 }

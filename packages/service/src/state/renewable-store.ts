@@ -8,9 +8,10 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/wire'
 import type { LevelDatastore } from 'datastore-level'
+import { withRoom } from '../config/folder-reserve.ts'
 import type { Logger } from '../ports.ts'
 import { openDatabase } from './level-store.ts'
-import { isDamage } from './state-store.ts'
+import { isDamage, startSafely } from './level-writes.ts'
 
 interface Repairing {
   repair(folder: string): Promise<void>
@@ -23,8 +24,10 @@ export function noteDamage(folder: string): void {
   writeFileSync(damageNoteIn(folder), '')
 }
 
-/** Calls `open`. If the database in `folder` is damaged, deletes it and calls `open` again. */
-export async function openRenewable<T>(folder: string, logger: Logger, open: () => Promise<T>): Promise<T> {
+/** Calls `openOnce`. If the database in `folder` is damaged, deletes it and calls `openOnce` again. */
+export async function openRenewable<T>(folder: string, logger: Logger, openOnce: () => Promise<T>): Promise<T> {
+  // Its owner may write to the database while it opens it.
+  const open = (): Promise<T> => withRoom(folder, 0, openOnce)
   if (existsSync(damageNoteIn(folder))) await rm(folder, { recursive: true, force: true })
   try {
     return await open()
@@ -56,8 +59,6 @@ export async function openRepaired(
 
 /** Closes a database, and keeps everything in it that can still be read. */
 export async function repair(store: LevelDatastore, folder: string): Promise<void> {
-  // Without this, a new one opens by itself while it is repaired.
-  await store.db.close()
   // The type of `Level` also covers browsers, where databases cannot be repaired.
-  await (store.db.constructor as unknown as Repairing).repair(folder)
+  await startSafely(store.db, () => (store.db.constructor as unknown as Repairing).repair(folder))
 }

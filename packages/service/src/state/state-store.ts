@@ -29,6 +29,7 @@ import {
   ShortReads,
   scan
 } from './level-store.ts'
+import { isDamage } from './level-writes.ts'
 
 export const PIN_PREFIX = '/p/'
 export const PEER_PREFIX = '/r/'
@@ -237,25 +238,11 @@ function decodeNumbers(bytes: Uint8Array): number[] {
  * new database and add the contents of an old log to it, so that the last part of a state would look like the whole state.
  */
 async function lacksCurrent(folder: string): Promise<boolean> {
-  const names: string[] = await readdir(folder).catch(() => [])
+  const names: string[] = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return []
+    throw error
+  })
   return names.some((name) => /^MANIFEST|\.(ldb|log|sst)$/.test(name)) && !names.includes('CURRENT')
 }
 
-/** Messages of I/O errors that come from the system. The files may be undamaged. */
-const REFUSED =
-  /permission|not permitted|no space|quota|too many open|read-only|lock|resource temporarily|cannot allocate/i
-
-/**
- * Returns true if the database itself is damaged, and false for a wrong format, another process or a system error. Damage means that
- * LevelDB reports it, that a file is missing or unreadable, or that a record is invalid.
- */
-export function isDamage(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause) {
-    const code = 'code' in at ? at.code : undefined
-    if (code === 'LEVEL_CORRUPTION' || at.name === 'MalformedError') return true
-    if (code === 'LEVEL_IO_ERROR') return !REFUSED.test(at.message)
-    // LevelDB has no error code for some kinds of damage.
-    if (/^corruption/i.test(at.message)) return true
-  }
-  return false
-}
+export { isDamage }

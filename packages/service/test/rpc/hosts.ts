@@ -28,7 +28,7 @@ export async function openHost(init: Partial<ClusterHostInit> = {}, privateKey?:
     maxConnections: 100,
     dialTimeoutMs: 5_000,
     mdns: false,
-    datastore: await openLevelStore(folder, {}),
+    datastore: await openLevelStore(folder),
     onSecretMismatch: () => undefined,
     isMember: () => false,
     mayConnect: () => true,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import files, { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -195,7 +195,11 @@ describe('the state', () => {
   it('does not write to a full disk, and becomes durable once there is space', async (t) => {
     const state = await openPinsetState({ folder: await temporaryFolder(t) })
     await state.apply(commands(1, [pinOf(1)]), 1)
-    const statfs = t.mock.method(files, 'statfs', async () => ({ bsize: 4096, bavail: 100, blocks: 1_000_000 }))
+    const statfs = t.mock.method(process.getBuiltinModule('node:fs'), 'statfsSync', () => ({
+      bsize: 4096,
+      bavail: 100,
+      blocks: 1_000_000
+    }))
     syncBuiltinESMExports()
     await assert.rejects(state.flush(), { code: 'ENOSPC' })
     statfs.mock.restore()

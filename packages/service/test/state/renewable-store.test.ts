@@ -5,7 +5,7 @@ import { readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
-import { levelKey, makeDurable, openLevelStore, openReadableStore } from '../../src/state/level-store.ts'
+import { levelKey, makeDurable, openLevelStore } from '../../src/state/level-store.ts'
 import { openRenewable, openRepaired } from '../../src/state/renewable-store.ts'
 import { temporaryFolder } from './fixtures.ts'
 
@@ -34,7 +34,7 @@ it('a database with a table that cannot be read starts again empty', async (t) =
   await makeDurable(store)
   await store.close()
   for (const name of await readdir(folder)) if (name.endsWith('.ldb')) await truncate(join(folder, name), 0)
-  const renewed = await openRenewable(folder, logger, () => openReadableStore(folder))
+  const renewed = await openRenewable(folder, logger, () => openAddressStore(folder))
   assert.equal(await renewed.has(key), false)
   await renewed.close()
 })

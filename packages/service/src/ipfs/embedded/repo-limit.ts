@@ -3,7 +3,9 @@
  * same disk. On a full disk they stop working, and then even the pins that fill it cannot be removed. Used by `node.ts`.
  */
 
-import { statfsSync } from 'node:fs'
+import type { DiskSpace } from '@quorate/raft/disk'
+
+export { type DiskSpace, spaceOf } from '@quorate/raft/disk'
 
 /** The repository leaves this much of the disk free. That is more than consensus needs to accept writes (`disk-reserve.ts` of `@quorate/raft`). */
 const FREE_BYTES = 256 * 1024 * 1024
@@ -11,11 +13,6 @@ const FREE_BYTES = 256 * 1024 * 1024
 const FREE_PART = 0.25
 /** The space on the disk is read again after this time. */
 const READ_INTERVAL_MS = 1_000
-
-export interface DiskSpace {
-  readonly freeBytes: number
-  readonly totalBytes: number
-}
 
 export class RepoLimit {
   readonly #storageMaxBytes: number
@@ -47,11 +44,4 @@ export class RepoLimit {
     }
     return this.#bytes
   }
-}
-
-export function spaceOf(folder: string): DiskSpace | undefined {
-  const { bsize, bavail, blocks } = statfsSync(folder)
-  // Some network file systems do not report it.
-  if (blocks === 0) return undefined
-  return { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
 }
