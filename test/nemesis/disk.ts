@@ -5,6 +5,7 @@
 import { mkdir, mkdtemp, open, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { run } from '../e2e/support/daemon.ts'
 
 /** Enough for a few segments of the log. */
@@ -39,9 +40,9 @@ export class SmallDisk {
     return new SmallDisk(folder)
   }
 
-  /** Fills the disk completely. */
+  /** Takes all space that is free. */
   async fill(): Promise<void> {
-    const file = await open(this.filler, 'w')
+    const file = await open(this.filler, 'a')
     try {
       for (let chunk = MIB; chunk.length > 0; ) {
         try {
@@ -66,5 +67,22 @@ export class SmallDisk {
 
   private get filler(): string {
     return join(this.folder, 'filler')
+  }
+}
+
+/** Fills the disks, and takes all space that becomes free after at most `pauseMs`. Disposing it frees the space. */
+export async function keepFull(disks: readonly SmallDisk[], pauseMs: number): Promise<AsyncDisposable> {
+  const fill = (): Promise<unknown> => Promise.all(disks.map((disk) => disk.fill()))
+  await fill()
+  let isStopped = false
+  const filling = (async () => {
+    while (!isStopped) await delay(pauseMs).then(fill)
+  })()
+  return {
+    [Symbol.asyncDispose]: async () => {
+      isStopped = true
+      await filling
+      await Promise.all(disks.map((disk) => disk.drain()))
+    }
   }
 }

@@ -8,6 +8,7 @@ import { join, relative } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '../e2e/support/daemon.ts'
 import type { NemesisCluster, NemesisPeer } from './cluster.ts'
+import { keepFull } from './disk.ts'
 import type { Direction, PeerNetwork } from './network.ts'
 import type { Random } from './random.ts'
 
@@ -57,6 +58,8 @@ export const forgetful: ReadonlySet<FaultName> = new Set(['rot', 'wipe', 'roll-b
 const SHORTEST_HOLD_MS = 100
 /** Longer than all time limits for a missing peer. So the cluster has continued without the peer when it returns. */
 const LONG_PAUSE_MS = 30_000
+/** How soon the program that fills a disk takes space that becomes free. */
+const REFILL_MS = 5
 /** The time limit for a killed peer to take part again. */
 const RETURN_MS = 60_000
 
@@ -121,13 +124,10 @@ export const faults: Readonly<Record<FaultName, (context: FaultContext) => Promi
     if (disk === undefined) throw new Error(`${victim.name} has no small disk`)
     const holdMs = Math.max(hold(context), Math.min(1_000, context.maxHoldMs))
     context.note(`the disk of ${describe(context, victim)} full for ${holdMs} ms`)
-    // The peer deletes its ballast file and keeps running, transfers leadership, and works as before once there is space. If its process ended, the
-    // run would fail.
-    try {
-      await disk.fill()
+    // The peer writes out of its reserve, transfers leadership, and works as before once there is space. If its process ended, the run would fail.
+    {
+      await using _full = await keepFull([disk], REFILL_MS)
       await delay(holdMs)
-    } finally {
-      await disk.drain()
     }
     context.note(`${victim.name} went on without room`)
   },

@@ -192,6 +192,8 @@ export interface Raft<Result> {
 
 /** What the log on disk contains. Can be read before the node starts. */
 export interface StoredGroup {
+  /** The feature level at the end of the log. Only `inspectGroup` sets it. */
+  readonly level?: number
   readonly hardState: HardState
   /** Where the log begins. */
   readonly base: LogBase

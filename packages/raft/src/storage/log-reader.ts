@@ -10,6 +10,7 @@
  */
 
 import type { StoredGroup } from '../api.ts'
+import { levelAfter } from '../core/announcements.ts'
 import type { Entry, Index, LogBase } from '../core/types.ts'
 import type { LogFault, LogRemains } from '../ports.ts'
 import { BASE_FILE, EMPTY_BASE, type ReadBase, readBase, type StoredBase } from './base-file.ts'
@@ -413,6 +414,7 @@ export async function inspectGroup(folder: string, options: InspectOptions = {})
     base,
     lastIndex: base.index + entries.length,
     config: configInForce({ base, entries }),
+    level: levelAfter(base, entries),
     damaged: faults.length > 0
   }
 }

@@ -127,6 +127,7 @@ describe('segment log', () => {
     await log.persist({ hardState: { term: 5, votedFor: 'a' }, truncateFrom: undefined, entries: [entry] })
     const before = fileSystem.operations
     assert.deepEqual(await inspectGroup('/raft', { fileSystem }), {
+      level: 1,
       hardState: { term: 5, votedFor: 'a' },
       base,
       lastIndex: 1,

@@ -28,6 +28,8 @@ const READ = /^MANIFEST-|^CURRENT$|\.(log|ldb|sst)$/
 
 /** The databases whose log may end with an incomplete record. */
 const broken = new WeakSet<LevelDatabase>()
+/** The databases that `repairLog` has closed. One that its owner has closed stays closed. */
+const reopening = new WeakSet<LevelDatabase>()
 
 function namesIn(folder: string): readonly string[] {
   try {
@@ -85,18 +87,20 @@ export function writeSafely(
   options?: SpendOptions
 ): Promise<void> {
   const attempt = async (): Promise<void> => {
-    if (broken.has(db)) await beginLog(db)
+    await repairLog(db)
     try {
       await write()
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'LEVEL_IO_ERROR') broken.add(db)
+      if (db.status === 'open') broken.add(db)
       throw error
     }
   }
   return withRoom(db.location, bytes, attempt, options)
 }
 
-async function beginLog(db: LevelDatabase): Promise<void> {
+/** Begins a new log if a write has failed. */
+export async function repairLog(db: LevelDatabase): Promise<void> {
+  if (!broken.has(db)) return
   const folder = db.location
   const bytes = rewrittenBytes(folder)
   await withRoom(folder, bytes, async () => {
@@ -109,10 +113,13 @@ async function beginLog(db: LevelDatabase): Promise<void> {
       }
       // A closed database cannot be read either.
       assertFree(folder, bytes)
+      reopening.add(db)
       await db.close()
     }
+    if (!reopening.has(db)) return
     assertOpenable(folder)
     await db.open()
+    reopening.delete(db)
   })
   broken.delete(db)
 }
