@@ -1,15 +1,15 @@
 /** The libraries as they are published: packed, installed into an empty folder, and used from there as built JavaScript. `readme.e2e.ts` does the same with the programs. */
 
 import assert from 'node:assert/strict'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cleanUp, Daemon, type Finished, run } from './support/daemon.ts'
+import { cleanUp, Daemon, type Finished, freePort, run } from './support/daemon.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const packages = ['wire', 'raft', 'client']
+const packages = ['wire', 'raft', 'client', 'gossip', 'ctl', 'service']
 /** The registry may have to be asked for all that the packages depend on. */
 const INSTALL_TIMEOUT_MS = 300_000
 
@@ -67,7 +67,8 @@ describe('the libraries, packed and installed into an empty folder', () => {
       for (const file of ['README.md', 'LICENSE-MIT', 'LICENSE-APACHE'])
         assert.ok(own.includes(file), `${name} has no ${file}`)
       assert.deepEqual(
-        own.filter((file) => /(^|\/)(src|test)\//.test(file) || (/\.ts$/.test(file) && !/\.d\.ts$/.test(file))),
+        // The simulator plants its bugs in the sources of the Raft core.
+        own.filter((file) => /(^|\/)test\/|(?<!\.d)\.ts$/.test(file) && !file.startsWith('src/core/')),
         [],
         name
       )
@@ -76,6 +77,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
 
   it('have types that a program compiles against, and that tell the truth', async () => {
     await writeFile(join(folder, 'program.ts'), PROGRAM)
+    await copyFile(join(root, 'test/e2e/support/first-release.ts.txt'), join(folder, 'first-release.ts'))
     const options = {
       compilerOptions: {
         target: 'es2024',
@@ -86,7 +88,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
         types: ['node'],
         typeRoots: [join(root, 'node_modules', '@types')]
       },
-      files: ['program.ts']
+      files: ['program.ts', 'first-release.ts']
     }
     const project = join(folder, 'tsconfig.json')
     await writeFile(project, JSON.stringify(options))
@@ -106,5 +108,25 @@ describe('the libraries, packed and installed into an empty folder', () => {
     })
     assert.equal(code, 0, stderr)
     assert.deepEqual(JSON.parse(stdout), { copies: ['pinned'], pins: [cid], count: 5 })
+  })
+
+  it('run a program that was written for the first release', async () => {
+    const { code, stdout, stderr } = await run([process.execPath], [join(folder, 'first-release.js'), folder], {
+      env: { ...env, API_PORT: String(await freePort()) },
+      timeoutMs: 90_000
+    })
+    assert.equal(code, 0, stderr)
+    assert.match(stdout, /^all checks passed$/m)
+  })
+
+  it('have the commands of the peer and of its client, and the web page', async () => {
+    const { version } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as { version: string }
+    for (const name of ['quorate-service', 'quorate-ctl']) {
+      const { stdout, stderr } = await run([join(folder, 'node_modules', '.bin', name)], ['--version'], { env })
+      assert.equal(stdout, `${name} version ${version}\n`, stderr)
+    }
+    assert.ok(
+      (await readdir(join(folder, 'node_modules/@quorate/service/dist/endpoints/dashboard/ui'))).includes('index.html')
+    )
   })
 })

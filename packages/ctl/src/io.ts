@@ -15,7 +15,8 @@ export interface Io {
   readonly stderrIsTty: boolean
   /** The current size of the terminal in characters. */
   readonly columns: number
-  readonly rows: number
+  /** @default 40 */
+  readonly rows?: number
   /** Aborted when the user cancels. */
   readonly signal: AbortSignal
 }

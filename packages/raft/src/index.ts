@@ -5,11 +5,26 @@
  */
 
 export * from './api.ts'
-export { defaultCoreOptions } from './core/options.ts'
 export * from './core/types.ts'
-export { openRaft } from './driver/driver.ts'
+export {
+  CLOCK_DRIFT,
+  type CoreOptions,
+  type CoreStatus,
+  createLibp2pTransport,
+  defaultCoreOptions,
+  type Libp2pTransport,
+  type Libp2pTransportInit,
+  type Life,
+  type LogBase,
+  MAX_LEASE_MS,
+  openRaft,
+  type Raft,
+  type RaftCore,
+  type RaftInit,
+  type RaftMetrics
+} from './deprecated.ts'
 export type { HistogramSnapshot } from './driver/histogram.ts'
-export type { FollowerMetrics, MessageCount, MessageKind, RaftMetrics } from './driver/metrics.ts'
+export type { FollowerMetrics, MessageCount, MessageKind } from './driver/metrics.ts'
 export { foundFromLog, type LogEnd, logEnd, type RecoveryComponents, replayLog } from './driver/recovery.ts'
 export { describeStoredGroup } from './driver/startup.ts'
 export * from './errors.ts'
@@ -35,13 +50,7 @@ export { forgetLostVote, inspectGroup } from './storage/log-reader.ts'
 export { openSegmentLog, type SegmentLogInit } from './storage/segment-log.ts'
 export { openSnapshotStore, type SnapshotStoreInit } from './storage/snapshot-files.ts'
 export { MAX_PROOF_BYTES } from './transport/hello.ts'
-export {
-  BULK_PROTOCOL,
-  createLibp2pTransport,
-  type Libp2pTransport,
-  type Libp2pTransportInit,
-  RAFT_PROTOCOL
-} from './transport/libp2p-transport.ts'
+export { BULK_PROTOCOL, RAFT_PROTOCOL } from './transport/libp2p-transport.ts'
 export { nodeNameOf, peerOf } from './transport/node-name.ts'
 export { PeersSeen } from './transport/peers-seen.ts'
 export { openSeenFile, type SeenFile } from './transport/seen-file.ts'

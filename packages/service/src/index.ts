@@ -5,8 +5,13 @@
  * @packageDocumentation
  */
 
-export { runDaemon } from './agent/run.ts'
-export type { RunDaemonOptions } from './cli/daemon-options.ts'
+import { runDaemon as run } from './agent/run.ts'
+import { withAllOptions } from './deprecated.ts'
+
 export { initFolder } from './config/init.ts'
 export { loadConfig } from './config/load.ts'
 export type { ServiceConfig } from './config/schema.ts'
+export type { RunDaemonOptions } from './deprecated.ts'
+
+/** Runs a peer until it is stopped. @returns the exit code */
+export const runDaemon = withAllOptions(run)

@@ -7,6 +7,7 @@
 
 export { boundedYamux } from './bounded-yamux.ts'
 export { bulkNoise } from './bulk-noise.ts'
+export { quietLengths } from './deprecated.ts'
 export * from './errors.ts'
 export { fastNoise } from './fast-noise.ts'
 export { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'

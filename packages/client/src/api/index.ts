@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export { type Route, type Routes, routes } from '../deprecated.ts'
 export * from './access-codec.ts'
 export * from './add-codec.ts'
 export { addOptionsQuery, defaultAddOptions, readAddOptions, writeAddOptions } from './add-options.ts'

@@ -46,7 +46,7 @@ async function show({ client, io, signal }: Context): Promise<void> {
   let drawing = Promise.resolve()
   const draw = (): void => {
     const lines = layoutOverview(overview, history, { columns: io.columns, answeredMs, nowMs: Date.now() })
-    const text = lines.slice(0, io.rows - 1).map((line) => `${line}\x1b[0m\x1b[K\r\n`)
+    const text = lines.slice(0, (io.rows ?? 40) - 1).map((line) => `${line}\x1b[0m\x1b[K\r\n`)
     // A terminal that is closed ends the command through its signal.
     drawing = drawing.then(() => io.writeOut(`\x1b[H${text.join('')}\x1b[J`)).catch(() => undefined)
   }

@@ -40,7 +40,7 @@ function sectionText(section: SectionSpec): string {
   }
   lines.push('')
   const inert = rows.filter(({ field }) => field.options.inert === true).map(({ key }) => `\`${key}\``)
-  if (inert.length > 0) lines.push(`Accepted for IPFS Cluster and without effect: ${inert.join(', ')}.`, '')
+  if (inert.length > 0) lines.push(`Accepted and without effect: ${inert.join(', ')}.`, '')
   return lines.join('\n')
 }
 

@@ -3,6 +3,7 @@
  * `priority` and `bootstrap_expect`.
  */
 
+import { deprecatedRaftKeys } from '../../deprecated.ts'
 import type { Values } from '../field.ts'
 import { duration, integer, peerIds, requiredPath, text } from '../field-types.ts'
 
@@ -63,7 +64,8 @@ export const raftShape = {
   leaderLeaseTimeoutMs: duration('500ms', 'A leader that hears from no majority for `election_timeout` steps down.', {
     minMs: 5,
     inert: true
-  })
+  }),
+  ...deprecatedRaftKeys
 } as const
 
 /** The values of `consensus.raft`. Times in milliseconds, the folder absolute. */

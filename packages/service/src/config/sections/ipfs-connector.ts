@@ -3,6 +3,7 @@
  * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
  */
 
+import { orDuration } from '../../deprecated.ts'
 import type { Values } from '../field.ts'
 import { address, addresses, boolean, choice, duration, integer, size } from '../field-types.ts'
 
@@ -19,7 +20,9 @@ const limits = {
   }),
   unpinTimeoutMs: duration('3h0m0s', 'Time limit for an unpin. `0s`: no limit.', { zero: true }),
   repogcTimeoutMs: duration('24h0m0s', 'Time limit for a garbage collection. `0s`: no limit.', { zero: true }),
-  informerTriggerInterval: integer(0, 'After how many pins metrics are sent at once.', { min: 0, inert: true }),
+  informerTriggerInterval: orDuration(
+    integer(0, 'After how many pins metrics are sent at once.', { min: 0, inert: true })
+  ),
   unpinDisable: boolean(false, 'Never unpin on the IPFS node.', { omit: true })
 } as const
 

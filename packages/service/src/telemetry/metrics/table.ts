@@ -6,6 +6,7 @@
 
 import type { MirrorStatus } from '@quorate/client/api'
 import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
+import { deprecatedMetrics } from '../../deprecated.ts'
 import type { IpfsCounts } from './metered-connector.ts'
 
 /** The data from which the values of one request are read. */
@@ -364,5 +365,6 @@ export const metricTable: readonly MetricSpec[] = [
     'quorate_raft_tick_delay_seconds',
     'Delay of the Raft timer, which shows how long the event loop was blocked.',
     (raft) => raft.tickDelay
-  )
+  ),
+  ...deprecatedMetrics
 ]

@@ -15,8 +15,10 @@ import type { Mutation } from './mutations.ts'
 /** What `packages/raft/src/core/raft.ts` exports. */
 export type CoreModule = typeof soundCore
 
-const folder = new URL('../../../../raft/src/core/', import.meta.url).href
-const prefix = `${folder}@`
+/** The sources of the core. The published package contains them too, for its entry `sim`. */
+const folder = new URL('../src/core/', import.meta.resolve('@quorate/raft')).href
+// Node does not load TypeScript from an address below `node_modules`.
+const prefix = `${folder.replaceAll('/node_modules/', '/')}@`
 const loaded = new Map<string, CoreModule>()
 const require = createRequire(import.meta.url)
 

@@ -1,0 +1,27 @@
+/** Members of earlier releases that programs may still use, added to the present exports. Only `api/index.ts` imports this file. */
+
+import * as present from './api/routes.ts'
+
+export interface Route<Params, Query, Body, A> extends present.Route<Params, Query, Body, A> {
+  /** @deprecated Use `role === 'none'`. */
+  readonly open: boolean
+}
+
+type WithOpen<R> = R extends present.Route<infer P, infer Q, infer B, infer A> ? Route<P, Q, B, A> : never
+
+export type Routes = { readonly [Name in keyof present.Routes]: WithOpen<present.Routes[Name]> }
+
+const { query } = present.routes.allocations
+const table: present.Routes = {
+  ...present.routes,
+  // Callers may leave out `consistency`.
+  allocations: {
+    ...present.routes.allocations,
+    query: { ...query, write: ({ filter, consistency = 'local' }) => query.write({ filter, consistency }) }
+  }
+}
+
+/** Every route of the HTTP API. */
+export const routes = Object.fromEntries(
+  Object.entries(table).map(([name, route]) => [name, { ...route, open: route.role === 'none' }])
+) as Routes
