@@ -1,43 +1,12 @@
 /** Generates the tables of `docs/compatibility.md`. Called by `compatibility-page.test.ts`. */
 
-import { PassThrough } from 'node:stream'
 import { table } from '../../packages/client/test/api/printed-page.ts'
-import { main as ctl, type Io } from '../../packages/ctl/src/index.ts'
-import { main as service } from '../../packages/service/src/cli/main.ts'
 import type { JsonObject } from '../../packages/service/src/config/field.ts'
 import { jsonKey, type Shape } from '../../packages/service/src/config/field.ts'
 import { type SectionSpec, sections } from '../../packages/service/src/config/schema.ts'
 import { ipfsClusterDocument } from '../../packages/service/test/config/ipfs-cluster-folder.ts'
 import * as data from './compatibility-data.ts'
-
-async function ctlHelp(command: string): Promise<string> {
-  let text = ''
-  const io: Io = {
-    writeOut: async (part) => {
-      text += part
-    },
-    writeErr: async () => undefined,
-    stderr: new PassThrough(),
-    env: {},
-    stdoutIsTty: false,
-    stderrIsTty: false,
-    columns: 120,
-    rows: 40,
-    signal: new AbortController().signal
-  }
-  await ctl([...command.split(' ').filter((word) => word !== ''), '--help'], io)
-  return text
-}
-
-async function serviceHelp(command: string): Promise<string> {
-  let text = ''
-  const out = (part: string): void => {
-    text += part
-  }
-  const io = { env: {}, stdin: new PassThrough(), out, err: () => undefined }
-  await service([...command.split(' ').filter((word) => word !== ''), '--help'], io, async () => async () => 0)
-  return text
-}
+import { ctlHelp, serviceHelp } from './help-text.ts'
 
 /** One row for each flag of a program. */
 async function flagRows(

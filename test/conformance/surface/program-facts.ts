@@ -1,0 +1,90 @@
+/** Lists what the running programs offer: commands and flags, routes, configuration keys, variables and metrics. Called by `facts.ts`. */
+
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { routes } from '../../../packages/client/src/api/routes.ts'
+import { variablesOf } from '../../../packages/service/src/config/environment.ts'
+import { jsonKey, type Shape } from '../../../packages/service/src/config/field.ts'
+import { type SectionSpec, sections } from '../../../packages/service/src/config/schema.ts'
+import { metricTable } from '../../../packages/service/src/telemetry/metrics/table.ts'
+import { ctlHelp, serviceHelp } from '../help-text.ts'
+import type { Facts } from './type-facts.ts'
+
+type Fact = readonly [path: string, alternatives: readonly string[]]
+
+const factsOf = (facts: readonly Fact[]): Facts => new Map(facts.map(([path, all]) => [path, new Set(all)]))
+const names = (paths: readonly string[]): Facts => factsOf(paths.toSorted().map((path) => [path, []]))
+
+export async function programFacts(root: string): Promise<Map<string, Facts>> {
+  /** The first group of each match in the source files. */
+  const find = (files: string, pattern: RegExp): string[] =>
+    globSync(files, { cwd: join(root, 'packages') }).flatMap((file) =>
+      [...readFileSync(join(root, 'packages', file), 'utf8').matchAll(pattern)].map(([, text = '']) => text)
+    )
+  const endpoints = 'service/src/endpoints'
+  const specs = Object.values<SectionSpec>(sections)
+  return new Map([
+    ['quorate-service', factsOf(await commandFacts(serviceHelp))],
+    ['quorate-ctl', factsOf(await commandFacts(ctlHelp))],
+    ['REST API', factsOf(Object.values(routes).map(({ method, path, query }) => [`${method} ${path}`, asked(query)]))],
+    [
+      'Pinning Service API',
+      names(
+        find(`${endpoints}/pinning-service/*.ts`, /route\('(\w+', '[^']+)'/g).map((text) => text.replace("', '", ' '))
+      )
+    ],
+    ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*-commands.ts`, /^ {4}'?([a-z/-]+)'?: (?:async |\w*\()/gm))],
+    ["Consul's HTTP API", names(find(`${endpoints}/consul/routes/*.ts`, /'((?:GET|PUT) \/v1\/[^']+)':/g))],
+    ['service.json', names(specs.flatMap(({ path, shape }) => keysOf(shape, path.join('.'))))],
+    [
+      'Environment',
+      names([
+        ...specs.flatMap((section) => variablesOf(section).map(({ name }) => name)),
+        ...find('{service,ctl}/src/**/*.ts', /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g)
+      ])
+    ],
+    [
+      'Metrics',
+      factsOf(metricTable.map((metric) => [`${metric.name} (${metric.type})`, 'labels' in metric ? metric.labels : []]))
+    ]
+  ])
+}
+
+/** The flags of a command and of all commands below it, from their help. Flags that the command above has are left out. */
+async function commandFacts(
+  help: (command: string) => Promise<string>,
+  command = '',
+  inherited: readonly string[] = []
+): Promise<Fact[]> {
+  const text = await help(command)
+  const flags = [...text.matchAll(/^ {2,6}(-[\w-]+(?:, -[\w-]+)*)/gm)].flatMap(([, all = '']) => all.split(', '))
+  const facts: Fact[] = [[command || '(all commands)', flags.filter((flag) => !inherited.includes(flag))]]
+  const list = /^Commands:\n(.*?)\n\n/ms.exec(text)?.[1] ?? ''
+  for (const [, below = ''] of list.matchAll(/^ {2}(?:quorate-service )?([a-z-]+(?: [a-z-]+)*)/gm)) {
+    if (below.length > command.length) facts.push(...(await commandFacts(help, below, [...inherited, ...flags])))
+  }
+  return facts
+}
+
+/** The names of the query parameters that a route reads. */
+function asked(codec: { read(query: URLSearchParams): unknown }): string[] {
+  const seen = new Set<string>()
+  const query = new URLSearchParams()
+  for (const method of ['get', 'getAll', 'has'] as const) {
+    const original = query[method].bind(query)
+    const watched = (name: string): unknown => {
+      seen.add(name)
+      return original(name)
+    }
+    Object.assign(query, { [method]: watched })
+  }
+  codec.read(query)
+  return [...seen].sort()
+}
+
+function keysOf(shape: Shape, above: string): string[] {
+  return Object.entries(shape).flatMap(([name, entry]) => {
+    const key = `${above}.${jsonKey(name, entry)}`
+    return entry.kind === 'group' ? keysOf(entry.members, key) : [key]
+  })
+}
