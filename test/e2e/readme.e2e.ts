@@ -1,8 +1,8 @@
 /**
- * Runs every command of the README, as it is written there: `npm start`, and three machines with the package that `npm run pack` makes.
+ * Runs every command of the README, as it is written there: `npm start`, and three machines with the programs that npm installs from the last commit. One more machine
+ * uses the tarball of `npm run pack`.
  *
- * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports. The first two commands of a
- * clone, `git clone` and `npm ci`, have run before any test.
+ * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports. `git clone` has run before any test.
  */
 
 import assert from 'node:assert/strict'
@@ -11,9 +11,9 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { delimiter, dirname, join, resolve } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { assertAccepted } from '../tools/accepted-size.ts'
 import { type Finished, freePort, READY, run, until } from './support/daemon.ts'
 
@@ -101,27 +101,29 @@ describe('the commands of the README', () => {
   let folder: string
   let machines: Machine[] = []
   let installed: string
+  let withTarball: Machine
   let cid: string
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-readme-'))
     installed = join(folder, 'prefix', 'lib', 'node_modules', 'quorate')
-    const path = [join(folder, 'prefix', 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
+    const machine = async (name: string, prefix: string): Promise<Machine> => {
+      const path = [join(folder, prefix, 'bin'), dirname(process.execPath), process.env.PATH].join(delimiter)
+      await mkdir(join(folder, name))
+      return new Machine(join(folder, name), await freePort(), await freePort(), path)
+    }
     machines = await Promise.all(
-      ['machine1', 'machine2', 'machine3', 'with-kubo'].map(async (name) => {
-        await mkdir(join(folder, name))
-        return new Machine(join(folder, name), await freePort(), await freePort(), path)
-      })
+      ['machine1', 'machine2', 'machine3', 'with-kubo'].map((name) => machine(name, 'prefix'))
     )
+    withTarball = await machine('with-tarball', 'tarball-prefix')
   })
   after(async () => {
-    await Promise.all(machines.map((machine) => machine.stop()))
+    await Promise.all([...machines, withTarball].map((machine) => machine.stop()))
     await rm(folder, { recursive: true, force: true })
   })
 
   it('start three peers in a checkout', async () => {
     command('git clone')
-    command('npm ci')
     const env = { ...process.env, QUORATE_DEMO_PATH: join(folder, 'demo') }
     const child = spawn('sh', ['-c', `exec ${command('npm start')}`], { cwd: root, env, detached: true })
     let output = ''
@@ -147,28 +149,51 @@ describe('the commands of the README', () => {
     }
   })
 
-  it('make a small package and install it', async () => {
-    const packed = await run(['sh'], ['-c', `cd '${root}' && ${command('npm run pack')}`], {
-      timeoutMs: INSTALL_TIMEOUT_MS
-    })
-    assert.equal(packed.code, 0, packed.stderr)
-    const install = command('npm install -g ./quorate-')
-    const tarball = /\S+\.tgz/.exec(install)?.[0] ?? ''
-    assertAccepted('tarballBytes', (await stat(join(root, tarball))).size)
-    const { code, stderr } = await run(['sh'], ['-c', `cd '${root}' && ${install}`], {
-      env: { npm_config_prefix: join(folder, 'prefix'), npm_config_prefer_offline: 'true' },
+  /** Runs `npm install -g` outside the checkout, and checks what it installs. */
+  async function install(line: string, prefix: string): Promise<void> {
+    const { code, stderr } = await run(['sh'], ['-c', `cd '${folder}' && ${line} --prefix '${join(folder, prefix)}'`], {
+      env: {
+        PATH: `${dirname(process.execPath)}${delimiter}${process.env.PATH}`,
+        NODE_OPTIONS: '',
+        npm_config_prefer_offline: 'true'
+      },
       timeoutMs: INSTALL_TIMEOUT_MS
     })
     assert.equal(code, 0, stderr)
     assert.doesNotMatch(stderr, /EBADENGINE/)
 
-    const files = await readdir(installed, { recursive: true })
-    for (const name of ['README.md', 'LICENSE-MIT', 'LICENSE-APACHE', 'THIRD-PARTY-LICENSES']) {
+    assert.deepEqual((await readdir(join(folder, prefix, 'bin'))).sort(), ['quorate-ctl', 'quorate-service'])
+    const own = join(folder, prefix, 'lib', 'node_modules', 'quorate')
+    const files = await readdir(own, { recursive: true })
+    for (const name of ['README.md', 'LICENSE-MIT', 'LICENSE-APACHE', 'THIRD-PARTY-LICENSES', 'dist/ui/index.html']) {
       assert.ok(files.includes(name), `${name} is missing`)
     }
-    assert.match(await readFile(join(installed, 'THIRD-PARTY-LICENSES'), 'utf8'), /^fastify \d[\s\S]*MIT License/m)
+    assert.match(await readFile(join(own, 'THIRD-PARTY-LICENSES'), 'utf8'), /^fastify \d[\s\S]*MIT License/m)
     const packages = files.filter((file) => /node_modules\/(@[^/]+\/)?[^/@]+\/package\.json$/.test(file))
     assert.ok(packages.length < 20, `it installs ${packages.length} packages besides itself: ${packages}`)
+  }
+
+  it('install both programs from the git repository', async () => {
+    const head = (await run(['git'], ['-C', root, 'rev-parse', 'HEAD'])).stdout.trim()
+    const url = `git+${pathToFileURL(resolve(root))}#${head}`
+    await install(command('npm install -g').replace('<git URL of this repository>', `'${url}'`), 'prefix')
+  })
+
+  it('have a small tarball as an alternative, whose programs add and read a file', async () => {
+    const packed = await run(['sh'], ['-c', `cd '${root}' && npm run pack -- --pack-destination '${folder}'`], {
+      timeoutMs: INSTALL_TIMEOUT_MS
+    })
+    assert.equal(packed.code, 0, packed.stderr)
+    const tarball = (await readdir(folder)).find((name) => name.endsWith('.tgz')) ?? ''
+    assertAccepted('tarballBytes', (await stat(join(folder, tarball))).size)
+    await install(`npm install -g ./${tarball}`, 'tarball-prefix')
+
+    await withTarball.run('quorate-service init')
+    await withTarball.start('quorate-service daemon')
+    await withTarball.run('echo from the tarball > file')
+    const added = (await withTarball.run('quorate-ctl add -Q file')).stdout.trim()
+    assert.equal((await withTarball.run(`curl http://127.0.0.1:9094/ipfs/${added}`)).stdout, 'from the tarball\n')
+    await withTarball.stop()
   })
 
   it('say which version of Node they need if this one is older', async () => {
