@@ -1,5 +1,5 @@
 /**
- * Runs a daemon from start to shutdown: locks the folder, reads the configuration, opens the network, decides how to start (`plan.ts`),
+ * Runs a daemon from start to shutdown: locks the folder, reads the configuration, migrates old formats, opens the network, decides how to start (`plan.ts`),
  * prepares the data (`starting.ts`), runs the peer (`start-peer.ts`), and shuts down. The `daemon` command calls this and exits with its result.
  *
  * If the peer learns that its data is outdated or incomplete, it stops and starts again from the decision, this time without that data.
@@ -19,7 +19,6 @@ import { prepareAgentFolder } from '../config/agent-folder.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { changedKeys } from '../config/compare.ts'
 import { ConfigError } from '../config/errors.ts'
-import { lockFolder } from '../config/folder-lock.ts'
 import { loadIdentity } from '../config/identity.ts'
 import { loadConfig, requireConfig } from '../config/load.ts'
 import { folderLayout } from '../config/paths.ts'
@@ -27,6 +26,8 @@ import { peerIdOf } from '../config/peer-address.ts'
 import { PeerstoreFile } from '../config/peerstore-file.ts'
 import { refuseForeignRaft } from '../config/raft-folder.ts'
 import type { ServiceConfig } from '../config/schema.ts'
+import { lockDataFolder } from '../data-folder/markers.ts'
+import { prepareDataFolder } from '../data-folder/prepare.ts'
 import { createWaitingApi } from '../endpoints/rest/waiting-api.ts'
 import { IdentityInUseError, StartError } from '../errors.ts'
 import { returnMemoryWhenIdle } from '../idle-memory.ts'
@@ -89,7 +90,7 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
   try {
     if (options.createFolder) await prepareAgentFolder(options.folder, process.env)
     else await requireConfig(options.folder)
-    lock = lockFolder(options.folder)
+    lock = await lockDataFolder(options.folder)
     const config = await readConfig(options, stopping.signal)
     for (const warning of config.warnings) logger('config').warn(warning)
     const identity = await loadIdentity(options.folder, process.env)
@@ -101,6 +102,7 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
     }
     const version = packageVersion()
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
+    await prepareDataFolder(config, log, stopping.signal)
 
     let lost: string | undefined
     for (;;) {

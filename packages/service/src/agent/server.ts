@@ -8,6 +8,7 @@ import type { Raft } from '@quorate/raft'
 import { ClusterTokens } from '../access/cluster-tokens.ts'
 import { type AnswerClientsComponents, answerClients } from '../clients/answer-clients.ts'
 import { folderLayout } from '../config/paths.ts'
+import { resetMissingDigest } from '../consensus/digest-reset.ts'
 import { Expiry } from '../consensus/expiry.ts'
 import { Leadership } from '../consensus/leadership.ts'
 import { Membership } from '../consensus/membership.ts'
@@ -85,6 +86,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
   const node = parts.use(await openRaftNode(init, state))
   const { raft } = node
   raft.on('halt', ({ reason }) => init.onEnd({ type: 'halted', reason }))
+  parts.defer(resetMissingDigest(raft, state, logger('consensus')))
   const begunAnew = state.appliedIndex() === 0 && raft.status().lastIndex > 0
 
   const { membership, consensus } = startConsensus(init, node, state, parts)

@@ -19,17 +19,19 @@ export interface RecoverArguments {
 
 /** @returns the exit code: 0 after a recovery or a dry run, 1 if the user declined */
 export async function runRecover(init: RecoverArguments, io: CommandIo): Promise<number> {
-  const { lockFolder } = await import('../config/folder-lock.ts')
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { loadIdentity } = await import('../config/identity.ts')
   const { examine, finish, isCutShort, recover } = await import('../members/recover.ts')
   await requireConfig(init.folder)
-  const lock = lockFolder(init.folder)
+  const lock = await lockDataFolder(init.folder)
   const questions = new Questions(io)
   try {
-    const { consensus } = await loadConfig(init.folder, io.env)
+    const config = await loadConfig(init.folder, io.env)
+    await refuseNewerStores(config)
     const id = (await loadIdentity(init.folder, io.env)).peerId.toString()
-    const { dataFolder, backupsRotate } = consensus.raft
+    const { dataFolder, backupsRotate } = config.consensus.raft
     const at: RecoverFolder = { folder: init.folder, dataFolder, backupsRotate, id }
     if (await isCutShort(init.folder)) {
       if (init.dryRun)

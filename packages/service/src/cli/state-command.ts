@@ -41,9 +41,9 @@ type WritePins = (pins: AsyncIterable<Pin>) => Promise<number>
 
 /** Returns undefined if a daemon is using the folder. */
 async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
-  const { lockFolder } = await import('../config/folder-lock.ts')
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
   try {
-    return lockFolder(folder)
+    return await lockDataFolder(folder)
   } catch (error) {
     if (error instanceof ConfigFolderError && error.code === 'LOCKED') return undefined
     throw error
@@ -75,6 +75,8 @@ async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: Write
 
 async function exportStopped(config: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {
   const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
+  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
+  await refuseNewerStores(config)
   const { dataFolder, backupsRotate } = config.consensus.raft
   const { imports } = folderLayout(config.folder)
   if (await isStaged(imports)) {
@@ -189,17 +191,19 @@ export interface ImportArguments {
 export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
-  const { lockFolder } = await import('../config/folder-lock.ts')
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { refuseForeignRaft } = await import('../config/raft-folder.ts')
   const { readClientFile } = await import('../clients/client-file.ts')
   const { stagePins } = await import('../state/imported-pins.ts')
   const { readPins } = await import('../state/pin-json.ts')
   await requireConfig(init.folder)
-  const lock = lockFolder(init.folder)
+  const lock = await lockDataFolder(init.folder)
   const questions = new Questions(io)
   try {
     const config = await loadConfig(init.folder, io.env)
+    await refuseNewerStores(config)
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
       throw new Error(
@@ -261,15 +265,17 @@ export interface CleanupArguments {
 
 /** @returns the exit code: always 0, also if the user declined */
 export async function runStateCleanup({ folder, force }: CleanupArguments, io: CommandIo): Promise<number> {
-  const { lockFolder } = await import('../config/folder-lock.ts')
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { moveAside } = await import('../agent/set-aside.ts')
   const { removeMembership } = await import('../members/group-file.ts')
   await requireConfig(folder)
-  const lock = lockFolder(folder)
+  const lock = await lockDataFolder(folder)
   const questions = new Questions(io)
   try {
     const config = await loadConfig(folder, io.env)
+    await refuseNewerStores(config)
     const what = 'This peer will forget the pins and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0
     const backup = await moveAside(config)
@@ -290,5 +296,5 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
 
 /** The version of the format in which this release stores the pinset. */
 export async function stateVersion(): Promise<number> {
-  return (await import('../state/state-store.ts')).FORMAT_VERSION
+  return (await import('../data-folder/formats.ts')).storeFormats.state.version
 }

@@ -15,7 +15,6 @@ import { ConfigError, ConfigFolderError } from './errors.ts'
 import { exists } from './exists.ts'
 import type { JsonObject, JsonValue } from './field.ts'
 import { multiaddrFault } from './field-types.ts'
-import { lockFolder } from './folder-lock.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
 import { readDocument } from './load.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
@@ -57,7 +56,8 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
   await makePrivateFolder(folder)
   const present = await exists(layout.config)
   // No other process can use a new folder, so it needs no lock.
-  const lock = present || (await exists(layout.identity)) ? lockFolder(folder) : undefined
+  const isUsed = present || (await exists(layout.identity))
+  const lock = isUsed ? await (await import('../data-folder/markers.ts')).lockDataFolder(folder) : undefined
   try {
     if (present && !(await options.confirmOverwrite(layout.config))) return false
     const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }

@@ -78,6 +78,12 @@ export type Operation =
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
   | { readonly kind: 'session-open' }
 
+/**
+ * Every peer begins a new digest at this command (`consensus/digest-reset.ts`). It changes nothing else, because no peer has this ID. It needs no feature
+ * level, because every release can read it.
+ */
+export const DIGEST_RESET = { kind: 'peer-forget', peerId: 'digest-reset' } as const satisfies Operation
+
 /** Limits of one `batch`, so that each peer applies it within a few milliseconds. A single pin may exceed the size. */
 export const batchLimits = { changes: 512, bytes: 64 * 1024 } as const
 

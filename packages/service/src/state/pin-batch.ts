@@ -14,6 +14,7 @@ import { encodeTokenRecord, MAX_TOKENS } from './access-token.ts'
 import { decodeResult, encodeResult, type SessionResult } from './op-results.ts'
 import {
   type DecodedOperation,
+  DIGEST_RESET,
   encodePeerRecord,
   MAX_PEER_RECORDS,
   type OpErrorCode,
@@ -64,7 +65,7 @@ const RESULT_GONE = refusal('RESULT_GONE', 'the command was applied before, and 
 /** Applies commands one after the other in memory, before the result is written. */
 export class PinBatch {
   pinCount: number
-  digest: number
+  digest: number | undefined
   peers: Map<PeerIdString, PeerRecord>
   tokens: ReadonlyMap<string, StoredToken>
   readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
@@ -142,6 +143,7 @@ export class PinBatch {
 
   /** @param effect - the bytes that were written or deleted */
   #chain(index: number, outcome: number, effect?: Uint8Array): void {
+    if (this.digest === undefined) return
     const head = this.#digestHead
     head.writeUIntLE(index, 0, 6)
     head[6] = outcome
@@ -265,6 +267,7 @@ export class PinBatch {
         return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(next))
       }
       case 'peer-forget': {
+        if (operation.peerId === DIGEST_RESET.peerId) this.digest = 0
         const before = this.peers.get(operation.peerId)
         if (before !== undefined) {
           if (before.session !== undefined) this.#sessions.close(before.session)

@@ -12,12 +12,15 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises'
+import { storeFormats } from '../data-folder/formats.ts'
 import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import type { Totals } from './state-store.ts'
 
 const MAGIC = Buffer.from('QSNP')
-const SNAPSHOT_VERSION = 1
+const SNAPSHOT_VERSION = storeFormats.snapshots.version
+/** The same layout, but the digest cannot be used (`consensus/digest-reset.ts`). */
+const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
 const RECORD = { end: 0, pin: 1, peer: 2, session: 3, token: 4 } as const
 const RECORD_NAMES = [undefined, 'pin', 'peer', 'session', 'token'] as const
 
@@ -36,7 +39,7 @@ export type StoredRecord =
   | { readonly kind: 'pin' | 'peer' | 'token'; readonly value: Uint8Array }
   | { readonly kind: 'session'; readonly key: string; readonly value: Uint8Array }
 
-export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number }
+export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number | undefined }
 
 /** Writes the stream. Holds one chunk and one record in memory. */
 export async function* writeSnapshot(
@@ -45,9 +48,9 @@ export async function* writeSnapshot(
 ): AsyncGenerator<Uint8Array> {
   let writer = new ByteWriter(CHUNK_BYTES + 4096)
   writer.raw(MAGIC)
-  writer.byte(SNAPSHOT_VERSION)
+  writer.byte(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
-  writer.varint(digest)
+  writer.varint(digest ?? 0)
   const counts = { pin: 0, peer: 0, session: 0, token: 0 }
   for await (const record of records) {
     counts[record.kind]++
@@ -83,6 +86,11 @@ function* cut(bytes: Uint8Array): Generator<Uint8Array> {
     yield bytes.subarray(start, start + MAX_CHUNK_BYTES)
 }
 
+/** The format of a snapshot, from its first chunk; undefined if it is not a snapshot. */
+export function snapshotVersionOf(chunk: Uint8Array): number | undefined {
+  return MAGIC.equals(chunk.subarray(0, MAGIC.length)) ? chunk[MAGIC.length] : undefined
+}
+
 /**
  * Reads the stream record by record. Each record is a copy, so it remains valid. Yields to the event loop regularly, even if the whole
  * stream is in memory.
@@ -107,12 +115,13 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   const magic = await source.take(MAGIC.length)
   if (!MAGIC.equals(magic)) throw new MalformedError(`it begins with ${Buffer.from(magic).toString('hex')}`)
   const [version = 0] = await source.take(1)
-  if (version !== SNAPSHOT_VERSION)
-    throw new MalformedError(`its format is version ${version}, this release reads version ${SNAPSHOT_VERSION}`)
+  if (version !== SNAPSHOT_VERSION && version !== VERSION_WITHOUT_DIGEST)
+    throw new MalformedError(`its format is version ${version}, which this release does not know`)
   const writtenIndex = await source.varint()
   if (writtenIndex !== index) throw new MalformedError(`it says that its index is ${writtenIndex}`)
-  const digest = await source.varint()
-  if (digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
+  const written = await source.varint()
+  const digest = version === VERSION_WITHOUT_DIGEST ? undefined : written
+  if (digest !== undefined && digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
   yield { kind: 'digest', digest }
   const counts = { pin: 0, peer: 0, session: 0, token: 0 }
   for (let read = 1; ; read++) {

@@ -18,8 +18,8 @@
 
 import { readdir } from 'node:fs/promises'
 import type { LevelDatastore } from 'datastore-level'
-import { ByteReader, ByteWriter } from './byte-codec.ts'
-import { StateVersionError } from './errors.ts'
+import { refuseNewerVersion, storeFormats } from '../data-folder/formats.ts'
+import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 import {
   beginBatch,
   type LevelSnapshot,
@@ -39,7 +39,9 @@ const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'
 /** The version of the databases and records in this folder. */
-export const FORMAT_VERSION = 1
+const FORMAT_VERSION = storeFormats.state.version
+/** The version of a state whose digest cannot be used. It stays until the digest begins again (`consensus/digest-reset.ts`). */
+const VERSION_WITHOUT_DIGEST = storeFormats.state.predecessors[0].version
 
 /** After this many batches, the state is synced automatically, so that the check at the next start is short. */
 const MAX_BATCHES_UNSYNCED = 20_000
@@ -47,8 +49,8 @@ const MAX_BATCHES_UNSYNCED = 20_000
 export interface Totals {
   readonly appliedIndex: number
   readonly pinCount: number
-  /** A checksum over all commands that were ever applied (`pin-batch.ts`), an unsigned 32-bit number. */
-  readonly digest: number
+  /** A checksum over all commands that were ever applied (`pin-batch.ts`), an unsigned 32-bit number. Undefined after a migration. */
+  readonly digest: number | undefined
 }
 
 export type StoreWrite = { readonly key: string; readonly value: Uint8Array | undefined }
@@ -73,7 +75,7 @@ export class StateStore {
 
   /**
    * Opens or creates the database in `folder`. Returns undefined if it is damaged or a batch is missing.
-   * @throws {StateVersionError} if it has another format
+   * @throws {NewerFormatError} if it has a newer format
    * @throws {Error} if another process uses it, or on a system error
    */
   static async open(folder: string, name: string): Promise<StateStore | undefined> {
@@ -208,16 +210,25 @@ async function readTotals(store: LevelDatastore, snapshot?: LevelSnapshot): Prom
   const bytes = await readKey(store, TOTALS_KEY, snapshot)
   if (bytes === undefined) return { appliedIndex: 0, pinCount: 0, digest: 0 }
   const [version = 0, appliedIndex = 0, pinCount = 0, digest = 0] = decodeNumbers(bytes)
-  if (version !== FORMAT_VERSION) {
-    throw new StateVersionError(
-      `cannot open the state: its format is version ${version}, this release reads version ${FORMAT_VERSION}`
-    )
-  }
-  return { appliedIndex, pinCount, digest }
+  if (version === FORMAT_VERSION) return { appliedIndex, pinCount, digest }
+  if (version === VERSION_WITHOUT_DIGEST) return { appliedIndex, pinCount, digest: undefined }
+  refuseNewerVersion('state', version, store.db.location)
+  throw new MalformedError(`the totals have the version ${version}, which no release writes`)
+}
+
+/** The format of a database of the state; undefined if it is empty. */
+export async function stateVersionOf(store: LevelDatastore): Promise<number | undefined> {
+  const bytes = await readKey(store, TOTALS_KEY)
+  return bytes && new ByteReader(bytes).varint()
 }
 
 function encodeTotals({ appliedIndex, pinCount, digest }: Totals): Uint8Array {
-  return encodeNumbers(FORMAT_VERSION, appliedIndex, pinCount, digest)
+  return encodeNumbers(
+    digest === undefined ? VERSION_WITHOUT_DIGEST : FORMAT_VERSION,
+    appliedIndex,
+    pinCount,
+    digest ?? 0
+  )
 }
 
 function encodeNumbers(...numbers: number[]): Uint8Array {

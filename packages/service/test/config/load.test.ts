@@ -226,11 +226,16 @@ describe('an invalid configuration', () => {
       assert.deepEqual(read(changed(['cluster'], { trusted_peers: trusted })).cluster.trustedPeers, trusted)
   })
 
+  it('may have a peer name of format 1, which is cut after a whole character', () => {
+    const { peername } = read(changed(['cluster'], { peername: `a${'ü'.repeat(255)}` })).cluster
+    assert.equal(peername, `a${'ü'.repeat(59)}`)
+  })
+
   it('may have contradictory keys', () => {
     const cases: [readonly string[], JsonObject, string][] = [
       [['cluster'], { replication_factor_min: 3, replication_factor_max: 2 }, 'cluster.replication_factor_min'],
       [['cluster'], { replication_factor_min: 2 }, 'cluster.replication_factor_min'],
-      [['cluster'], { peername: 'ü'.repeat(61) }, 'cluster.peername'],
+      [['cluster'], { peername: 'ü'.repeat(257) }, 'cluster.peername'],
       [['cluster'], { previous_secret: ipfsClusterSecret }, 'cluster.previous_secret'],
       [['cluster'], { secret: '', previous_secret: ipfsClusterSecret }, 'cluster.previous_secret'],
       [['consensus', 'raft'], { election_timeout: '100ms' }, 'consensus.raft.election_timeout'],

@@ -25,14 +25,26 @@ export const MAX_PEERNAME_BYTES = 120
 /** The datacenter of a node that names none. */
 export const DEFAULT_DATACENTER = 'dc1'
 
+/** Data format 1 allows names of this length, which do not fit into the messages between peers. */
+const MAX_PEERNAME_CHARACTERS = 256
+
+/** Cuts a name after a whole character. A name that is not allowed stays as it is, so that the rules reject it. */
+function shortenPeername(name: string): string {
+  if (name.length > MAX_PEERNAME_CHARACTERS) return name
+  return name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(MAX_PEERNAME_BYTES)).read)
+}
+
 export const clusterShape = {
-  peername: text(
-    hostname,
-    `A readable name for this peer, of at most ${MAX_PEERNAME_BYTES} bytes. It need not be unique, except for nodes that [join like those of Consul](agents.md#names-and-addresses).`,
-    {
-      fallbackText: 'the name of the host'
-    }
-  ),
+  peername: {
+    ...text(
+      hostname,
+      `A readable name for this peer, of at most ${MAX_PEERNAME_CHARACTERS} characters, of which the first ${MAX_PEERNAME_BYTES} bytes are used. It need not be unique, except for nodes that [join like those of Consul](agents.md#names-and-addresses).`,
+      {
+        fallbackText: 'the name of the host'
+      }
+    ),
+    finish: shortenPeername
+  },
   secret: hexKey(
     'The key of the private network. It must be the same on all peers of a cluster, because peers with different secrets cannot connect. `init` generates a random secret. Without a secret, any peer can connect.',
     { fallbackText: 'none; `init` makes one' }
@@ -249,11 +261,10 @@ export function clusterRules(cluster: ClusterSection): readonly { readonly key: 
   if (cluster.mirrors.some(({ from }) => from === datacenter)) {
     faults.push({ key: 'mirrors', reason: `it contains ${datacenter}, which is this datacenter` })
   }
-  const peernameBytes = Buffer.byteLength(peername)
-  if (peernameBytes > MAX_PEERNAME_BYTES) {
+  if (peername.length > MAX_PEERNAME_CHARACTERS) {
     faults.push({
       key: 'peername',
-      reason: `it has ${peernameBytes} bytes, and may have ${MAX_PEERNAME_BYTES}`
+      reason: `it has ${peername.length} characters, and may have ${MAX_PEERNAME_CHARACTERS}`
     })
   }
   if (cluster.previousSecret !== undefined) {

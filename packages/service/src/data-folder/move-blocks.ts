@@ -1,0 +1,160 @@
+/**
+ * Moves blocks from one file each into packs. Called by `migrate-repository.ts`.
+ *
+ * Each batch is checked against its hashes, copied, synced, read back and compared. Only then are its files deleted, which frees the space for the next
+ * batch. A file without a verified copy stays where it is, and each start reports it.
+ */
+
+import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { base32 } from 'multiformats/bases/base32'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '../ipfs/cids.ts'
+import type { BlockStore } from '../ipfs/embedded/block-store.ts'
+import { spaceOf } from '../ipfs/embedded/repo-limit.ts'
+import type { Logger } from '../ports.ts'
+
+const EXTENSION = '.data'
+/** The limits of a batch, which is kept in memory. */
+const BATCH_BYTES = 16 * 1024 * 1024
+const BATCH_BLOCKS = 2048
+/** On a nearly full disk, a batch ends at this part of the free space. */
+const BATCH_SHARE = 0.25
+const PROGRESS_INTERVAL_MS = 5_000
+/** Further damaged files are only counted. */
+const MAX_REPORTED = 100
+
+export interface MoveBlocksInit {
+  /** The folder with the old files. It is deleted if all of them were moved. */
+  readonly from: string
+  readonly into: BlockStore
+  readonly logger: Logger
+  readonly signal: AbortSignal
+}
+
+interface BlockFile {
+  readonly path: string
+  readonly cid: CID
+  /** Undefined if the file is damaged. */
+  readonly bytes: Uint8Array | undefined
+}
+
+export async function moveBlocks({ from, into, logger, signal }: MoveBlocksInit): Promise<void> {
+  const shards = readdirSync(from)
+    .map((name) => join(from, name))
+    .filter((path) => /^[a-z2-7_]{2}$/.test(basename(path)))
+  logger.info({ from }, 'moving the blocks of format 1 into packs. The peer starts afterwards')
+  const totals = { blocks: 0, bytes: 0 }
+  let shardsRead = 0
+  let damaged = 0
+  let reportedAtMs = Number.NEGATIVE_INFINITY
+  function* files(): Generator<BlockFile> {
+    for (const shard of shards) {
+      yield* filesIn(shard)
+      shardsRead++
+    }
+  }
+  for (const batch of batchesOf(files(), from)) {
+    signal.throwIfAborted()
+    await copy(batch, into)
+    for (const file of batch) {
+      if (hasVerifiedCopy(file, into)) {
+        unlinkSync(file.path)
+        totals.blocks++
+        totals.bytes += file.bytes?.length ?? 0
+      } else if (file.bytes !== undefined) {
+        throw new Error(`the copy of ${file.path} cannot be read back, so the disk may be failing`)
+      } else if (++damaged <= MAX_REPORTED) {
+        logger.error({ file: file.path, cid: file.cid.toString() }, 'a block of format 1 is damaged and was not moved')
+      }
+    }
+    if (performance.now() - reportedAtMs < PROGRESS_INTERVAL_MS) continue
+    reportedAtMs = performance.now()
+    // Hashes spread the blocks evenly over the folders.
+    logger.info({ ...totals, percent: Math.floor((100 * shardsRead) / shards.length) }, 'moving blocks')
+  }
+  for (const folder of [...shards, from]) removeIfEmpty(folder)
+  logger.info(totals, 'moved the blocks of format 1 into packs')
+  if (damaged === 0) return
+  logger.error(
+    { damaged, folder: from },
+    'damaged blocks were not moved. The peer fetches them from other peers if it can. Otherwise add their content again, or replace the files from a backup and restart the peer'
+  )
+}
+
+/** Skips files that are not named like a block. */
+function* filesIn(shard: string): Generator<BlockFile> {
+  for (const name of readdirSync(shard)) {
+    const cid = cidOf(name)
+    const path = join(shard, name)
+    if (cid !== undefined) yield { path, cid, bytes: readVerified(path, cid) }
+  }
+}
+
+function cidOf(name: string): CID | undefined {
+  if (!name.endsWith(EXTENSION)) return undefined
+  try {
+    const cid = CID.createV1(RAW, Digest.decode(base32.baseDecode(name.slice(0, -EXTENSION.length))))
+    assertHashKnown(cid)
+    return cid
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns undefined if the content is wrong or in a bad sector. @throws other errors of the system, because the file may be intact */
+function readVerified(path: string, cid: CID): Uint8Array | undefined {
+  try {
+    if (statSync(path).size > MAX_BLOCK_BYTES) return undefined
+    const bytes = readFileSync(path)
+    return matchesCid(cid, bytes) ? bytes : undefined
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EIO') return undefined
+    throw error
+  }
+}
+
+/** Reads the free space at the beginning of each batch, when the files of the previous one are deleted. */
+function* batchesOf(files: Iterable<BlockFile>, folder: string): Generator<readonly BlockFile[]> {
+  let batch: BlockFile[] = []
+  let leftBytes = 0
+  for (const file of files) {
+    if (batch.length === 0) {
+      const freeBytes = spaceOf(join(folder, '..'))?.freeBytes ?? Number.POSITIVE_INFINITY
+      leftBytes = Math.min(BATCH_BYTES, freeBytes * BATCH_SHARE)
+    }
+    batch.push(file)
+    // The header of a block and its entry in the index need space, too.
+    leftBytes -= (file.bytes?.length ?? 0) + 256
+    if (leftBytes > 0 && batch.length < BATCH_BLOCKS) continue
+    yield batch
+    batch = []
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** Resolves when the blocks are durable. */
+async function copy(batch: readonly BlockFile[], into: BlockStore): Promise<void> {
+  const { mark } = into
+  for (const { cid, bytes } of batch) {
+    // `get` makes the store forget a damaged copy, which `put` would otherwise keep.
+    if (bytes !== undefined && into.get(cid) === undefined) await into.put(cid, bytes)
+  }
+  await into.commit([], mark)
+}
+
+/** A damaged file has a copy if the node has fetched the block since an earlier start. */
+function hasVerifiedCopy({ cid, bytes }: BlockFile, store: BlockStore): boolean {
+  const stored = store.get(cid)
+  if (stored === undefined) return false
+  return bytes === undefined ? matchesCid(cid, stored) : Buffer.compare(stored, bytes) === 0
+}
+
+function removeIfEmpty(folder: string): void {
+  try {
+    rmdirSync(folder)
+  } catch {
+    // It contains damaged or foreign files, or it is a link or a mount point.
+  }
+}

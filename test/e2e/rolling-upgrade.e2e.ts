@@ -1,0 +1,110 @@
+/** Upgrades a cluster of the release b79663d2 under load, one peer at a time. The release is built from the git history. */
+
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { allocationsOf, readContent, untilStatus, whileFrozen } from './support/content.ts'
+import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, type Programs, until } from './support/daemon.ts'
+
+const RELEASE = 'b79663d2'
+/** Limits the load, so that the test can read every file from every peer. */
+const PAUSE_MS = 100
+const root = fileURLToPath(new URL('../..', import.meta.url))
+
+/** Builds the sources of the release with the libraries of this checkout, which needs no registry. */
+function buildRelease(folder: string): Programs {
+  const archive = join(folder, 'release.tar')
+  execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE])
+  execFileSync('tar', ['-xf', archive, '-C', folder])
+  mkdirSync(join(folder, 'node_modules/@quorate'), { recursive: true })
+  for (const name of readdirSync(join(root, 'node_modules'))) {
+    if (name !== '@quorate') symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name))
+  }
+  for (const name of readdirSync(join(folder, 'packages'))) {
+    symlinkSync(join(folder, 'packages', name), join(folder, 'node_modules/@quorate', name))
+    const libraries = join('packages', name, 'node_modules')
+    if (existsSync(join(root, libraries))) symlinkSync(join(root, libraries), join(folder, libraries))
+  }
+  const dist = join(folder, 'built/dist')
+  execFileSync(process.execPath, ['--conditions=quorate-source', join(folder, 'packages/quorate/build.ts'), dist])
+  copyFileSync(join(folder, 'packages/quorate/package.json'), join(folder, 'built/package.json'))
+  const program = (name: string): string[] => [process.execPath, join(dist, `quorate-${name}.js`)]
+  return { service: program('service'), ctl: program('ctl') }
+}
+
+it('loses no acknowledged file while the peers are upgraded, and one goes back in between', async (t) => {
+  await using parts = new AsyncDisposableStack()
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
+  parts.defer(() => rm(folder, { recursive: true, force: true }))
+  const release = buildRelease(folder)
+  const peers = await bootstrapCluster(3, { programs: release })
+  parts.defer(() => cleanUp(peers))
+
+  const acknowledged = new Map<string, Buffer>()
+  let isLoaded = true
+  const load = peers.map(async ({ client }) => {
+    for (let number = 0; isLoaded; number++) {
+      const content = randomBytes(number % 10 === 0 ? 600_000 : 1_000)
+      try {
+        const added = await Array.fromAsync(client.add([{ path: 'file', content }]))
+        acknowledged.set(added.at(-1)!.cid, content)
+      } catch {
+        // The peer is being restarted, and has not acknowledged the file.
+      }
+      await delay(PAUSE_MS)
+    }
+  })
+  const stopLoad = async (): Promise<void> => {
+    isLoaded = false
+    await Promise.all(load)
+  }
+  parts.defer(stopLoad)
+  const moreFiles = async (): Promise<void> => {
+    const goal = acknowledged.size + 15
+    await until('more files are acknowledged', () => acknowledged.size >= goal)
+  }
+  const restart = async (peer: Daemon, programs: Programs): Promise<void> => {
+    assert.equal(await peer.stop(), 0)
+    await Object.assign(peer, { programs }).start().ready()
+    await moreFiles()
+  }
+  const [first, second, third] = peers as [Daemon, Daemon, Daemon]
+
+  await moreFiles()
+  await restart(first, defaultPrograms)
+  const { version } = await first.client.id()
+  await until('`members` shows both versions', async () => {
+    const { stdout } = await first.ctl('members')
+    return stdout.includes(' 0.1.0') && stdout.includes(` ${version}`) && version !== '0.1.0'
+  })
+  await restart(second, defaultPrograms)
+  await until('an upgraded peer leads', async () => (await first.ctl('peers', 'transfer', first.id)).code === 0)
+  await moreFiles()
+  await restart(first, release)
+  await restart(first, defaultPrograms)
+  await restart(third, defaultPrograms)
+  await stopLoad()
+
+  t.diagnostic(`${acknowledged.size} files were acknowledged`)
+  for (const peer of peers) {
+    const pinned = await allocationsOf(peer, 'linearizable')
+    assert.deepEqual(
+      [...acknowledged.keys()].filter((cid) => !pinned.has(cid)),
+      []
+    )
+  }
+  for (const cid of acknowledged.keys()) await untilStatus(peers, cid, 'pinned')
+  for (const peer of peers) {
+    const others = peers.filter((other) => other !== peer)
+    await whileFrozen(others, async () => {
+      for (const [cid, content] of acknowledged) assert.deepEqual(await readContent(peer, cid), content)
+    })
+  }
+})

@@ -1,0 +1,65 @@
+/** Data folders that releases have written, from the archives in `../folders/`. */
+
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { cleanUp, Daemon, freePort } from './daemon.ts'
+
+export const FILE_COUNT = 4
+
+export interface Manifest {
+  readonly peers: readonly { readonly name: string; readonly id: string }[]
+  /** The ID of the IPFS node of the first peer. */
+  readonly ipfsId: string
+  /** Of the files, by their number. */
+  readonly cids: readonly string[]
+}
+
+export const archiveOf = (name: string): string => fileURLToPath(new URL(`../folders/${name}.tar.gz`, import.meta.url))
+
+/** Files with an odd number have several blocks. */
+export const contentOf = (number: number): Buffer => Buffer.alloc(number % 2 === 0 ? 100 : 600_000, `file ${number}\n`)
+
+/** Unpacks the folders of an archive, and gives the peers free ports. They are removed when the test ends. */
+export async function unpack(t: TestContext, name: string): Promise<Omit<Manifest, 'peers'> & { peers: Daemon[] }> {
+  const work = await mkdtemp(join(tmpdir(), 'quorate-e2e-'))
+  const peers: Daemon[] = []
+  t.after(async () => {
+    await cleanUp(peers)
+    await rm(work, { recursive: true, force: true })
+  })
+  execFileSync('tar', ['-xzf', archiveOf(name), '-C', work])
+  const manifest = JSON.parse(await readFile(join(work, 'manifest.json'), 'utf8')) as Manifest
+  for (const { name, id } of manifest.peers) {
+    const at = { id, swarmPort: await freePort(), apiPort: await freePort() }
+    const file = join(work, name, 'service.json')
+    const config = JSON.parse(await readFile(file, 'utf8'))
+    config.cluster.listen_multiaddress = [`/ip4/127.0.0.1/tcp/${at.swarmPort}`]
+    config.api.restapi.http_listen_multiaddress = [`/ip4/127.0.0.1/tcp/${at.apiPort}`]
+    await writeFile(file, JSON.stringify(config))
+    peers.push(Daemon.ofFolder(name, join(work, name), at))
+  }
+  for (const peer of peers) {
+    const others = peers.filter((other) => other !== peer)
+    await writeFile(join(peer.folder, 'peerstore'), others.map(({ address }) => `${address}\n`).join(''))
+  }
+  return { ...manifest, peers }
+}
+
+/** The hash of each file in a folder, by its path. Folders have an empty text. */
+export async function hashesOf(folder: string): Promise<Record<string, string>> {
+  const hashes: Record<string, string> = {}
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name)
+    hashes[path] = entry.isFile()
+      ? createHash('sha256')
+          .update(await readFile(path))
+          .digest('hex')
+      : ''
+  }
+  return hashes
+}
