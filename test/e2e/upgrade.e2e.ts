@@ -17,7 +17,7 @@ const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, 
 async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void> {
   for (const [number, cid] of cids.entries()) {
     assert.deepEqual(await readContent(peer, cid), contentOf(number))
-    const { name, metadata } = await peer.client.allocation(cid)
+    const { name, metadata } = (await peer.client.allocation(cid)).pin
     assert.deepEqual([name, { ...metadata }], [`file ${number}`, { number: `${number}` }])
   }
 }

@@ -19,6 +19,7 @@ import { prepareAgentFolder } from '../config/agent-folder.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { changedKeys } from '../config/compare.ts'
 import { ConfigError } from '../config/errors.ts'
+import { keepReserve } from '../config/folder-reserve.ts'
 import { loadIdentity } from '../config/identity.ts'
 import { loadConfig, requireConfig } from '../config/load.ts'
 import { folderLayout } from '../config/paths.ts'
@@ -103,6 +104,7 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
     const version = packageVersion()
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
+    await using _reserve = keepReserve(options.folder, log, stopping.signal)
 
     let lost: string | undefined
     for (;;) {
