@@ -53,8 +53,9 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
     for (let number = 0; isLoaded; number++) {
       const content = randomBytes(number % 10 === 0 ? 600_000 : 1_000)
       try {
-        const added = await Array.fromAsync(client.add([{ path: 'file', content }]))
-        acknowledged.set(added.at(-1)!.cid, content)
+        let added: string | undefined
+        for await (const { cid } of client.add([{ path: 'file', content }])) added = cid
+        if (added !== undefined) acknowledged.set(added, content)
       } catch {
         // The peer is being restarted, and has not acknowledged the file.
       }

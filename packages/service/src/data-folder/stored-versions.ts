@@ -34,7 +34,7 @@ async function checkLog(dataFolder: string): Promise<void> {
     if (error instanceof LogUnusableError && error.code === 'unsupported-version')
       throw new NewerFormatError(error.message, { cause: error })
   })
-  const level = log?.base.level ?? SUPPORTED_LEVEL
+  const level = log?.level ?? SUPPORTED_LEVEL
   if (level <= SUPPORTED_LEVEL) return
   throw new NewerFormatError(
     `the log in ${dataFolder} has feature level ${level}, and this release knows up to ${SUPPORTED_LEVEL}`
