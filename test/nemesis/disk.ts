@@ -44,14 +44,10 @@ export class SmallDisk {
   async fill(): Promise<void> {
     const file = await open(this.filler, 'a')
     try {
-      for (let chunk = MIB; chunk.length > 0; ) {
-        try {
-          await file.write(chunk)
-        } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
-          chunk = chunk.subarray(0, chunk.length >> 1)
-        }
-      }
+      // A write takes what is left, and the next one fails. Smaller writes would need minutes if space becomes free meanwhile.
+      for (;;) await file.write(MIB)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
     } finally {
       await file.close()
     }
