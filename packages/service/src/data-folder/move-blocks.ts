@@ -7,12 +7,12 @@
 
 import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { spaceOf } from '@quorate/raft/disk'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '../ipfs/cids.ts'
 import type { BlockStore } from '../ipfs/embedded/block-store.ts'
-import { spaceOf } from '../ipfs/embedded/repo-limit.ts'
 import type { Logger } from '../ports.ts'
 
 const EXTENSION = '.data'

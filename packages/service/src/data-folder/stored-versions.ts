@@ -59,8 +59,9 @@ async function checkState(folder: string): Promise<void> {
         if (name.endsWith('.ldb')) await symlink(join(database, name), join(copy, name))
         else if (/^CURRENT$|^MANIFEST|\.log$/.test(name)) await copyFile(join(database, name), join(copy, name))
       }
-      const store = await openLevelStore(copy)
-      const version = await stateVersionOf(store).finally(() => store.close())
+      await using opened = new AsyncDisposableStack()
+      const store = opened.adopt(await openLevelStore(copy), (open) => open.close())
+      const version = await stateVersionOf(store)
       if (version !== undefined) refuseNewerVersion('state', version, database)
     } finally {
       await rm(copy, { recursive: true, force: true })

@@ -84,7 +84,7 @@ export interface PinsetStateInit {
 
 /**
  * Opens the state in a folder, or creates it.
- * @throws {StateVersionError} if another release has written it in another format
+ * @throws {NewerFormatError} if a newer release has written it
  * @throws {Error} if another process uses it, or on a system error
  */
 export async function openPinsetState({ folder, onChange = () => {} }: PinsetStateInit): Promise<PinsetState> {
@@ -401,7 +401,7 @@ async function fill(store: StateStore, index: number, chunks: AsyncIterable<Uint
   await store.write(filling.writes, {
     appliedIndex: index,
     pinCount: filling.pinCount,
-    digest: filling.digest as number
+    digest: filling.digest
   })
 }
 
