@@ -56,6 +56,11 @@ export interface DiskReserveInit {
 export interface SpendOptions {
   /** If the reserve is used up, tries again after each check of the free space, until the reserve is stopped. @default false */
   readonly waits?: boolean
+  /**
+   * The write is large, and deletes at least as much as it adds. It leaves a quarter of the reserve to other writes, and the space that it frees fills
+   * the reserve. @default false
+   */
+  readonly frees?: boolean
 }
 
 export interface DiskReserve extends DiskWatch {
@@ -90,6 +95,8 @@ class Reserve implements DiskReserve {
   #space: SpaceLeft = 'enough'
   /** The free space at the last check. */
   #freeBytes = 0
+  /** The full size of the ballast file, from the first check on. */
+  #fullBytes = 0
   /** The number of running writes that have space from the ballast. */
   #loans = 0
   #state: 'new' | 'started' | 'stopped' = 'new'
@@ -112,11 +119,15 @@ class Reserve implements DiskReserve {
     this.#watch(0)
   }
 
-  async spend<T>(bytes: number, write: () => Promise<T>, { waits = false }: SpendOptions = {}): Promise<T> {
+  async spend<T>(
+    bytes: number,
+    write: () => Promise<T>,
+    { waits = false, frees = false }: SpendOptions = {}
+  ): Promise<T> {
     let wanted = bytes + MARGIN_BYTES
     let isTight = this.#freeBytes < wanted + PLENTY_BYTES && (await this.#readFree()) < wanted + TIGHT_BYTES
     for (let hasWaited = false; ; isTight = true) {
-      const lent = isTight ? await this.#alone(() => this.#lend(wanted)) : 0
+      const lent = isTight ? await this.#alone(() => this.#lend(wanted, frees)) : 0
       let failure: unknown
       let regained = 0
       try {
@@ -125,7 +136,7 @@ class Reserve implements DiskReserve {
         if (!isDiskFull(error)) throw error
         failure = error
       } finally {
-        if (lent > 0) regained = await this.#alone(() => this.#takeBack(lent))
+        if (lent > 0) regained = await this.#alone(() => this.#takeBack(lent, frees))
       }
       this.#freeBytes = 0
       this.#tell('none')
@@ -184,6 +195,7 @@ class Reserve implements DiskReserve {
     const volume = await this.#fileSystem.space?.(this.#init.folder)
     const part = volume === undefined ? LARGEST_BALLAST_BYTES : Math.floor(volume.totalBytes / VOLUME_PART)
     const { ballastBytes: reserve = Math.min(LARGEST_BALLAST_BYTES, part), releasesEarly = true } = this.#init
+    this.#fullBytes = reserve
     this.#freeBytes = volume?.freeBytes ?? Number.POSITIVE_INFINITY
     let missing = reserve - ((await this.#fileSystem.size(this.#path)) ?? 0)
     const spare = Math.floor(this.#freeBytes - RELEASE_PART * reserve)
@@ -203,8 +215,9 @@ class Reserve implements DiskReserve {
   }
 
   /** @returns how many bytes became free */
-  async #lend(bytes: number): Promise<number> {
-    const lent = await this.#shrink(bytes).catch((error: unknown) => this.#cannot('use', error))
+  async #lend(bytes: number, frees: boolean): Promise<number> {
+    const leastBytes = frees ? Math.floor(RELEASE_PART * this.#fullBytes) : 0
+    const lent = await this.#shrink(bytes, leastBytes).catch((error: unknown) => this.#cannot('use', error))
     if (lent === 0) return 0
     this.#loans++
     this.#tell('none')
@@ -212,9 +225,9 @@ class Reserve implements DiskReserve {
   }
 
   /** @returns how many bytes were still free */
-  #takeBack(lent: number): Promise<number> {
+  #takeBack(lent: number, frees: boolean): Promise<number> {
     this.#loans--
-    return this.#grow(lent).catch((error: unknown) => this.#cannot('refill', error))
+    return this.#grow(lent, frees ? this.#fullBytes : 0).catch((error: unknown) => this.#cannot('refill', error))
   }
 
   #cannot(what: string, error: unknown): 0 {
@@ -232,22 +245,23 @@ class Reserve implements DiskReserve {
   }
 
   /** @returns by how many bytes the file became shorter */
-  async #shrink(bytes: number): Promise<number> {
+  async #shrink(bytes: number, leastBytes = 0): Promise<number> {
     const size = (await this.#fileSystem.size(this.#path)) ?? 0
-    if (size === 0) return 0
+    if (size <= leastBytes) return 0
     const file = await this.#fileSystem.open(this.#path, 'update', false)
     try {
-      await file.truncate(Math.max(0, size - bytes))
+      await file.truncate(Math.max(leastBytes, size - bytes))
     } finally {
       await file.close()
     }
-    return Math.min(size, bytes)
+    return Math.min(size - leastBytes, bytes)
   }
 
-  /** Stops when the disk is full. @returns by how many bytes the file became longer */
-  async #grow(bytes: number): Promise<number> {
+  /** Adds `moreBytes`, and at least reaches `leastBytes`. Stops when the disk is full. @returns by how many bytes the file became longer */
+  async #grow(moreBytes: number, leastBytes = 0): Promise<number> {
     const found = await this.#fileSystem.size(this.#path)
     const size = found ?? 0
+    const bytes = Math.max(moreBytes, leastBytes - size)
     const step = randomBytes(Math.min(STEP_BYTES, bytes))
     try {
       const file = await this.#fileSystem.open(this.#path, found === undefined ? 'create' : 'update', false)

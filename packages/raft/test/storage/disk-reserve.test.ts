@@ -112,6 +112,18 @@ describe('disk reserve', () => {
     assert.equal(await fileSystem.size(`${folder}/ballast`), 100_000)
   })
 
+  it('keeps a quarter from large writes that lose their space to another program', async () => {
+    const disk = new LimitedFileSystem('/raft', 10_000_000)
+    const { reserve } = await startReserve(disk, 400_000, false)
+    const lose = async (): Promise<void> => {
+      disk.capacity = disk.used
+      throw Object.assign(new Error('full'), { code: 'ENOSPC' })
+    }
+    disk.capacity = disk.used
+    await assert.rejects(reserve.spend(50_000, lose, { frees: true }), { code: 'ENOSPC' })
+    assert.equal(disk.used, 100_000)
+  })
+
   it('reports the free space, and creates the ballast file again when there is enough', async () => {
     const disk = new LimitedFileSystem('/raft', 10_000)
     const { reserve, told, look } = await startReserve(disk, 1000)
