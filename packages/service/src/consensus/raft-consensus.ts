@@ -44,6 +44,7 @@ import {
 import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { FEATURE_LEVELS } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
+import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
 import { describeQuorum } from './quorum-report.ts'
@@ -401,7 +402,7 @@ export class RaftConsensus {
     op: Uint8Array,
     signal: AbortSignal
   ): Promise<{ index: number; result: OpResult }> {
-    if (leader === this.#init.id) return await this.#components.raft.propose(op, { signal })
+    if (leader === this.#init.id) return await proposeHere(this.#components.raft, op, signal)
     const { index, result } = await this.#forwarder.propose(leader, op, signal)
     return { index, result: result as OpResult }
   }
@@ -410,7 +411,7 @@ export class RaftConsensus {
   async #proposeForPeer(op: Uint8Array, signal: AbortSignal): Promise<ProposeOutcome> {
     try {
       checkCommand(op)
-      const { index, result } = await this.#components.raft.propose(op, { signal })
+      const { index, result } = await proposeHere(this.#components.raft, op, signal)
       return { index, result }
     } catch (error) {
       const { name = '', code, reason } = error as Error & { code?: unknown; reason?: unknown }
