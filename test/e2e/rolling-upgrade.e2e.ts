@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { allocationsOf, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, type Programs, until } from './support/daemon.ts'
+import { makeLeader } from './support/released-folders.ts'
 
 const RELEASE = 'b79663d2'
 /** Limits the load, so that the test can read every file from every peer. */
@@ -86,7 +87,7 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
     return stdout.includes(' 0.1.0') && stdout.includes(` ${version}`) && version !== '0.1.0'
   })
   await restart(second, defaultPrograms)
-  await until('an upgraded peer leads', async () => (await first.ctl('peers', 'transfer', first.id)).code === 0)
+  await makeLeader(first, peers)
   await moreFiles()
   await restart(first, release)
   await restart(first, defaultPrograms)

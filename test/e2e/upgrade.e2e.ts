@@ -9,8 +9,8 @@ import { decodeCheckedJson, encodeCheckedJson } from '../../packages/raft/src/st
 import { openLevelStore } from '../../packages/service/src/state/level-store.ts'
 import { openPinsetState } from '../../packages/service/src/state/pinset-state.ts'
 import { inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
-import { type Daemon, run, until } from './support/daemon.ts'
-import { contentOf, hashesOf, unpack } from './support/released-folders.ts'
+import { type Daemon, run } from './support/daemon.ts'
+import { contentOf, hashesOf, makeLeader, unpack } from './support/released-folders.ts'
 
 const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
 
@@ -47,7 +47,7 @@ describe('the folder of a release', () => {
     await Promise.all(peers.map((peer) => peer.start().ready()))
     for (const cid of cids) await untilStatus(peers, cid, 'pinned')
     // Only a leader without a digest begins a new one.
-    await until('the first peer leads', async () => (await peers[0]!.ctl('peers', 'transfer', peers[0]!.id)).code === 0)
+    await makeLeader(peers[0]!, peers)
     await peers[0]!.client.pin(inlineCid(1))
     await untilStatus(peers, inlineCid(1), 'pinned')
     for (const peer of peers) {

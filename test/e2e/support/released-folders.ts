@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cleanUp, Daemon, freePort } from './daemon.ts'
+import { cleanUp, Daemon, freePort, until } from './daemon.ts'
+import { leaderOf } from './leader.ts'
 
 export const FILE_COUNT = 4
 
@@ -62,4 +63,14 @@ export async function hashesOf(folder: string): Promise<Record<string, string>> 
       : ''
   }
   return hashes
+}
+
+/** Hands the leadership to a peer, unless it leads already. */
+export async function makeLeader(peer: Daemon, peers: readonly Daemon[]): Promise<void> {
+  await until(`${peer.name} leads`, async () => {
+    if ((await leaderOf(peers)) === peer) return true
+    const { code, stderr } = await peer.ctl('peers', 'transfer', peer.id)
+    if (code !== 0) throw new Error(stderr)
+    return false
+  })
 }
