@@ -16,19 +16,19 @@
  * must check and delete a block in one step.
  */
 
-import { closeSync, fsync, mkdirSync, openSync, readdirSync, statSync, unlinkSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { flushDriveCache, isDiskFull, spaceOf, syncFolder } from '@quorate/raft/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { makeDurable } from '../../state/level-store.ts'
+import { withRoom } from '../../config/folder-reserve.ts'
+import { repairLog, writeSafely } from '../../state/level-writes.ts'
 import { blockKey, matchesCid, multihashKey, RAW } from '../cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { decodePlace, encodePlace, HEADER_BYTES, type Place, readBlock, recordsOf } from './pack-format.ts'
 import { PackWriter } from './pack-writer.ts'
-import { spaceOf } from './repo-limit.ts'
 import { SegmentPool } from './segment-pool.ts'
 
 /** A pack of this size gets no more blocks. */
@@ -42,15 +42,15 @@ const UNWRITTEN_BYTES = 16 * 1024 * 1024
 const GARBAGE_SHARE = 0.2
 /** Compaction needs about this share of the repository as free space, because a pack is deleted only when its copy is on disk. */
 export const COPY_SHARE = 0.05
-/** More than LevelDB needs to begin a new log: it writes the content of the old one, about 4 MB at most, to a table. */
-const NEW_LOG_BYTES = 8 * 1024 * 1024
+/** On a full disk, compaction copies about this much at a time. */
+const STEP_BYTES = 256 * 1024
+/** More than a change takes in the log of LevelDB. */
+const CHANGE_BYTES = 160
 const OPEN_PACKS = 64
 const PAGE_ENTRIES = 512
 const EXTENSION = '.pack'
 /** The key of a location is this byte and the multihash. All other keys of the database begin with `/`. */
 const PLACE_PREFIX = 0x62
-
-const syncAll = promisify(fsync)
 
 /** A change that becomes durable together with all blocks stored before it. */
 export type Change =
@@ -94,7 +94,7 @@ export interface BlockStoreInit {
   readonly database: LevelDatastore
   /** The largest size that the repository may have. @default no limit */
   readonly maxBytes?: number
-  /** Called when the disk has space again, but the database accepts no writes until it is opened again. */
+  /** Called when the database was closed after a failed write, and could not be opened again. */
   readonly onStuck?: (error: unknown) => void
 }
 
@@ -125,8 +125,6 @@ export class BlockStore {
   /** The number of groups that could not be written, and the error of the last one. */
   #failures = 0
   #lastFailure: unknown
-  /** Whether the log of LevelDB may end with an incomplete record. */
-  #isLogBroken = false
 
   constructor(init: BlockStoreInit) {
     this.#folder = join(init.folder, 'packs')
@@ -272,7 +270,9 @@ export class BlockStore {
         bytes += sizeOf(packs[0]!)
         together.add(packs.shift()!)
       } while (packs.length > 0 && bytes + sizeOf(packs[0]!) <= COPY_SHARE * this.#diskBytes)
-      await this.#compact(together, signal)
+      const freeBytes = spaceOf(this.#folder)?.freeBytes ?? Number.POSITIVE_INFINITY
+      if (freeBytes > 2 * (bytes + STEP_BYTES)) await this.#compact(together, signal)
+      else for (const pack of together) await this.#compactInSteps(pack, signal)
     }
   }
 
@@ -300,6 +300,45 @@ export class BlockStore {
     for (const pack of sparse) this.#remove(pack)
   }
 
+  /**
+   * Compacts a pack on a full disk. Each step copies the last blocks with space from the reserve and cuts them off, which gives that space back. A crash
+   * loses nothing, because the pack is cut only when the new locations are durable.
+   */
+  async #compactInSteps(pack: number, signal: AbortSignal): Promise<void> {
+    const left: { readonly key: string; readonly place: Place }[] = []
+    for await (const page of this.#places(signal)) {
+      for (const [multihash, place] of page) if (place.pack === pack) left.push({ key: multihashKey(multihash), place })
+    }
+    left.sort((a, b) => a.place.offset - b.place.offset)
+    while (left.length > 0) {
+      signal.throwIfAborted()
+      const step: typeof left = []
+      let bytes = 0
+      while (left.length > 0 && bytes < STEP_BYTES) {
+        step.push(left.pop()!)
+        bytes += HEADER_BYTES + step.at(-1)!.key.length + step.at(-1)!.place.bytes
+      }
+      const last = left.at(-1)?.place
+      const end = last === undefined ? 0 : last.offset + last.bytes
+      await withRoom(this.#folder, bytes, async () => {
+        const { mark } = this
+        for (const { key, place } of step) {
+          if (this.#unwritten(key) !== undefined || this.#find(key)?.pack !== pack) continue
+          const block = this.#read(place)
+          if (block !== undefined) this.#add(key, block)
+          else this.#delete(key)
+        }
+        await this.commit([], mark)
+        // A pack that has lost its end must not grow.
+        if (end >= this.#packBytes.get(pack)!) return
+        truncateSync(this.#path(pack), end)
+        this.#setPackBytes(pack, end)
+      })
+    }
+    await this.commit()
+    this.#remove(pack)
+  }
+
   /** Whether the database has lost the locations of all blocks. */
   async isUnknown(): Promise<boolean> {
     if (this.#packBytes.size === 0) return false
@@ -322,7 +361,7 @@ export class BlockStore {
           if ((known !== undefined && this.#packBytes.has(known.pack)) || this.#read(place) === undefined) continue
           batch.push({ type: 'put', key: placeKey(key), value: encodePlace(place), keyEncoding: 'view' })
         }
-        if (batch.length > 0) await this.#database.batch(batch as never, { sync: true })
+        if (batch.length > 0) await this.#writeBatch(batch)
         count += batch.length
       } finally {
         closeSync(file)
@@ -437,12 +476,7 @@ export class BlockStore {
     const pack = new PackWriter(number, this.#path(number))
     this.#setPackBytes(number, 0)
     this.#newest = pack
-    const folder = openSync(this.#folder, 'r')
-    try {
-      await syncAll(folder)
-    } finally {
-      closeSync(folder)
-    }
+    await syncFolder(this.#folder)
     return pack
   }
 
@@ -506,7 +540,8 @@ export class BlockStore {
   }
 
   async #write(group: Group): Promise<void> {
-    await this.#repairLog()
+    // Before blocks are appended whose locations could not be written.
+    await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
     const batch: (Change | { type: 'put' | 'del'; key: Uint8Array; value?: Uint8Array; keyEncoding: 'view' })[] = []
     // Deletions come first, because a block may have been stored again after its deletion.
     for (const key of group.deleted) batch.push({ type: 'del', key: placeKey(key), keyEncoding: 'view' })
@@ -516,33 +551,20 @@ export class BlockStore {
       }
     }
     for (const { changes } of group.commits) batch.push(...changes)
-    if (batch.length === 0) return
-    try {
-      await this.#database.batch(batch as never, { sync: true })
-    } catch (error) {
-      this.#isLogBroken = true
-      throw error
-    }
+    if (batch.length > 0) await this.#writeBatch(batch)
   }
 
-  /**
-   * Begins a new log after a failed write, for example to a full disk. LevelDB itself continues after the incomplete record. It then
-   * confirms further writes, but the next start drops them, because it cannot read the log after that record.
-   */
-  async #repairLog(): Promise<void> {
-    if (!this.#isLogBroken) return
-    // If LevelDB runs out of space while it writes a table, it rejects all writes until it is opened again.
-    const space = spaceOf(this.#folder)
-    if (space !== undefined && space.freeBytes < NEW_LOG_BYTES) {
-      throw new IpfsRequestError('cannot store blocks: the disk is full', 'no-space')
-    }
-    try {
-      await makeDurable({ db: this.#database })
-    } catch (error) {
-      if (isDiskFull(error)) this.#onStuck?.(error)
-      throw error
-    }
-    this.#isLogBroken = false
+  /** Writes to the database durably, out of the reserve if the disk is full. */
+  async #writeBatch(batch: readonly object[]): Promise<void> {
+    const database = this.#database
+    const write = (): Promise<void> => database.batch(batch as never, { sync: true })
+    await writeSafely(database, batch.length * CHANGE_BYTES, write).catch((error: unknown) => this.#failed(error))
+    await flushDriveCache(database.location)
+  }
+
+  #failed(error: unknown): never {
+    if (this.#database.status === 'closed' && isDiskFull(error)) this.#onStuck?.(error)
+    throw error
   }
 
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
@@ -576,12 +598,6 @@ function placeKey(key: string): Uint8Array {
 
 /** Whether the disk could not read a part of a file, for example because of a bad sector. */
 const isReadFailure = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'EIO'
-
-function isDiskFull(error: unknown): boolean {
-  const { code, message } = error as NodeJS.ErrnoException
-  // LevelDB has only the message of the system.
-  return code === 'ENOSPC' || code === 'EDQUOT' || /no space left|quota exceeded/i.test(message)
-}
 
 function writeError(error: unknown): Error {
   if (error instanceof IpfsRequestError) return error

@@ -12,6 +12,7 @@ import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '
 import { errorMessage } from '@quorate/wire'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
+import { keepReserve } from '../../config/folder-reserve.ts'
 import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinProgress, RepoStat } from '../../ports.ts'
 import { openRepaired, repair } from '../../state/renewable-store.ts'
 import { isDamage } from '../../state/state-store.ts'
@@ -62,6 +63,7 @@ export class EmbeddedNode {
   readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
   readonly #newLeaves = new NewLeaves()
   readonly #stopped = new AbortController()
+  #reserve: AsyncDisposable | undefined
   #network: Network | undefined
   #announcer: Announcer | undefined
   #scrubber: Scrubber | undefined
@@ -99,6 +101,7 @@ export class EmbeddedNode {
 
   async start(): Promise<void> {
     mkdirSync(this.#init.folder, { recursive: true })
+    this.#reserve = keepReserve(this.#init.folder, this.#logger, this.#stopped.signal)
     const index = join(this.#init.folder, 'index')
     const damageNote = this.#damageNote
     const noteDamage = (): void => writeFileSync(damageNote, '', { flush: true })
@@ -186,6 +189,7 @@ export class EmbeddedNode {
     await this.#collecting
     await this.#blocks.close()
     await this.#database.close()
+    await this.#reserve?.[Symbol.asyncDispose]()
   }
 
   get #net(): Network {

@@ -335,6 +335,7 @@ describe('BlockStore', () => {
   it('says that the database must be opened again if it remains unusable after the disk was full', async (t) => {
     const full = new Error('IO error: 000005.ldb: No space left on device')
     t.mock.method(database.db, 'batch', () => Promise.reject(full))
+    t.mock.method(database.db, 'open', () => Promise.reject(full))
     await put(randomBlock())
     await assert.rejects(store.commit(), { code: 'no-space' })
     assert.equal(stuck, undefined)
