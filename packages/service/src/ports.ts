@@ -277,6 +277,25 @@ export interface RepoStat {
   readonly storageMaxBytes: number
 }
 
+export type PinRoot = Pick<Pin, 'cid' | 'mode'>
+
+/** Knows which pins an IPFS node should have (`pins/wanted-pins.ts`). */
+export interface PinOwner {
+  /**
+   * Compares the wanted pins with those of the node, before the node deletes blocks.
+   *
+   * @param lacking - tells for each pin whether the node may have blocks of it without having the pin
+   * @returns those of them whose blocks must stay
+   * @throws if the wanted pins are not known
+   */
+  missingPins(
+    lacking: (pins: readonly PinRoot[]) => Promise<readonly boolean[]>,
+    signal: AbortSignal
+  ): Promise<readonly PinRoot[]>
+  /** The node may have lost pins. */
+  onPinsLost(): void
+}
+
 /**
  * An IPFS node (`ipfs/embedded`, `ipfs/kubo`); both pass the conformance suite in `test/ipfs/connector-suite.ts`. A pin is durable
  * when `pin` resolves. Every call rejects with `IpfsRequestError` when the node refuses, and with `IpfsUnavailableError` when it does not answer.
@@ -301,10 +320,12 @@ export interface IpfsConnector extends Startable {
   /** Those of the roots whose first block this node or the node of a connected member has. Missing if it cannot be found out quickly. */
   findNear?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**
-   * Identifies the current run of the node, in which no pin disappears unless this connector removes it. Undefined while the node is not running.
+   * Identifies the current run of the node, in which no pin disappears unless this connector removes it. A loss of blocks begins a new run. Undefined while the node is not running.
    * Missing if others can remove its pins.
    */
   run?(): object | undefined
+  /** A node with this method collects no garbage before it is called. */
+  setOwner?(owner: PinOwner): void
   /** `/ipfs/<cid>/a/b` or `/ipns/…` to the CID at its end. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
   /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. */

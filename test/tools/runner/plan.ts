@@ -48,7 +48,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/service/test/members/starts.sim.ts': ['quick', 'long'],
   'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'long'],
   'test/e2e/content.e2e.ts': ['quick'],
-  'test/e2e/damaged-folder.e2e.ts': ['quick', 'long'],
+  'test/e2e/damaged-folder.e2e.ts': ['quick', 'long', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/million-pins.e2e.ts': ['long', 'release'],

@@ -96,6 +96,7 @@ export async function startClient(init: ClientInit): Promise<Client> {
   const node = createNode({
     config,
     network,
+    clusterId: init.clusterId,
     members,
     servers: managed,
     pins,

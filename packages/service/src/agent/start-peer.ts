@@ -3,7 +3,8 @@
  * the endpoints for clients. `run.ts` calls this once the peer has joined or formed a cluster.
  */
 
-import type { PeerIdString } from '@quorate/client/api'
+import type { CidString, PeerIdString } from '@quorate/client/api'
+import { errorMessage } from '@quorate/wire'
 import { ServiceRegistry } from '../catalog/registry.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
@@ -30,6 +31,7 @@ import { Candidates } from '../pins/allocation/candidates.ts'
 import { type PinMover, QuorateClusterPeer } from '../pins/cluster-peer.ts'
 import { reasonToKeep } from '../pins/copies-confirmed.ts'
 import { Repair } from '../pins/repair.ts'
+import { createWantedPins, noteCluster } from '../pins/wanted-pins.ts'
 import type {
   AbortOptions,
   ClusterEvents,
@@ -113,6 +115,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
   const node = createNode({
     ...init,
     ...server,
+    clusterId: init.group.clusterId,
     informers: [
       farNodes.informer(),
       mirrors.informer(),
@@ -231,6 +234,7 @@ const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
 export interface NodeInit {
   readonly config: ServiceConfig
   readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'>
+  readonly clusterId: string
   readonly members: Members
   readonly servers: Servers
   readonly pins: Pins
@@ -278,27 +282,43 @@ export function createNode(init: NodeInit): Node {
     if (!isCaughtUp) await pins.refresh('linearizable', options)
     isCaughtUp = true
   }
+  const { clusterId, holdsPins = true } = init
+  const folders = folderLayout(config.folder)
+  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | undefined> =>
+    reasonToKeep(
+      {
+        id,
+        holdsPins,
+        pinset: pins,
+        caughtUp,
+        statusAt: (peer, cid, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
+      },
+      cid,
+      signal
+    )
+  connector.setOwner?.({
+    missingPins: createWantedPins({
+      id,
+      clusterId,
+      holdsPins,
+      folders,
+      pinset: pins,
+      caughtUp,
+      reasonToKeep: keepsCopy
+    }),
+    onPinsLost: () => tracker.compare()
+  })
   const tracker = createTracker(
     {
       peerId: id,
       peername: () => peername,
       connector,
       pinset: init.ownPins,
-      folder: folderLayout(config.folder).tracker,
+      folder: folders.tracker,
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),
-      reasonToKeep: (cid, signal) =>
-        reasonToKeep(
-          {
-            id,
-            holdsPins: init.holdsPins ?? true,
-            pinset: pins,
-            caughtUp,
-            statusAt: (peer, cid, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
-          },
-          cid,
-          signal
-        )
+      reasonToKeep: keepsCopy,
+      onDifference: () => exchange.refresh('pin_problems')
     },
     {
       ...config.pinTracker.stateless,
@@ -309,7 +329,7 @@ export function createNode(init: NodeInit): Node {
   )
   const registry = new ServiceRegistry({
     configured: config,
-    file: folderLayout(config.folder).services,
+    file: folders.services,
     logger: logger('services')
   })
   const exchange = new MetricsExchange(
@@ -379,6 +399,11 @@ export function createNode(init: NodeInit): Node {
     registry,
     async start() {
       await using parts = new AsyncDisposableStack()
+      if (connector.setOwner !== undefined) {
+        await noteCluster(folders.ipfs, clusterId).catch((error: unknown) =>
+          logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')
+        )
+      }
       await tracker.start()
       parts.defer(() => tracker.stop())
       await swarm.start(() => exchange.refresh('ping'))

@@ -5,7 +5,7 @@
  * killed at any point. Pins are moved last, because a pin must not be stored without its blocks.
  */
 
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/wire'
@@ -14,6 +14,7 @@ import { CID } from 'multiformats/cid'
 import { syncFolder } from '../config/atomic-file.ts'
 import { StartError } from '../errors.ts'
 import { BlockStore } from '../ipfs/embedded/block-store.ts'
+import { noteLostPins, openIndex } from '../ipfs/embedded/open-index.ts'
 import { PinStore, type StoredPin } from '../ipfs/embedded/pin-store.ts'
 import type { Logger } from '../ports.ts'
 import { scanPages } from '../state/level-store.ts'
@@ -51,11 +52,9 @@ async function migrate(init: MigrationInit): Promise<void> {
   await rm(join(folder, OLD_FOLDERS.incomplete), { recursive: true, force: true })
   await rm(join(folder, OLD_FOLDERS.copiedPins), { recursive: true, force: true })
   await using parts = new AsyncDisposableStack()
-  const index = join(folder, 'index')
-  const database = new LevelDatastore(index, { compression: false })
+  const database = new LevelDatastore(join(folder, 'index'), { compression: false })
   parts.defer(() => database.close())
-  // With this note, the IPFS node looks in the packs for blocks that the index has lost.
-  await openRepaired(database, index, logger, () => writeFileSync(join(folder, 'index.damaged'), '', { flush: true }))
+  await openIndex(database, folder, logger)
   const blocks = new BlockStore({ folder, database, maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY })
   blocks.open()
   parts.defer(() => blocks.close())
@@ -73,6 +72,8 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
   const noteDamage = (): void => {
     isDamaged = true
   }
+  // Format 1 may have lost blocks of its pins. The IPFS node then looks for such pins.
+  await blocks.noteLoss()
   let count = 0
   const copyAll = async (): Promise<void> => {
     count = 0
@@ -100,6 +101,7 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
     await old.close()
   }
   const to = join(folder, isDamaged ? `pins.damaged-${Date.now()}` : OLD_FOLDERS.copiedPins)
+  if (isDamaged) await noteLostPins(folder)
   await rename(from, to)
   await syncFolder(folder)
   if (isDamaged)

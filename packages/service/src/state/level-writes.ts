@@ -155,7 +155,8 @@ export function isDamage(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     const code = 'code' in at ? at.code : undefined
     if (code === 'LEVEL_CORRUPTION' || at.name === 'MalformedError') return true
-    if (code === 'LEVEL_IO_ERROR') return WRONG_FILE.test(at.message)
+    // The errors of `getSync` have no code.
+    if (code === 'LEVEL_IO_ERROR' || at.message.startsWith('IO error: ')) return WRONG_FILE.test(at.message)
     // LevelDB has no error code for some kinds of damage.
     if (/^corruption/i.test(at.message)) return true
   }

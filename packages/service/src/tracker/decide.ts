@@ -11,6 +11,8 @@ import type { Entry } from './operation-store.ts'
 /** How the IPFS node has pinned a CID: `absent` if it has no pin of its own, `unknown` if the node was not asked. */
 export type IpfsPinState = PinMode | 'absent' | 'unknown'
 
+const LOST = 'the IPFS node has lost this pin, or blocks of it. If no other node has the content, add it again'
+
 export const settledStatuses = ['pinned', 'remote', 'sharded'] as const
 
 /** True if this peer should hold the content of a pin. */
@@ -72,15 +74,16 @@ export function decideOnCompare(
     if (operation?.kind === 'pin') return entry
     if (operation === undefined && ipfs === 'unknown') return entry
     if (operation === undefined && covers(ipfs, pin)) return held ? entry : { operation: undefined, held: true }
+    if (operation === undefined && held && ipfs === 'absent') {
+      // As an error, so that the status, the alerts and `doctor` show the loss until it is repaired.
+      return { operation: { ...queuedOperation('pin', pin, nowMs), phase: 'error', error: LOST }, held }
+    }
     // Its turn is where it would be if it had not been missed. Thousands of missed pins must not come before what a user has just pinned.
     const dueAtMs = Math.min(nowMs, pin.timestampMs)
     return { operation: { ...queuedOperation('pin', pin, nowMs), dueAtMs }, held: true }
   }
   if (operation?.kind === 'unpin') return entry
-  if (operation === undefined) {
-    // If it is not held, any pin on the node was made outside the cluster.
-    if (!held || ipfs === 'unknown') return entry
-    if (ipfs === 'absent') return { operation: undefined, held: false }
-  }
+  // If it is not held, any pin on the node was made outside the cluster. An absent pin is unpinned too, because the node may keep the rest of its blocks.
+  if (operation === undefined && (!held || ipfs === 'unknown')) return entry
   return { operation: queuedOperation('unpin', pin ?? operation?.pin ?? placeholder(), nowMs), held: true }
 }

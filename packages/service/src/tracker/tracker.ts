@@ -74,6 +74,8 @@ export interface TrackerComponents {
   readonly ipfsId?: () => IpfsId | undefined
   /** Called before a copy is removed. Returns the reason if the copy must stay for now. @default it may always be removed */
   readonly reasonToKeep?: (cid: CidString, signal: AbortSignal) => Promise<string | undefined>
+  /** Called after a comparison has queued operations. */
+  readonly onDifference?: () => void
   /** @default the system's */
   readonly clock?: TrackerClock
   /** In [0, 1). @default Math.random */
@@ -86,6 +88,8 @@ export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
 export interface LocalPinTracker extends PinTracker {
   /** Calls `listener` with each copy that gets another status from now on. It must not throw. @returns stops the calls */
   follow(listener: (copy: CopyChange) => void): () => void
+  /** Compares the pinset with the IPFS node now. */
+  compare(): void
   /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
   queuedPinCount(): number
   /** The number of pins that failed on this peer and wait for a retry. */
@@ -230,6 +234,10 @@ class DurableTracker implements LocalPinTracker {
           : { cid, name, status: statusOf(after.operation, false), error: after.operation.error }
       for (const follower of this.#followers) follower(copy)
     }
+  }
+
+  compare(): void {
+    if (this.#parts !== undefined) this.#compare()
   }
 
   queuedPinCount(): number {
@@ -533,8 +541,10 @@ class DurableTracker implements LocalPinTracker {
         },
         signal
       )
-      if (queued > 0)
+      if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
+        this.#components.onDifference?.()
+      }
       if (!this.#lostChanges) {
         this.#comparedRun = run
         this.#isCompared = true

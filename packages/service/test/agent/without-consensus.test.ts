@@ -95,6 +95,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
     members,
     servers: {} as Servers,
     pins,
+    clusterId: 'cluster',
     ownPins: pins,
     ipfs: {
       connector,

@@ -2,13 +2,20 @@
  * Stores the blocks of the embedded node. Many blocks share a file, called a pack (`pack-format.ts`), and LevelDB stores the location of each block. Called by
  * `node.ts` and `garbage.ts`.
  *
+ * Two rules hold for the whole node (`docs/decisions/0039-proof-before-deleting.md`):
+ *
+ * 1. **Deleting needs proof.** No block is deleted unless the list of pins is known to be complete. Every start begins without that proof. A collection waits
+ *    until the index agrees with the packs (`store-check.ts`), and compares the list with the current pinset of the same cluster (`pins/wanted-pins.ts`).
+ * 2. **`pinned` means that the bytes are there**, as far as the node can know without reading them all. A block counts as stored only while its pack is
+ *    long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
+ *
  * Why packs: with one file for each block, each block needs its own fsync. 400 blocks of 10 KB took 500 ms as files and 15 ms in a pack
  * (`docs/decisions/0025-blocks-in-packs.md`).
  *
  * **Writing.** New blocks wait in memory while the previous group is written. The store appends a group to the newest pack and syncs the
  * pack. Then one synced LevelDB batch adds the locations and the other changes given to `commit`, such as pins. A pin is therefore never on
  * disk without its blocks, and concurrent writes share two syncs. After a crash, the end of a pack may contain bytes without a location.
- * They do no harm, and the next start begins a new pack.
+ * The next start adds them to the index as garbage, and begins a new pack.
  *
  * **Deleting** removes locations. `sweep` frees the space by copying the remaining blocks of a pack into the newest one.
  *
@@ -16,18 +23,19 @@
  * must check and delete a block in one step.
  */
 
-import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { flushDriveCache, isDiskFull, spaceOf, syncFolder } from '@quorate/raft/disk'
+import { isDiskFull, spaceOf, syncFolder } from '@quorate/raft/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { withRoom } from '../../config/folder-reserve.ts'
-import { repairLog, writeSafely } from '../../state/level-writes.ts'
-import { blockKey, matchesCid, multihashKey, RAW } from '../cids.ts'
+import { repairLog } from '../../state/level-writes.ts'
+import { blockKey, matchesCid, RAW } from '../cids.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { PackBuffer } from './pack-buffer.ts'
-import { decodePlace, encodePlace, HEADER_BYTES, type Place, readBlock, recordsOf } from './pack-format.ts'
+import { isReadFailure, PackFiles } from './pack-files.ts'
+import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 
@@ -44,18 +52,8 @@ const GARBAGE_SHARE = 0.2
 export const COPY_SHARE = 0.05
 /** On a full disk, compaction copies about this much at a time. */
 const STEP_BYTES = 256 * 1024
-/** More than a change takes in the log of LevelDB. */
-const CHANGE_BYTES = 160
-const OPEN_PACKS = 64
-const PAGE_ENTRIES = 512
-const EXTENSION = '.pack'
-/** The key of a location is this byte and the multihash. All other keys of the database begin with `/`. */
-const PLACE_PREFIX = 0x62
-
-/** A change that becomes durable together with all blocks stored before it. */
-export type Change =
-  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
-  | { readonly type: 'del'; readonly key: string }
+/** This key is in the index from the loss of a block until the pins that needed it are marked as incomplete. */
+const LOSS_KEY = '/loss'
 
 interface Commit {
   readonly changes: readonly Change[]
@@ -69,6 +67,8 @@ interface Commit {
 class Group {
   readonly blocks: PackBuffer
   readonly deleted = new Set<string>()
+  /** Changes that the store itself makes. Like `deleted`, they go to the next group if this one fails. */
+  notes: Change[] = []
   commits: Commit[] = []
   /** True once the oldest block has waited for `GATHER_MS`. */
   isOld = false
@@ -96,19 +96,22 @@ export interface BlockStoreInit {
   readonly maxBytes?: number
   /** Called when the database was closed after a failed write, and could not be opened again. */
   readonly onStuck?: (error: unknown) => void
+  /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
+  readonly onLoss?: () => void
 }
 
 export class BlockStore {
-  readonly #folder: string
+  readonly index: BlockIndex
+  readonly packs: PackFiles
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
+  readonly #onLoss: BlockStoreInit['onLoss']
   readonly #fullPackBytes: number
-  /** The size of each pack file. */
-  readonly #packBytes = new Map<number, number>()
-  /** The sum of `#packBytes`. */
-  #diskBytes = 0
-  /** Packs that are open for reading, most recently used last. */
-  readonly #open = new Map<number, number>()
+  /** Packs that may have blocks without a location. They are not compacted. */
+  readonly #kept = new Set<number>()
+  /** The number of losses since the start, and how many of them are explained. A loss from before the start counts as one. */
+  #losses = 0
+  #explainedLosses = 0
   /**
    * Blocks that the disk failed to read. They count as missing, so that a copy from another node is stored. Until then they keep their locations,
    * because the disk may be able to read them later.
@@ -127,7 +130,9 @@ export class BlockStore {
   #lastFailure: unknown
 
   constructor(init: BlockStoreInit) {
-    this.#folder = join(init.folder, 'packs')
+    this.index = new BlockIndex(init.database)
+    this.packs = new PackFiles(join(init.folder, 'packs'))
+    this.#onLoss = init.onLoss
     this.#database = init.database.db
     this.#pool = new SegmentPool(join(this.#database.location, 'CURRENT'))
     this.#next = new Group(this.#pool)
@@ -136,12 +141,10 @@ export class BlockStore {
   }
 
   open(): void {
-    mkdirSync(this.#folder, { recursive: true })
-    for (const name of readdirSync(this.#folder)) {
-      const number = Number(name.slice(0, -EXTENSION.length))
-      if (!name.endsWith(EXTENSION) || !Number.isSafeInteger(number)) continue
-      this.#setPackBytes(number, statSync(join(this.#folder, name)).size)
-    }
+    this.index.open()
+    this.packs.open()
+    for (const pack of this.packs.sizes.keys()) this.index.lastPack = Math.max(this.index.lastPack, pack)
+    if (this.index.get(LOSS_KEY) !== undefined) this.#losses++
   }
 
   /** Writes all waiting blocks and closes all files. */
@@ -152,13 +155,12 @@ export class BlockStore {
     this.#pool.clear()
     this.#newest?.close()
     this.#newest = undefined
-    for (const file of this.#open.values()) closeSync(file)
-    this.#open.clear()
+    this.packs.close()
   }
 
   /** Bytes on disk, including garbage, and bytes that are not written yet. */
   get bytes(): number {
-    return this.#diskBytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
+    return this.packs.bytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
   }
 
   get #unwrittenBytes(): number {
@@ -181,15 +183,26 @@ export class BlockStore {
     const place = this.#find(key)
     if (place === undefined) return undefined
     try {
-      const bytes = this.#read(place)
-      if (bytes === undefined) this.#delete(key)
+      const bytes = this.packs.read(place)
+      if (bytes === undefined) this.forget(key, place)
       this.#unreadable.delete(key)
       return bytes
     } catch (error) {
       if (!isReadFailure(error)) throw error
+      if (!this.#unreadable.has(key)) this.#lose()
       this.#unreadable.add(key)
       return undefined
     }
+  }
+
+  /** Reads a block from the file that is on disk now. If it is damaged, the store accepts it again. */
+  verify(cid: CID): 'intact' | 'damaged' | 'absent' {
+    const key = blockKey(cid)
+    if (this.#unwritten(key) !== undefined) return 'intact'
+    const place = this.#find(key)
+    if (place === undefined) return 'absent'
+    this.lookAt(place.pack)
+    return this.get(cid) === undefined ? 'damaged' : 'intact'
   }
 
   /**
@@ -237,13 +250,15 @@ export class BlockStore {
     await this.commit()
     // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
     // locations in older packs.
-    const firstNew = this.#beginPack()
+    this.#beginPack()
+    const firstNew = this.index.lastPack + 1
     await this.commit()
     const neededBytes = new Map<number, number>()
-    for await (const page of this.#places(signal)) {
+    for await (const page of this.index.places(signal)) {
       const deleted: Uint8Array[] = []
-      for (const [multihash, place] of page) {
-        if (isNeeded(multihash) || !this.#delete(multihashKey(multihash))) {
+      for (const [key, place] of page) {
+        const multihash = Buffer.from(key, 'latin1')
+        if (isNeeded(multihash) || !this.#delete(key)) {
           const recordBytes = HEADER_BYTES + multihash.length + place.bytes
           neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
         } else deleted.push(multihash)
@@ -251,8 +266,10 @@ export class BlockStore {
       yield* deleted
     }
     const sparse = new Set<number>()
-    for (const [pack, bytes] of this.#packBytes) {
-      if (pack < firstNew && (neededBytes.get(pack) ?? 0) <= bytes * (1 - GARBAGE_SHARE)) sparse.add(pack)
+    for (const [pack, bytes] of this.packs.sizes) {
+      if (pack >= firstNew || (neededBytes.get(pack) ?? 0) > bytes * (1 - GARBAGE_SHARE)) continue
+      // A pack that has grown was put back from a backup. The next start finds its blocks.
+      if (!this.#kept.has(pack) && (this.packs.sizeOnDisk(pack) ?? 0) <= bytes) sparse.add(pack)
     }
     // Deletes packs without any needed block first, because this frees space for copying the others.
     const empty = [...sparse].filter((pack) => !neededBytes.has(pack))
@@ -269,8 +286,8 @@ export class BlockStore {
       do {
         bytes += sizeOf(packs[0]!)
         together.add(packs.shift()!)
-      } while (packs.length > 0 && bytes + sizeOf(packs[0]!) <= COPY_SHARE * this.#diskBytes)
-      const freeBytes = spaceOf(this.#folder)?.freeBytes ?? Number.POSITIVE_INFINITY
+      } while (packs.length > 0 && bytes + sizeOf(packs[0]!) <= COPY_SHARE * this.packs.bytes)
+      const freeBytes = spaceOf(this.packs.folder)?.freeBytes ?? Number.POSITIVE_INFINITY
       if (freeBytes > 2 * (bytes + STEP_BYTES)) await this.#compact(together, signal)
       else for (const pack of together) await this.#compactInSteps(pack, signal)
     }
@@ -279,16 +296,15 @@ export class BlockStore {
   /** Copies the blocks of these packs into the newest one, and deletes the packs. */
   async #compact(sparse: Set<number>, signal: AbortSignal): Promise<void> {
     const { mark } = this
-    for await (const page of this.#places(signal)) {
-      for (const [multihash, { pack }] of page) {
+    for await (const page of this.index.places(signal)) {
+      for (const [key, { pack }] of page) {
         if (!sparse.has(pack)) continue
-        const key = multihashKey(multihash)
         const place = this.#unwritten(key) === undefined ? this.#find(key) : undefined
         if (place === undefined || !sparse.has(place.pack)) continue
         try {
-          const bytes = this.#read(place)
+          const bytes = this.packs.read(place)
           if (bytes !== undefined) this.#add(key, bytes)
-          else this.#delete(key)
+          else this.forget(key, place)
         } catch (error) {
           if (!isReadFailure(error)) throw error
           sparse.delete(place.pack)
@@ -306,73 +322,103 @@ export class BlockStore {
    */
   async #compactInSteps(pack: number, signal: AbortSignal): Promise<void> {
     const left: { readonly key: string; readonly place: Place }[] = []
-    for await (const page of this.#places(signal)) {
-      for (const [multihash, place] of page) if (place.pack === pack) left.push({ key: multihashKey(multihash), place })
+    for await (const page of this.index.places(signal)) {
+      for (const [key, place] of page) if (place.pack === pack) left.push({ key, place })
     }
     left.sort((a, b) => a.place.offset - b.place.offset)
     while (left.length > 0) {
       signal.throwIfAborted()
       const step: typeof left = []
       let bytes = 0
-      while (left.length > 0 && bytes < STEP_BYTES) {
+      while (left.length > 0 && (bytes === 0 || bytes + left.at(-1)!.place.bytes <= STEP_BYTES)) {
         step.push(left.pop()!)
         bytes += HEADER_BYTES + step.at(-1)!.key.length + step.at(-1)!.place.bytes
       }
       const last = left.at(-1)?.place
       const end = last === undefined ? 0 : last.offset + last.bytes
-      await withRoom(this.#folder, bytes, async () => {
+      const move = async (): Promise<void> => {
         const { mark } = this
         for (const { key, place } of step) {
           if (this.#unwritten(key) !== undefined || this.#find(key)?.pack !== pack) continue
-          const block = this.#read(place)
+          const block = this.packs.read(place)
           if (block !== undefined) this.#add(key, block)
-          else this.#delete(key)
+          else this.forget(key, place)
         }
         await this.commit([], mark)
         // A pack that has lost its end must not grow.
-        if (end >= this.#packBytes.get(pack)!) return
-        truncateSync(this.#path(pack), end)
-        this.#setPackBytes(pack, end)
-      })
+        if (end < (this.packs.sizes.get(pack) ?? 0)) this.packs.truncate(pack, end)
+      }
+      await withRoom(this.packs.folder, bytes, move, { frees: true })
     }
     await this.commit()
     this.#remove(pack)
   }
 
-  /** Whether the database has lost the locations of all blocks. */
-  async isUnknown(): Promise<boolean> {
-    if (this.#packBytes.size === 0) return false
-    for await (const _page of this.#places(new AbortController().signal)) return false
+  /** The multihashes of all blocks on disk. */
+  async *multihashes(): AsyncGenerator<Uint8Array> {
+    for await (const page of this.index.places(new AbortController().signal))
+      for (const [key] of page) yield Buffer.from(key, 'latin1')
+  }
+
+  // --- losses ---------------------------------------------------------------------------------------------------------------
+
+  /** Removes the location of a block whose bytes are not there, and reports the loss. Returns false if the block has another location by now. */
+  forget(key: string, place: Place): boolean {
+    if (this.#unwritten(key) !== undefined || this.#isDeleted(key) || !isSamePlace(this.index.place(key), place))
+      return false
+    this.#next.deleted.add(key)
+    // The pack may be put back from a backup.
+    this.#next.notes.push(packChange(place.pack))
+    this.#lose()
     return true
   }
 
-  /**
-   * Finds the blocks in the packs whose locations the database has lost. Also finds blocks that were deleted and are still in a pack. Call it before any
-   * other use of the store, because it reads all of them. @returns their number
-   */
-  async recover(): Promise<number> {
-    let count = 0
-    for (const [pack, packBytes] of this.#packBytes) {
-      const file = openSync(this.#path(pack), 'r')
-      try {
-        const batch: { type: 'put'; key: Uint8Array; value: Uint8Array; keyEncoding: 'view' }[] = []
-        for (const [key, place] of recordsOf(pack, file, packBytes)) {
-          const known = this.#find(key)
-          if ((known !== undefined && this.#packBytes.has(known.pack)) || this.#read(place) === undefined) continue
-          batch.push({ type: 'put', key: placeKey(key), value: encodePlace(place), keyEncoding: 'view' })
-        }
-        if (batch.length > 0) await this.#writeBatch(batch)
-        count += batch.length
-      } finally {
-        closeSync(file)
-      }
-    }
-    return count
+  /** Reports a loss if the pack is gone or has become shorter. */
+  lookAt(pack: number): void {
+    const known = this.packs.sizes.get(pack)
+    const bytes = this.packs.sizeOnDisk(pack)
+    if (known === undefined || (bytes !== undefined && bytes >= known)) return
+    this.packs.setSize(pack, bytes)
+    if (this.#newest?.number === pack) this.#beginPack()
+    this.#lose()
   }
 
-  /** The multihashes of all blocks on disk. */
-  async *multihashes(): AsyncGenerator<Uint8Array> {
-    for await (const page of this.#places(new AbortController().signal)) for (const [multihash] of page) yield multihash
+  /** Protects a pack from compaction until the next start. */
+  keepPack(pack: number): void {
+    this.#kept.add(pack)
+  }
+
+  /** Reports that unknown blocks may be lost. Resolves when the next start would know it too. */
+  noteLoss(): Promise<void> {
+    this.#lose()
+    return this.commit()
+  }
+
+  /** Grows with each loss. */
+  get losses(): number {
+    return this.#losses
+  }
+
+  /** Whether blocks were lost, and the pins that needed them are not known yet. */
+  get hasLoss(): boolean {
+    return this.#losses > this.#explainedLosses
+  }
+
+  /** @returns a function to call when the pins are marked that needed the blocks which were lost until now */
+  beginExplainingLoss(): () => Promise<void> {
+    const losses = this.#losses
+    return async () => {
+      this.#explainedLosses = losses
+      if (!this.hasLoss) this.#next.notes.push({ type: 'del', key: LOSS_KEY })
+      await this.commit()
+    }
+  }
+
+  #lose(): void {
+    this.#losses++
+    this.#next.notes.push({ type: 'put', key: LOSS_KEY, value: Uint8Array.of(1) })
+    this.#gather()
+    this.#onLoss?.()
   }
 
   // --- locations ---------------------------------------------------------------------------------------------------------------
@@ -385,11 +431,13 @@ export class BlockStore {
 
   /** Returns the location of a block on disk. */
   #find(key: string): Place | undefined {
-    if (this.#next.deleted.has(key) || this.#writing?.deleted.has(key)) return undefined
-    const value = this.#database.getSync<Uint8Array, Uint8Array>(placeKey(key), { keyEncoding: 'view' })
-    if (value === undefined) return undefined
-    const place = decodePlace(value)
+    const place = this.#isDeleted(key) ? undefined : this.index.place(key)
+    if (place === undefined || !this.packs.contains(place)) return undefined
     return place.bytes === 0 && !isEmptyBlock(key) ? undefined : place
+  }
+
+  #isDeleted(key: string): boolean {
+    return this.#next.deleted.has(key) || this.#writing?.deleted.has(key) === true
   }
 
   /** Returns false if the block is not on disk, or if it is being written again, because then a caller wants it. */
@@ -400,83 +448,32 @@ export class BlockStore {
     return true
   }
 
-  /** Lists all locations in pages, as of the moment of the call. */
-  async *#places(signal: AbortSignal): AsyncGenerator<[multihash: Uint8Array, Place][]> {
-    const iterator = this.#database.iterator<Uint8Array, Uint8Array>({
-      keyEncoding: 'view',
-      gte: Uint8Array.of(PLACE_PREFIX),
-      lt: Uint8Array.of(PLACE_PREFIX + 1)
-    })
-    try {
-      for (;;) {
-        signal.throwIfAborted()
-        const page = await iterator.nextv(PAGE_ENTRIES)
-        if (page.length === 0) return
-        yield page.map(([key, value]) => [key.subarray(1), decodePlace(value)])
-      }
-    } finally {
-      await iterator.close()
-    }
-  }
-
   // --- packs ----------------------------------------------------------------------------------------------------------------
 
-  #path(pack: number): string {
-    return join(this.#folder, `${String(pack).padStart(8, '0')}${EXTENSION}`)
-  }
-
-  /** Returns undefined if the bytes are damaged or missing. */
-  #read(place: Place): Uint8Array | undefined {
-    const { pack } = place
-    let file = this.#open.get(pack)
-    if (file === undefined) {
-      try {
-        file = openSync(this.#path(pack), 'r')
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-        throw error
-      }
-      for (const [oldest, oldestFile] of this.#open) {
-        if (this.#open.size < OPEN_PACKS) break
-        closeSync(oldestFile)
-        this.#open.delete(oldest)
-      }
-    } else this.#open.delete(pack)
-    this.#open.set(pack, file)
-    return readBlock(file, place)
-  }
-
   #remove(pack: number): void {
-    const file = this.#open.get(pack)
-    if (file !== undefined) closeSync(file)
-    this.#open.delete(pack)
-    unlinkSync(this.#path(pack))
-    this.#setPackBytes(pack, 0)
-    this.#packBytes.delete(pack)
+    this.packs.remove(pack)
+    this.#next.notes.push(packChange(pack))
+    this.#gather()
   }
 
-  #setPackBytes(pack: number, bytes: number): void {
-    this.#diskBytes += bytes - (this.#packBytes.get(pack) ?? 0)
-    this.#packBytes.set(pack, bytes)
-  }
-
-  /** Makes the next group go to a new pack. Returns a number that is higher than that of any older pack. */
-  #beginPack(): number {
+  /** Makes the next group go to a new pack. */
+  #beginPack(): void {
     const newest = this.#newest
     this.#newest = undefined
     // A group that is being written uses the file until its sync ends.
     if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
-    return Math.max(0, ...this.#packBytes.keys()) + 1
   }
 
   async #packToWrite(): Promise<PackWriter> {
+    // A deleted file still accepts writes.
+    if (this.#newest !== undefined) this.lookAt(this.#newest.number)
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
-    const number = Math.max(0, ...this.#packBytes.keys()) + 1
-    const pack = new PackWriter(number, this.#path(number))
-    this.#setPackBytes(number, 0)
+    const number = ++this.index.lastPack
+    const pack = new PackWriter(number, this.packs.path(number))
+    this.packs.setSize(number, 0)
     this.#newest = pack
-    await syncFolder(this.#folder)
+    await syncFolder(this.packs.folder)
     return pack
   }
 
@@ -528,6 +525,7 @@ export class BlockStore {
         this.#writing = undefined
         // The next group makes these deletions. `sweep` removes packs and relies on them.
         for (const key of group.deleted) this.#next.deleted.add(key)
+        this.#next.notes = [...group.notes, ...this.#next.notes]
         this.#failures++
         this.#lastFailure = error
         for (const { reject } of group.commits) reject(writeError(error))
@@ -542,24 +540,16 @@ export class BlockStore {
   async #write(group: Group): Promise<void> {
     // Before blocks are appended whose locations could not be written.
     await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
-    const batch: (Change | { type: 'put' | 'del'; key: Uint8Array; value?: Uint8Array; keyEncoding: 'view' })[] = []
+    const batch: Change[] = []
     // Deletions come first, because a block may have been stored again after its deletion.
-    for (const key of group.deleted) batch.push({ type: 'del', key: placeKey(key), keyEncoding: 'view' })
-    if (group.bytes > 0) {
-      for (const [key, value] of await this.#append(group)) {
-        batch.push({ type: 'put', key: placeKey(key), value, keyEncoding: 'view' })
-      }
-    }
-    for (const { changes } of group.commits) batch.push(...changes)
-    if (batch.length > 0) await this.#writeBatch(batch)
-  }
-
-  /** Writes to the database durably, out of the reserve if the disk is full. */
-  async #writeBatch(batch: readonly object[]): Promise<void> {
-    const database = this.#database
-    const write = (): Promise<void> => database.batch(batch as never, { sync: true })
-    await writeSafely(database, batch.length * CHANGE_BYTES, write).catch((error: unknown) => this.#failed(error))
-    await flushDriveCache(database.location)
+    for (const key of group.deleted) batch.push({ type: 'del', key: PLACE_PREFIX + key })
+    const appended = group.bytes > 0 ? await this.#append(group) : []
+    const changes = batch.concat(
+      appended,
+      group.notes,
+      group.commits.flatMap(({ changes }) => changes)
+    )
+    if (changes.length > 0) await this.index.write(changes).catch((error: unknown) => this.#failed(error))
   }
 
   #failed(error: unknown): never {
@@ -568,18 +558,19 @@ export class BlockStore {
   }
 
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
-  async #append(group: Group): Promise<[key: string, place: Uint8Array][]> {
+  async #append(group: Group): Promise<Change[]> {
     const pack = await this.#packToWrite()
     const start = await pack.append(group.blocks).catch((error: unknown) => {
       if (this.#newest === pack) this.#newest = undefined
       throw error
     })
-    this.#setPackBytes(pack.number, pack.bytes)
+    this.packs.setSize(pack.number, pack.bytes)
     group.isInPack = true
-    return Array.from(group.blocks.places, ([key, { offset, bytes, checksum }]) => [
-      key,
-      encodePlace({ pack: pack.number, offset: start + offset, bytes, checksum })
-    ])
+    const changes = Array.from(group.blocks.places, ([key, place]) =>
+      placeChange(key, { ...place, pack: pack.number, offset: start + place.offset })
+    )
+    changes.push(packChange(pack.number, pack.bytes))
+    return changes
   }
 }
 
@@ -588,16 +579,6 @@ function isEmptyBlock(key: string): boolean {
   const multihash = Digest.decode(Buffer.from(key, 'latin1'))
   return matchesCid(CID.createV1(RAW, multihash), new Uint8Array())
 }
-
-function placeKey(key: string): Uint8Array {
-  const bytes = Buffer.allocUnsafe(1 + key.length)
-  bytes[0] = PLACE_PREFIX
-  bytes.write(key, 1, 'latin1')
-  return bytes
-}
-
-/** Whether the disk could not read a part of a file, for example because of a bad sector. */
-const isReadFailure = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'EIO'
 
 function writeError(error: unknown): Error {
   if (error instanceof IpfsRequestError) return error

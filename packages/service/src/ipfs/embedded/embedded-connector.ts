@@ -6,6 +6,7 @@
 
 import { Worker } from 'node:worker_threads'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
+import { errorMessage } from '@quorate/wire'
 import type {
   AbortOptions,
   AnnounceStatus,
@@ -13,7 +14,9 @@ import type {
   IpfsConnector,
   IpfsPinOptions,
   Logger,
+  PinOwner,
   PinProgress,
+  PinRoot,
   PutBlocksOptions,
   RepoStat
 } from '../../ports.ts'
@@ -22,7 +25,7 @@ import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import type { EmbeddedNodeInit } from './init.ts'
-import type { WorkerEvent, WorkerFunctions } from './worker.ts'
+import type { Comparison, WorkerEvent, WorkerFunctions } from './worker.ts'
 
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly logger: Logger
@@ -71,6 +74,8 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   pinLs: 'pinLs',
   pinLsCid: 'pinLsCid',
   pinLsMany: 'pinLsMany',
+  lacks: 'lacks',
+  compared: 'compared',
   findNear: 'findNear',
   resolve: 'resolve',
   putBlocks: 'putBlocks',
@@ -96,6 +101,10 @@ interface Running {
   readonly worker: Worker
   readonly caller: Caller
   readonly sinceMs: number
+  /** The result of `run`. It is replaced when pins are lost. */
+  run: object
+  /** Ends the latest comparison. */
+  comparing: AbortController | undefined
   /** Resolves when the thread has ended, normally or not. */
   readonly ended: Promise<void>
 }
@@ -105,6 +114,7 @@ class EmbeddedConnector implements IpfsConnector {
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
   #running: Running | undefined
+  #owner: PinOwner | undefined
   #stopping = false
   #restart: NodeJS.Timeout | undefined
   #restartPauseMs = FIRST_RESTART_PAUSE_MS
@@ -165,6 +175,8 @@ class EmbeddedConnector implements IpfsConnector {
         worker,
         caller,
         sinceMs: performance.now(),
+        run: {},
+        comparing: undefined,
         ended: new Promise((ended) => {
           markEnded = ended
         })
@@ -173,7 +185,11 @@ class EmbeddedConnector implements IpfsConnector {
         if (Array.isArray(message)) for (const each of message) caller.receive(each)
         else if (message.type === 'log') this.#logger[message.level](message.fields, message.message)
         else if (message.type === 'announced') this.#announceStatus = message.status
-        else if (message.type === 'ready') {
+        else if (message.type === 'compare') void this.#compare(running, message.id)
+        else if (message.type === 'pins-lost') {
+          running.run = {}
+          if (ready) this.#owner?.onPinsLost()
+        } else if (message.type === 'ready') {
           ready = true
           if (this.#stopping) worker.postMessage({ type: 'stop' })
           this.#running = running
@@ -187,6 +203,7 @@ class EmbeddedConnector implements IpfsConnector {
       })
       worker.on('exit', () => {
         markEnded()
+        running.comparing?.abort()
         this.#lastFailure = cause
         const failure = new IpfsUnavailableError(`the embedded IPFS node is not running: ${cause}`)
         caller.failAll(failure)
@@ -196,6 +213,27 @@ class EmbeddedConnector implements IpfsConnector {
         else if (!this.#stopping) this.#onCrash(running, cause)
       })
     })
+  }
+
+  setOwner(owner: PinOwner): void {
+    this.#owner = owner
+  }
+
+  /** Answers the question of a garbage collection. Never rejects. */
+  async #compare(running: Running, id: number): Promise<void> {
+    running.comparing?.abort()
+    running.comparing = new AbortController()
+    const { signal } = running.comparing
+    const lacking = async (pins: readonly PinRoot[]): Promise<readonly boolean[]> =>
+      (await running.caller.call(functions.lacks, [pins], { signal }).result) as readonly boolean[]
+    let comparison: Comparison
+    try {
+      if (this.#owner === undefined) throw new Error('this peer is still starting')
+      comparison = { pins: await this.#owner.missingPins(lacking, signal) }
+    } catch (error) {
+      comparison = { error: errorMessage(error) }
+    }
+    if (!signal.aborted) running.caller.tell(functions.compared, [id, comparison])
   }
 
   #onCrash(running: Running, cause: string): void {
@@ -214,6 +252,7 @@ class EmbeddedConnector implements IpfsConnector {
       this.#launch().then(
         () => {
           this.#logger.info('the embedded IPFS node is running again')
+          this.#owner?.onPinsLost()
           if (this.#swarm !== undefined) this.connectSwarm(this.#swarm).catch(() => undefined)
         },
         (error: Error) => {
@@ -261,7 +300,7 @@ class EmbeddedConnector implements IpfsConnector {
   }
 
   run(): object | undefined {
-    return this.#running
+    return this.#running?.run
   }
 
   announceStatus(): AnnounceStatus | undefined {

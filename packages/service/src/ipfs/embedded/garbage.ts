@@ -1,9 +1,10 @@
 /**
  * Garbage collection that runs while pins, uploads and reads continue. Mark and sweep: it marks every block that is reachable from a pin,
- * and deletes the unmarked ones. It also keeps three kinds of blocks that no finished pin needs yet:
+ * and deletes the unmarked ones. It also keeps four kinds of blocks that no finished pin needs yet:
  *
  * - blocks of uploads that were not released (`Hold`);
  * - blocks of unfinished pins, as far as they can be reached from the root through blocks on this node;
+ * - blocks of pins that the cluster has and this node's list lacks, in the same way. The list may have lost them;
  * - every block that was requested or stored since the collection began (`touch`).
  *
  * Why this protects an unfinished pin: let B be a block that the pin has already visited. If the visit happened after the collection began,
@@ -15,6 +16,7 @@ import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { Semaphore } from '../../semaphore.ts'
 import { inlineBytes, RAW } from '../cids.ts'
+import { IpfsRequestError } from '../errors.ts'
 import type { BlockStore } from './block-store.ts'
 import { walkDag } from './dag-walk.ts'
 import { isLeafCodec, linksOf } from './links.ts'
@@ -31,6 +33,8 @@ export interface GarbageComponents {
   readonly pins: PinStore
   /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
+  /** The pins that must be kept although `pins` does not have them as complete. @throws if that is not known: nothing is deleted then */
+  readonly missingPins: (signal: AbortSignal) => Promise<readonly StoredPin[]>
 }
 
 export class Garbage {
@@ -75,7 +79,7 @@ export class Garbage {
 
   /**
    * Deletes unneeded blocks and yields the CID of each. Collections run one at a time.
-   * @throws if a pinned block cannot be read or fetched, because the blocks below it would be deleted
+   * @throws if the list of pins is not known to be complete, or if a pinned block cannot be read or fetched, because the blocks below it would be deleted
    */
   async *collect(signal: AbortSignal): AsyncGenerator<CID> {
     const done = await this.#one.acquire()
@@ -103,7 +107,7 @@ export class Garbage {
   async #mark(signal: AbortSignal): Promise<MultihashSet> {
     const marked = new MultihashSet()
     const seen = new NodeSet()
-    const { blocks, pins, restore } = this.#components
+    const { blocks, pins, restore, missingPins } = this.#components
     const here = (cid: CID): Uint8Array | undefined => inlineBytes(cid) ?? blocks.get(cid)
     const pinned = async (cid: CID, walkSignal: AbortSignal) => here(cid) ?? (await restore(cid, walkSignal))
     const walk = (root: CID, linked: (cid: CID, signal: AbortSignal) => Promise<Uint8Array | undefined>) =>
@@ -117,10 +121,21 @@ export class Garbage {
         reread: pinned,
         signal
       })
-    const unfinished = [...this.#pinning.values()]
+    const missing = await missingPins(signal)
+    const wanted = new NodeSet()
+    for (const { cid } of missing) wanted.add(cid)
+    const unfinished = [...this.#pinning.values(), ...missing]
     for await (const pin of pins.list()) {
-      if (pin.mode === 'recursive') await walk(pin.cid, pinned)
-      else marked.add(pin.cid)
+      if (pin.mode === 'direct') marked.add(pin.cid)
+      // An incomplete pin that is not in the cluster's pinset would never be repaired, and would prevent every collection.
+      else if (pins.isIncomplete(pin.cid) && !wanted.has(pin.cid)) unfinished.push(pin)
+      else {
+        await walk(pin.cid, pinned).catch((cause: unknown) => {
+          if (!(cause instanceof IpfsRequestError)) throw cause
+          const advice = `Nothing was deleted. Add the content of ${pin.cid} again, or unpin it`
+          throw new IpfsRequestError(`${cause.message}. ${advice}`, cause.code, { cause })
+        })
+      }
     }
     // After the finished pins, because these walks also end at a damaged block of a finished pin, and `seen` would hide it.
     for (const pin of unfinished) {

@@ -6,15 +6,15 @@
  * removes them until `unpin`. The block store writes a pin together with its last blocks, or after them (`block-store.ts`).
  */
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import { keepReserve } from '../../config/folder-reserve.ts'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinProgress, RepoStat } from '../../ports.ts'
-import { openRepaired, repair } from '../../state/renewable-store.ts'
+import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinProgress, PinRoot, RepoStat } from '../../ports.ts'
 import { isDamage } from '../../state/state-store.ts'
 import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../cids.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -28,11 +28,13 @@ import { assertCodecKnown, isLeafCodec } from './links.ts'
 import { NodeSet } from './multihash-set.ts'
 import { Network } from './network.ts'
 import { NewLeaves } from './new-leaves.ts'
-import { type PinLine, PinStore, pinLine } from './pin-store.ts'
+import { noteDamagedIndex, noteLostPins, openIndex } from './open-index.ts'
+import { isComplete } from './pin-audit.ts'
+import { type PinLine, PinStore, pinLine, type StoredPin } from './pin-store.ts'
 import { RepoLimit, spaceOf } from './repo-limit.ts'
-import { Scrubber } from './scrubber.ts'
 import { loadSweep, saveSweep } from './sweep-store.ts'
 import { readFile, resolvePath } from './unixfs.ts'
+import { Upkeep } from './upkeep.ts'
 
 /** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
 const MAX_FETCHES = 320
@@ -46,6 +48,24 @@ const COLLECT_AT = 0.9
 const COLLECT_AGAIN_AFTER = 0.01
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
+/** The same while no other node is connected. */
+const RESTORE_ALONE_TIMEOUT_MS = 1000
+/** How long the start waits for the check of the store. The check of a large store continues in the background. */
+const CHECK_AT_START_MS = 3000
+/** How long a garbage collection waits for that check, before it says why it cannot run. */
+const CHECK_BEFORE_COLLECTION_MS = 60_000
+/** The pause after an automatic collection has failed. */
+const COLLECT_RETRY_MS = 2000
+
+/** What the node needs from the program that uses it. */
+export interface NodeOwner {
+  /** The pins that the owner wants, and for which `lacks` is true. @throws if the owner does not know all of its pins */
+  missingPins(signal: AbortSignal): Promise<readonly PinRoot[]>
+  /** Some pins count as absent from now on, because they have lost blocks. */
+  onPinsLost(): void
+  /** The node cannot continue. A new one on the same folder can. */
+  onStuck(error: unknown): void
+}
 
 export interface NodePinOptions {
   readonly mode: PinMode
@@ -55,6 +75,8 @@ export interface NodePinOptions {
 export class EmbeddedNode {
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
+  readonly #owner: NodeOwner
+  readonly #upkeep: Upkeep
   readonly #database: LevelDatastore
   readonly #blocks: BlockStore
   readonly #pins: PinStore
@@ -66,9 +88,11 @@ export class EmbeddedNode {
   #reserve: AsyncDisposable | undefined
   #network: Network | undefined
   #announcer: Announcer | undefined
-  #scrubber: Scrubber | undefined
   /** The garbage collection that runs because the repository is nearly full. */
   #collecting: Promise<void> | undefined
+  /** Why the last of these collections has failed. Undefined after a collection has succeeded. */
+  #collectFailure: { readonly reason: string; readonly atMs: number } | undefined
+  #isIndexUnusable = false
   /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
   #mayHaveGarbage = true
   /** The size of the repository at the end of the last collection. */
@@ -76,7 +100,8 @@ export class EmbeddedNode {
   /** Pins that are being fetched. */
   #fetching = 0
 
-  constructor(init: EmbeddedNodeInit, logger: Logger) {
+  constructor(init: EmbeddedNodeInit, logger: Logger, owner: NodeOwner) {
+    this.#owner = owner
     this.#init = init
     this.#logger = logger
     this.#database = new LevelDatastore(join(init.folder, 'index'), { compression: false })
@@ -84,39 +109,42 @@ export class EmbeddedNode {
       folder: init.folder,
       database: this.#database,
       maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY,
-      // Ends the thread. The connector starts a new one, which opens the database again.
-      onStuck: (error) =>
-        setImmediate(() => {
-          throw error
-        })
+      onStuck: (error) => owner.onStuck(error),
+      onLoss: () => this.#upkeep.audit()
     })
     this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
     this.#garbage = new Garbage({
       blocks: this.#blocks,
       pins: this.#pins,
-      restore: (cid, signal) => this.#restore(cid, signal)
+      restore: (cid, signal) => this.#restore(cid, signal),
+      missingPins: (signal) => this.#missingPins(signal)
     })
+    this.#upkeep = new Upkeep(
+      {
+        blocks: this.#blocks,
+        pins: this.#pins,
+        logger,
+        onIndexDamaged: () => {
+          logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
+          return noteLostPins(init.folder)
+        },
+        onFound: (cid, bytes) => this.#network?.exchange.stored(cid, bytes),
+        onPinsLost: () => owner.onPinsLost(),
+        onUnusable: (error) => this.noteFailure(error)
+      },
+      this.#stopped.signal
+    )
     this.#limit = new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder))
   }
 
   async start(): Promise<void> {
     mkdirSync(this.#init.folder, { recursive: true })
     this.#reserve = keepReserve(this.#init.folder, this.#logger, this.#stopped.signal)
-    const index = join(this.#init.folder, 'index')
-    const damageNote = this.#damageNote
-    const noteDamage = (): void => writeFileSync(damageNote, '', { flush: true })
-    if (existsSync(damageNote) && existsSync(index)) await repair(this.#database, index)
-    await openRepaired(this.#database, index, this.#logger, noteDamage)
     try {
+      await openIndex(this.#database, this.#init.folder, this.#logger)
       this.#blocks.open()
-      if (await this.#blocks.isUnknown()) noteDamage()
-      if (existsSync(damageNote)) {
-        const found = await this.#blocks.recover()
-        this.#logger.warn({ found }, 'looked for blocks that the damaged database has lost')
-        rmSync(damageNote)
-        // Lost pins are made again after a comparison with the pinset. Until then, their blocks look like garbage.
-        this.#mayHaveGarbage = false
-      }
+      await this.#pins.open()
+      this.#upkeep.start(this.#init.scrubIntervalMs ?? 0)
       const keeper = {
         hold: () => this.#garbage.hold(),
         keep: (cid: CID, bytes: Uint8Array, hold: Hold) => this.#keep(cid, bytes, hold),
@@ -124,39 +152,30 @@ export class EmbeddedNode {
       }
       this.#network = await Network.start({ blocks: this.#blocks, keeper, logger: this.#logger }, this.#init)
     } catch (error) {
-      this.noteFailure(error)
-      await this.#database.close()
+      if (isDamage(error)) await noteDamagedIndex(this.#init.folder)
+      await this.stop()
       throw error
     }
     this.#startAnnouncing()
-    const { scrubIntervalMs = 0 } = this.#init
-    if (scrubIntervalMs > 0) {
-      this.#scrubber = new Scrubber(
-        {
-          blocks: this.#blocks,
-          pins: this.#pins,
-          restore: (cid, signal) => this.#restore(cid, signal),
-          logger: this.#logger
-        },
-        scrubIntervalMs
-      )
-      this.#scrubber.start()
-    }
+    await this.#upkeepSettled(CHECK_AT_START_MS, this.#stopped.signal)
   }
 
-  /** This file is there from the moment when damage of the database is noticed until all lost blocks are found, also if the process ends before. */
-  get #damageNote(): string {
-    return join(this.#init.folder, 'index.damaged')
+  async #upkeepSettled(limitMs: number, signal: AbortSignal): Promise<void> {
+    const done = new AbortController()
+    const limit = delay(limitMs, undefined, { signal: AbortSignal.any([signal, done.signal]) })
+    await Promise.race([this.#upkeep.settled(), limit]).finally(() => done.abort())
   }
 
-  /** Has the next start repair the database if its damage is the reason of a failure. Some damage is noticed only when a record is read. */
+  /** Has the index replaced if its damage is the reason of a failure. Some damage is noticed only when a record is read. */
   noteFailure(error: unknown): void {
-    if (!isDamage(error) || existsSync(this.#damageNote)) return
-    writeFileSync(this.#damageNote, '', { flush: true })
+    if (!isDamage(error) || this.#isIndexUnusable) return
+    this.#isIndexUnusable = true
     this.#logger.error(
       { error: errorMessage(error) },
-      'the database of the IPFS node is damaged. The next start of the node repairs it'
+      'the index of the IPFS node is damaged. The node restarts, and makes it again from the packs'
     )
+    const stuck = (): void => this.#owner.onStuck(error)
+    void noteDamagedIndex(this.#init.folder).then(stuck, stuck)
   }
 
   #startAnnouncing(): void {
@@ -183,7 +202,7 @@ export class EmbeddedNode {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
-    await this.#scrubber?.stop()
+    await this.#upkeep.ended()
     await this.#announcer?.stop()
     await this.#network?.stop()
     await this.#collecting
@@ -212,18 +231,25 @@ export class EmbeddedNode {
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
-    if (this.#pins.get(cid) === options.mode) {
+    // After a loss, any pin may be incomplete.
+    if (!this.#blocks.hasLoss && this.#pins.get(cid) === options.mode) {
       // An interrupted unpin may not be on disk yet. After this, it is there, or has failed.
       await this.#blocks.commit().catch(() => undefined)
       if (this.#pins.get(cid) === options.mode) return
     }
-    const since = this.#blocks.mark
-    await this.#garbage.whilePinning({ cid, mode: options.mode }, async () => {
+    const { mark: since, losses } = this.#blocks
+    const pin = { cid, mode: options.mode }
+    await this.#garbage.whilePinning(pin, async () => {
       this.#net.connectToOrigins(options.origins ?? [], signal)
       await this.#fetchAll(cid, options.mode, signal, onProgress)
       signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)
     })
+    // The search that follows a loss has not seen this pin.
+    if (this.#blocks.losses !== losses && !(await isComplete(this.#blocks, pin, this.#stopped.signal))) {
+      await this.#pins.markIncomplete(cid)
+      throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
+    }
     if (inlineBytes(cid) === undefined) this.#announcer?.add(cid.multihash.bytes)
   }
 
@@ -235,6 +261,7 @@ export class EmbeddedNode {
   ): Promise<void> {
     let blocks = 0
     let bytes = 0
+    const isRepair = this.#pins.isIncomplete(root)
     // Progress is not reported for each block, because a message to the other thread costs more than a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {
@@ -253,7 +280,7 @@ export class EmbeddedNode {
       if (isHere && !isLeaf) data = this.#blocks.get(cid)
       if (data === undefined && !(isHere && isLeaf)) {
         if (isHere) this.#logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
-        data = await this.#fetch(cid, visitSignal)
+        data = await this.#fetch(cid, visitSignal, isRepair)
         bytes += data.byteLength
       }
       blocks++
@@ -281,7 +308,7 @@ export class EmbeddedNode {
   }
 
   async *pinLs(): AsyncGenerator<PinLine> {
-    for await (const pin of this.#pins.list()) yield pinLine(pin)
+    for await (const pin of this.#pins.list()) if (!this.#pins.isIncomplete(pin.cid)) yield pinLine(pin)
   }
 
   async pinLsCid(cid: CidString): Promise<PinMode | undefined> {
@@ -290,6 +317,16 @@ export class EmbeddedNode {
 
   pinLsMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
     return this.#pins.getMany(cids)
+  }
+
+  /** For each pin, whether blocks of it may be here although the node does not have it as a complete pin. */
+  async lacks(pins: readonly PinRoot[]): Promise<readonly boolean[]> {
+    const modes = await this.#pins.getMany(pins.map(({ cid }) => cid))
+    return pins.map(({ cid: text, mode }, at) => {
+      if (modes[at] === 'recursive' || modes[at] === mode) return false
+      const cid = parseCid(text)
+      return inlineBytes(cid) !== undefined || this.#blocks.has(cid) || this.#pins.isIncomplete(cid)
+    })
   }
 
   async findNear(cids: readonly CidString[]): Promise<readonly CidString[]> {
@@ -362,6 +399,8 @@ export class EmbeddedNode {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     hold.blocks.add(cid)
+    // So that adding content again repairs a damaged copy.
+    this.#blocks.verify(cid)
     if (await this.#store(cid, bytes)) this.#newLeaves.note(cid, bytes)
   }
 
@@ -398,8 +437,25 @@ export class EmbeddedNode {
     this.#mayHaveGarbage = false
     try {
       for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
-    } finally {
       this.#bytesAfterCollection = this.#blocks.bytes
+      this.#collectFailure = undefined
+    } catch (error) {
+      this.#mayHaveGarbage = true
+      throw error
+    }
+  }
+
+  /** The proof that a collection needs. */
+  async #missingPins(signal: AbortSignal): Promise<readonly StoredPin[]> {
+    await this.#upkeepSettled(CHECK_BEFORE_COLLECTION_MS, signal)
+    try {
+      const { doubt } = this.#upkeep
+      if (doubt !== undefined) throw new Error(doubt)
+      return (await this.#owner.missingPins(signal)).map(({ cid, mode }) => ({ cid: parseCid(cid), mode }))
+    } catch (cause) {
+      signal.throwIfAborted()
+      const message = `garbage is not collected before all pins are known: ${errorMessage(cause)}`
+      throw new IpfsRequestError(message, 'failed', { cause })
     }
   }
 
@@ -430,9 +486,10 @@ export class EmbeddedNode {
     return this.#blocks.get(cid) ?? new Uint8Array(await this.#fetch(cid, signal))
   }
 
-  async #fetch(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+  /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
+  async #fetch(cid: CID, signal: AbortSignal, isRepair = false): Promise<Uint8Array> {
     const data = await this.#net.exchange.want(cid, signal)
-    await this.#store(cid, data)
+    await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data
   }
 
@@ -445,7 +502,8 @@ export class EmbeddedNode {
     if (exceeds(COLLECT_AT)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()
       const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
-      if (this.#mayHaveGarbage && (hasGrown || exceeds(1))) {
+      const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
+      if (this.#mayHaveGarbage && isDue && (hasGrown || exceeds(1))) {
         this.#collecting ??= this.#collect().finally(() => {
           this.#collecting = undefined
         })
@@ -456,11 +514,16 @@ export class EmbeddedNode {
     if (exceeds(1)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()
       const why = storageMaxBytes === this.#init.storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
+      const failure = this.#collectFailure === undefined ? '' : `, and ${this.#collectFailure.reason}`
       throw new IpfsRequestError(
-        `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})`,
+        `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})${failure}`,
         'no-space'
       )
     }
+    return await this.#put(cid, data)
+  }
+
+  async #put(cid: CID, data: Uint8Array): Promise<boolean> {
     // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
     // parents.
     this.#garbage.touch(cid)
@@ -479,6 +542,7 @@ export class EmbeddedNode {
         'collected garbage because the repository is nearly full'
       )
     } catch (error) {
+      this.#collectFailure = { reason: errorMessage(error), atMs: performance.now() }
       if (!this.#stopped.signal.aborted)
         this.#logger.error(
           { error: (error as Error).message },
@@ -487,14 +551,11 @@ export class EmbeddedNode {
     }
   }
 
-  /** Ignores `storage_max`, because the garbage collection needs this block to free space. */
   async #restore(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
     this.#logger.warn({ cid: cid.toString() }, 'a pinned block is missing or damaged and is fetched again')
-    const timeout = AbortSignal.timeout(RESTORE_TIMEOUT_MS)
+    const timeout = AbortSignal.timeout(this.#net.peers().length === 0 ? RESTORE_ALONE_TIMEOUT_MS : RESTORE_TIMEOUT_MS)
     try {
-      const data = await this.#net.exchange.want(cid, AbortSignal.any([signal, timeout]))
-      await this.#blocks.put(cid, data)
-      return data
+      return await this.#fetch(cid, AbortSignal.any([signal, timeout]), true)
     } catch (cause) {
       signal.throwIfAborted()
       throw new IpfsRequestError(`pinned block ${cid} is missing here, and no other node sends it`, 'corrupt', {

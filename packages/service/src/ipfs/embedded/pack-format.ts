@@ -10,6 +10,7 @@ import { checksumOf } from './checksum.ts'
 
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
+export const PLACE_BYTES = 16
 /** A write that bypasses the page cache must begin and end at a multiple of this size. */
 export const PAGE_BYTES = 4096
 /** Too short for a multihash. */
@@ -52,21 +53,11 @@ export function readBlock(file: number, { offset, bytes, checksum }: Place): Uin
   return checksumOf(data) === checksum ? data : undefined
 }
 
-/** Yields the location of each block in a pack, damaged ones included, up to the first record that cannot be read. */
-export function* recordsOf(pack: number, file: number, packBytes: number): Generator<[key: string, Place]> {
-  const header = Buffer.alloc(HEADER_BYTES + 255)
-  for (let start = 0; start < packBytes; ) {
-    const read = readSync(file, header, 0, header.length, start)
-    const [bytes, checksum, length] = [header.readUInt32LE(0), header.readUInt32LE(4), header.readUInt8(8)]
-    const offset = start + HEADER_BYTES + length
-    if (length === 0 || read < HEADER_BYTES + length || offset + bytes > packBytes) return
-    yield [header.toString('latin1', HEADER_BYTES, HEADER_BYTES + length), { pack, offset, bytes, checksum }]
-    start = offset + bytes
-  }
-}
+export const isSamePlace = (a: Place | undefined, b: Place): boolean =>
+  a?.pack === b.pack && a.offset === b.offset && a.bytes === b.bytes && a.checksum === b.checksum
 
 export function encodePlace({ pack, offset, bytes, checksum }: Place): Uint8Array {
-  const value = Buffer.allocUnsafe(16)
+  const value = Buffer.allocUnsafe(PLACE_BYTES)
   value.writeUInt32LE(pack, 0)
   value.writeUInt32LE(offset, 4)
   value.writeUInt32LE(bytes, 8)

@@ -6,16 +6,21 @@
  * Pins are in the same LevelDB as the locations of the blocks. The block store writes a pin together with its last blocks, or after them.
  * The key is `/pin/` and the CID in base32. The value is a letter for the mode and the CID. Two CIDs of the same block are two pins, as in
  * Kubo, because the links of a block depend on the codec.
+ *
+ * A pin that has lost a block is incomplete: it has a second key with `/incomplete/`. It counts as absent until it is pinned again, but still protects its blocks.
  */
 
 import { type CidString, cidToBytes, type PinMode } from '@quorate/client/api'
 import type { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
+import type { Change } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
 
 const PREFIX = '/pin/'
 const PREFIX_END = '/pin0'
+const INCOMPLETE = '/incomplete/'
+const INCOMPLETE_END = '/incomplete0'
 const RECURSIVE = 0x72
 const DIRECT = 0x64
 
@@ -32,22 +37,45 @@ export interface PinStoreComponents {
 export class PinStore {
   readonly #database: LevelDatastore['db']
   readonly #blocks: BlockStore
+  /** The CIDs of the incomplete pins, in base32. */
+  readonly #incomplete = new Set<string>()
 
   constructor({ database, blocks }: PinStoreComponents) {
     this.#database = database.db
     this.#blocks = blocks
   }
 
+  async open(): Promise<void> {
+    for await (const key of this.#database.keys({ gt: INCOMPLETE, lt: INCOMPLETE_END }))
+      this.#incomplete.add(key.slice(INCOMPLETE.length))
+  }
+
+  isIncomplete(cid: CID): boolean {
+    return this.#incomplete.size > 0 && this.#incomplete.has(base32.encode(cid.bytes))
+  }
+
+  /** Takes effect at once, and resolves when it is durable. */
+  async markIncomplete(cid: CID): Promise<void> {
+    const name = base32.encode(cid.bytes)
+    this.#incomplete.add(name)
+    await this.#blocks.commit([{ type: 'put', key: INCOMPLETE + name, value: Uint8Array.of(1) }])
+  }
+
+  /** Undefined if the pin is absent or incomplete. */
   get(cid: CID): PinMode | undefined {
     const value = this.#database.getSync(keyOf(cid))
-    return value === undefined ? undefined : decode(value).mode
+    return value === undefined || this.isIncomplete(cid) ? undefined : modeOf(value)
   }
 
   async getMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
     // The text of a version 1 is base32 already. Encoding it again would take longer than the rest.
     const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(cidToBytes(cid))))
     const values = await this.#database.getMany(keys)
-    return values.map((value) => (value === undefined ? undefined : modeOf(value)))
+    return values.map((value, at) =>
+      value === undefined || (this.#incomplete.size > 0 && this.#incomplete.has(keys[at]!.slice(PREFIX.length)))
+        ? undefined
+        : modeOf(value)
+    )
   }
 
   /**
@@ -60,15 +88,22 @@ export class PinStore {
     const value = new Uint8Array(1 + cid.bytes.length)
     value[0] = mode === 'recursive' ? RECURSIVE : DIRECT
     value.set(cid.bytes, 1)
-    await this.#blocks.commit([{ type: 'put', key: keyOf(cid), value }], since)
+    await this.#commit(cid, { type: 'put', key: keyOf(cid), value }, since)
   }
 
   /** Resolves when the deletion is durable. */
   async delete(cid: CID): Promise<void> {
-    await this.#blocks.commit([{ type: 'del', key: keyOf(cid) }])
+    await this.#commit(cid, { type: 'del', key: keyOf(cid) })
   }
 
-  /** Lists the pins as of the moment of the call. */
+  async #commit(cid: CID, change: Change, since?: number): Promise<void> {
+    if (!this.isIncomplete(cid)) return await this.#blocks.commit([change], since)
+    const name = base32.encode(cid.bytes)
+    await this.#blocks.commit([change, { type: 'del', key: INCOMPLETE + name }], since)
+    this.#incomplete.delete(name)
+  }
+
+  /** Lists the pins, also the incomplete ones, as of the moment of the call. */
   async *list(): AsyncGenerator<StoredPin> {
     for await (const value of this.#database.values({ gt: PREFIX, lt: PREFIX_END })) yield decode(value)
   }
@@ -78,6 +113,12 @@ const keyOf = (cid: CID): string => PREFIX + base32.encode(cid.bytes)
 
 function decode(value: Uint8Array): StoredPin {
   return { mode: modeOf(value), cid: CID.decode(value.slice(1)) }
+}
+
+/** Whether an entry of the index is a pin that cannot have been written like this. */
+export function isMalformedPin(key: string, value: Uint8Array): boolean {
+  if (!key.startsWith(PREFIX)) return false
+  return (value[0] !== RECURSIVE && value[0] !== DIRECT) || key !== PREFIX + base32.encode(value.subarray(1))
 }
 
 const modeOf = (value: Uint8Array): PinMode => (value[0] === RECURSIVE ? 'recursive' : 'direct')

@@ -1,102 +1,102 @@
 /**
- * Reads every pinned block from time to time and compares it with its checksum. Fetches missing and damaged blocks from other nodes.
- * Without this, damage is found only when the block is needed, and by then the other copies may be damaged too. Started by `node.ts`.
+ * Reads every block from time to time, so that the block store notices damage. Without this, damage is found only when the block is needed, and by then the
+ * other copies may be damaged too. The progress is stored, because a pass can take longer than a peer runs. Started by `upkeep.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { CID } from 'multiformats/cid'
+import { errorMessage } from '@quorate/wire'
 import type { Logger } from '../../ports.ts'
-import { inlineBytes } from '../cids.ts'
-import { walkDag } from './dag-walk.ts'
-import { isLeafCodec } from './links.ts'
-import { MultihashSet, NodeSet } from './multihash-set.ts'
-import type { PinStore } from './pin-store.ts'
+import type { BlockStore } from './block-store.ts'
+import { cidOfKey } from './pack-search.ts'
 
 /** Slow enough not to delay pins and uploads. Reads 1 TB in 36 hours. */
 const BYTES_PER_SECOND = 8 * 1024 * 1024
-/** About 2 MB of memory. More of them would have to be stored to make a pass read a block many times. */
-const MAX_REMEMBERED_BLOCKS = 65_536
+/** A smaller block counts as this much, because a disk reads no less. */
+const LEAST_BYTES = 4096
+/** Shorter pauses are added up. */
+const LEAST_PAUSE_MS = 10
+/** A process that is killed repeats this much of a pass. */
+const SAVE_INTERVAL_MS = 5000
+const LONGEST_TIMER_MS = 2 ** 31 - 1
+const KEY = '/scrubbed'
+const TIME_BYTES = 8
 
-export interface ScrubberComponents {
-  readonly blocks: { get(cid: CID): Uint8Array | undefined }
-  readonly pins: Pick<PinStore, 'get' | 'list'>
-  /** Fetches a block from other nodes and stores it. */
-  readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
-  readonly logger: Logger
+interface Progress {
+  /** When the last pass ended, or when the store was first used. Milliseconds since the Unix epoch. */
+  readonly endedAtMs: number
+  /** The `blockKey` of the last block that the current pass has read. Empty between two passes. */
+  readonly after: string
 }
 
-export class Scrubber {
-  readonly #parts: ScrubberComponents
-  readonly #intervalMs: number
-  readonly #stopping = new AbortController()
-  #running: Promise<void> | undefined
+export interface ScrubInit {
+  readonly blocks: Pick<BlockStore, 'index' | 'verify' | 'commit'>
+  readonly logger: Logger
+  /** From the end of a pass to the start of the next. */
+  readonly intervalMs: number
+}
 
-  /** @param intervalMs - from the start to the first pass, and from the end of a pass to the next */
-  constructor(components: ScrubberComponents, intervalMs: number) {
-    this.#parts = components
-    this.#intervalMs = intervalMs
-  }
-
-  start(): void {
-    this.#running = this.#run()
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping
-    while (!signal.aborted) {
-      await delay(this.#intervalMs, undefined, { signal, ref: false }).catch(() => undefined)
+/** Runs until the signal aborts. Never rejects. */
+export async function scrub(init: ScrubInit, signal: AbortSignal): Promise<void> {
+  const { blocks, logger, intervalMs } = init
+  while (!signal.aborted) {
+    try {
+      let progress = load(blocks)
+      // The second case follows a clock that was set back.
+      if (progress === undefined || progress.endedAtMs > Date.now()) {
+        progress = { endedAtMs: Date.now(), after: progress?.after ?? '' }
+        await save(blocks, progress)
+      }
+      const waitMs = progress.after === '' ? progress.endedAtMs + intervalMs - Date.now() : 0
+      await pause(waitMs, signal)
+      if (waitMs <= LONGEST_TIMER_MS) await pass(init, progress, signal)
+    } catch (error) {
       if (signal.aborted) return
-      const { repaired, lost } = await this.#pass(signal)
-      if (repaired + lost > 0)
-        this.#parts.logger.warn(
-          { repaired, lost },
-          'some pinned blocks were damaged. The next pass retries those that could not be fetched'
-        )
+      logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
+      await pause(Math.min(intervalMs, 60_000), signal).catch(() => undefined)
     }
   }
+}
 
-  async #pass(signal: AbortSignal): Promise<{ repaired: number; lost: number }> {
-    const { blocks, pins, restore, logger } = this.#parts
-    let repaired = 0
-    let lost = 0
-    let allowedAtMs = performance.now()
-    // A walk visits a block without links once for each link to it. A small node can have thousands of links to one large block.
-    let remembered = new MultihashSet()
-    const check = async (cid: CID, walkSignal: AbortSignal): Promise<Uint8Array> => {
-      const inline = inlineBytes(cid)
-      if (inline !== undefined) return inline
-      const stored = blocks.get(cid)
-      const bytes = stored ?? (await restore(cid, walkSignal))
-      if (stored === undefined) repaired++
-      allowedAtMs = Math.max(allowedAtMs, performance.now()) + (bytes.length * 1000) / BYTES_PER_SECOND
-      await delay(allowedAtMs - performance.now(), undefined, { signal: walkSignal, ref: false })
-      return bytes
-    }
-    const checkOnce = async (cid: CID, walkSignal: AbortSignal): Promise<Uint8Array | undefined> => {
-      if (!isLeafCodec(cid)) return await check(cid, walkSignal)
-      if (remembered.has(cid)) return undefined
-      const bytes = await check(cid, walkSignal)
-      if (remembered.size === MAX_REMEMBERED_BLOCKS) remembered = new MultihashSet()
-      remembered.add(cid)
-      return bytes
-    }
-    for await (const { cid, mode } of pins.list()) {
-      // The pin was removed after the list was started.
-      if (pins.get(cid) === undefined) continue
-      try {
-        if (mode === 'direct') await check(cid, signal)
-        else await walkDag({ root: cid, seen: new NodeSet(), visit: checkOnce, reread: check, signal })
-      } catch (error) {
-        if (signal.aborted) break
-        lost++
-        logger.error({ cid: cid.toString(), error: String(error) }, 'a pin has a damaged block that no other node has')
+async function pass({ blocks, logger }: ScrubInit, from: Progress, signal: AbortSignal): Promise<void> {
+  let { after } = from
+  let damaged = 0
+  let allowedAtMs = performance.now()
+  let savedAtMs = allowedAtMs
+  try {
+    for await (const page of blocks.index.places(signal, after)) {
+      for (const [key, place] of page) {
+        const cid = cidOfKey(key)
+        if (cid !== undefined && blocks.verify(cid) === 'damaged') damaged++
+        after = key
+        const nowMs = performance.now()
+        const readMs = (Math.max(place.bytes, LEAST_BYTES) * 1000) / BYTES_PER_SECOND
+        allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + readMs
+        if (allowedAtMs - nowMs >= LEAST_PAUSE_MS) await pause(allowedAtMs - nowMs, signal)
+        if (nowMs - savedAtMs < SAVE_INTERVAL_MS) continue
+        savedAtMs = nowMs
+        await save(blocks, { ...from, after })
       }
     }
-    return { repaired, lost }
+  } catch (error) {
+    await save(blocks, { ...from, after })
+    throw error
   }
+  await save(blocks, { endedAtMs: Date.now(), after: '' })
+  logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
+}
+
+const pause = (ms: number, signal: AbortSignal): Promise<void> =>
+  delay(Math.min(Math.max(0, ms), LONGEST_TIMER_MS), undefined, { signal })
+
+function load(blocks: ScrubInit['blocks']): Progress | undefined {
+  const value = Buffer.from(blocks.index.get(KEY) ?? [])
+  if (value.length < TIME_BYTES || !Number.isFinite(value.readDoubleBE())) return undefined
+  return { endedAtMs: value.readDoubleBE(), after: value.toString('latin1', TIME_BYTES) }
+}
+
+function save(blocks: ScrubInit['blocks'], { endedAtMs, after }: Progress): Promise<void> {
+  const value = Buffer.alloc(TIME_BYTES + after.length)
+  value.writeDoubleBE(endedAtMs)
+  value.write(after, TIME_BYTES, 'latin1')
+  return blocks.commit([{ type: 'put', key: KEY, value }])
 }

@@ -3,11 +3,12 @@
  * stops the thread. An uncaught error ends the thread, and the connector then starts a new one.
  */
 
+import { addAbortListener } from 'node:events'
 import { flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { CidString, MultiaddrString } from '@quorate/client/api'
 import { returnMemoryWhenIdle } from '../../idle-memory.ts'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger } from '../../ports.ts'
+import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinRoot } from '../../ports.ts'
 import { Answerer, type Handler, type Message, toWireError, type WireError } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import type { EmbeddedNodeInit } from './init.ts'
@@ -17,6 +18,9 @@ export type WorkerEvent =
   | { readonly type: 'ready' }
   | { readonly type: 'failed'; readonly error: WireError }
   | { readonly type: 'stopped' }
+  | { readonly type: 'pins-lost' }
+  /** The connector answers with a call of `compared`. */
+  | { readonly type: 'compare'; readonly id: number }
   | { readonly type: 'announced'; readonly status: AnnounceStatus }
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly message: string }
 
@@ -34,7 +38,32 @@ function log(level: keyof Logger) {
 }
 const logger: Logger = { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') }
 
-const node = new EmbeddedNode(workerData as EmbeddedNodeInit, logger)
+/** The answer of the connector to `compare`: the missing pins, or why they are not known. */
+export type Comparison = { readonly pins: readonly PinRoot[] } | { readonly error: string }
+
+/** Collections run one at a time, so only the latest question counts. */
+let question: { readonly id: number; readonly answer: (comparison: Comparison) => void } | undefined
+
+async function missingPins(signal: AbortSignal): Promise<readonly PinRoot[]> {
+  signal.throwIfAborted()
+  const { promise, resolve, reject } = Promise.withResolvers<Comparison>()
+  using _listener = addAbortListener(signal, () => reject(signal.reason))
+  question = { id: (question?.id ?? 0) + 1, answer: resolve }
+  port.postMessage({ type: 'compare', id: question.id } satisfies WorkerEvent)
+  const comparison = await promise
+  if ('error' in comparison) throw new Error(comparison.error)
+  return comparison.pins
+}
+
+const node = new EmbeddedNode(workerData as EmbeddedNodeInit, logger, {
+  missingPins,
+  onPinsLost: () => port.postMessage({ type: 'pins-lost' } satisfies WorkerEvent),
+  // Ends the thread. The connector starts a new one, which opens the index again.
+  onStuck: (error) =>
+    void setImmediate(() => {
+      throw error
+    })
+})
 
 /** The functions that `embedded-connector.ts` calls. Only this file sends arguments, so they are not checked. */
 const handlers = {
@@ -46,6 +75,10 @@ const handlers = {
   pinLsMany: async ([cids]) => {
     const modes = await node.pinLsMany((cids as string).split(' '))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
+  },
+  lacks: ([pins]) => node.lacks(pins as readonly PinRoot[]),
+  compared: async ([id, comparison]) => {
+    if (question !== undefined && question.id === id) question.answer(comparison as Comparison)
   },
   findNear: async ([cids]) => (await node.findNear((cids as string).split(' '))).join(' '),
   resolve: ([path], call) => node.resolve(path as string, call.signal),

@@ -20,6 +20,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import { BlockStore } from '../../../src/ipfs/embedded/block-store.ts'
+import { checkStore } from '../../../src/ipfs/embedded/store-check.ts'
 import type { IpfsBlock } from '../../../src/ports.ts'
 import { collect, multihashOf, randomBlock } from '../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
@@ -175,7 +176,6 @@ describe('BlockStore', () => {
   })
 
   it('finds all intact blocks again if the database has lost them', async () => {
-    assert.equal(await store.isUnknown(), false)
     const [first, damaged, last, incomplete] = [5000, 6000, 0, 7000].map((length) => randomBlock(length))
     for (const block of [first!, damaged!]) await put(block)
     await close()
@@ -193,11 +193,10 @@ describe('BlockStore', () => {
     rmSync(join(folder, 'index'), { recursive: true })
 
     await open()
-    assert.equal(await store.isUnknown(), true)
-    assert.equal(await store.recover(), 2)
+    assert.deepEqual(await checkStore(store, {}, never), { found: 2, lost: 0 })
     for (const block of [first!, last!]) assertHas(block)
     for (const block of [damaged!, incomplete!]) assert.equal(has(block), false)
-    assert.equal(await store.recover(), 0)
+    assert.deepEqual(await checkStore(store, {}, never), { found: 0, lost: 0 })
   })
 
   it('keeps a block that is stored again during its deletion', async () => {

@@ -6,7 +6,7 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises'
-import { EmbeddedNode } from '../../../src/ipfs/embedded/node.ts'
+import { EmbeddedNode, type NodeOwner } from '../../../src/ipfs/embedded/node.ts'
 import type { IpfsBlock } from '../../../src/ports.ts'
 import { collect, node, streamOf } from '../blocks.ts'
 import { quiet } from '../embedded-node.ts'
@@ -91,10 +91,22 @@ export async function churn(
   await Promise.all([...loops, collectGarbage()])
 }
 
-export async function startNode(folder: string, storageMaxBytes = 0): Promise<EmbeddedNode> {
+export async function startNode(
+  folder: string,
+  storageMaxBytes = 0,
+  owner: Partial<NodeOwner> = {}
+): Promise<EmbeddedNode> {
   const ipfs = new EmbeddedNode(
     { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes },
-    quiet
+    quiet,
+    {
+      missingPins: async () => [],
+      onPinsLost: () => undefined,
+      onStuck: (error) => {
+        throw error
+      },
+      ...owner
+    }
   )
   await ipfs.start()
   return ipfs

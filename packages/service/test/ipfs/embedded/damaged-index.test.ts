@@ -56,7 +56,10 @@ it('a table of the database that cannot be read is repaired by the next start', 
   assert.ok(tables.length > 0)
   for (const name of tables) await truncate(join(index, name), 0)
 
-  await assert.rejects(startNode(folder), { message: /IO error/ })
+  const stuck = Promise.withResolvers<unknown>()
+  const damaged = await startNode(folder, 0, { onStuck: stuck.resolve }).catch(stuck.resolve)
+  assert.match(String(await stuck.promise), /IO error/)
+  await damaged?.stop()
   const second = await startNode(folder)
   assert.deepEqual(Buffer.from(await second.getBlock(block.cid, true, signal)), Buffer.from(block.bytes))
   await second.stop()

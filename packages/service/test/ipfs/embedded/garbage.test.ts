@@ -42,11 +42,13 @@ describe('garbage collection', { timeout: 300_000 }, () => {
         }
       } as unknown as BlockStore,
       pins: {
+        isIncomplete: () => false,
         async *list() {
           yield { cid: CID.parse(pinned.cid), mode: 'recursive' }
         }
       } as unknown as PinStore,
-      restore: async () => shared.bytes
+      restore: async () => shared.bytes,
+      missingPins: async () => []
     })
     const deleted = await garbage.whilePinning({ cid: CID.parse(unfinished.cid), mode: 'recursive' }, () =>
       collect(garbage.collect(never))

@@ -6,12 +6,14 @@ import { closeSync, constants, openSync, rmSync, statSync, writeFileSync, writeS
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { PackBuffer } from '../../../src/ipfs/embedded/pack-buffer.ts'
-import { HEADER_BYTES, PAGE_BYTES, readBlock, recordsOf } from '../../../src/ipfs/embedded/pack-format.ts'
+import { HEADER_BYTES, PAGE_BYTES, readBlock } from '../../../src/ipfs/embedded/pack-format.ts'
+import { searchPack } from '../../../src/ipfs/embedded/pack-search.ts'
 import { PackWriter } from '../../../src/ipfs/embedded/pack-writer.ts'
 import { openDirect, SEGMENT_BYTES, SegmentPool } from '../../../src/ipfs/embedded/segment-pool.ts'
+import { block as blockOf, multihashOf } from '../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 
-const KEY = 'key'
+const KEY_BYTES = 34
 let folder: string
 let pool: SegmentPool
 
@@ -32,17 +34,20 @@ async function assertReadable(recordSizes: readonly number[]): Promise<void> {
   const writer = new PackWriter(1, path)
   const file = openSync(path, 'r')
   try {
-    const blocks = recordSizes.map((bytes) => randomBytes(bytes - HEADER_BYTES - KEY.length))
+    const blocks = recordSizes.map((bytes) => randomBytes(bytes - HEADER_BYTES - KEY_BYTES))
     for (const block of blocks) {
       const group = new PackBuffer(pool)
-      group.add(KEY, block)
+      const key = Buffer.from(multihashOf(blockOf(block).cid), 'hex').toString('latin1')
+      group.add(key, block)
       const start = await writer.append(group)
-      const place = group.places.get(KEY)!
+      const place = group.places.get(key)!
       group.clear()
       assert.ok(block.equals(readBlock(file, { ...place, pack: 1, offset: start + place.offset })!))
     }
     assert.equal(statSync(path).size, writer.bytes)
-    const found = [...recordsOf(1, file, writer.bytes)].flatMap(([, place]) => readBlock(file, place) ?? [])
+    const found = [...searchPack({ pack: 1, file, start: 0, end: writer.bytes, isKnown: () => false })].map(
+      ({ bytes }) => bytes
+    )
     assert.equal(found.length, blocks.length)
     assert.ok(blocks.every((block, at) => block.equals(found[at]!)))
   } finally {

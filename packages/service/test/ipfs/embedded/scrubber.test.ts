@@ -1,41 +1,60 @@
 import assert from 'node:assert/strict'
-import { it } from 'node:test'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterEach, beforeEach, it } from 'node:test'
+import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
-import { Scrubber } from '../../../src/ipfs/embedded/scrubber.ts'
-import { silent } from '../../consensus/fakes.ts'
-import { node, randomBlock } from '../blocks.ts'
+import { BlockStore } from '../../../src/ipfs/embedded/block-store.ts'
+import { scrub } from '../../../src/ipfs/embedded/scrubber.ts'
+import { randomBlock } from '../blocks.ts'
+import { quiet, temporaryFolder } from '../embedded-node.ts'
 
-it('reads a large block about once in a pass, however many links lead to it', async () => {
-  const leaf = randomBlock(64 * 1024)
-  const root = node(Array.from({ length: 2000 }, () => leaf))
-  const stored = new Map([leaf, root].map(({ cid, bytes }) => [cid, bytes]))
-  const reads = new Map<string, number>()
-  const done = Promise.withResolvers<void>()
-  let passes = 0
-  const scrubber = new Scrubber(
-    {
-      blocks: {
-        get(cid) {
-          reads.set(cid.toString(), (reads.get(cid.toString()) ?? 0) + 1)
-          return stored.get(cid.toString())
-        }
-      },
-      pins: {
-        get: () => 'recursive',
-        async *list() {
-          if (++passes > 1) done.resolve()
-          else yield { cid: CID.parse(root.cid), mode: 'recursive' }
-        }
-      },
-      restore: async () => assert.fail('all blocks are here'),
-      logger: silent
-    },
-    1
-  )
-  scrubber.start()
-  await done.promise
-  await scrubber.stop()
-  assert.equal(reads.get(root.cid), 1)
-  // The visits that run at the same time do not know of each other yet.
-  assert.ok(reads.get(leaf.cid)! <= 32, `${reads.get(leaf.cid)} reads`)
+const DAY_MS = 86_400_000
+const BLOCKS = 100
+let folder: string
+let database: LevelDatastore
+let store: BlockStore
+
+beforeEach(async () => {
+  folder = await temporaryFolder()
+  database = new LevelDatastore(join(folder, 'index'))
+  await database.open()
+  store = new BlockStore({ folder, database })
+  store.open()
+  for (const { cid, bytes } of Array.from({ length: BLOCKS }, () => randomBlock(100_000)))
+    await store.put(CID.parse(cid), bytes)
+  await store.commit()
+})
+
+afterEach(async () => {
+  await store.close()
+  await database.close()
+  await rm(folder, { recursive: true, force: true })
+})
+
+/** One run of a peer. It ends after it has read `count` blocks, or with 0 as soon as it has stored its progress. */
+async function run(count: number): Promise<string[]> {
+  const read: string[] = []
+  const stop = new AbortController()
+  const blocks = {
+    index: store.index,
+    commit: (...args: Parameters<BlockStore['commit']>) =>
+      store.commit(...args).finally(() => count === 0 && stop.abort()),
+    verify(cid: CID) {
+      if (read.push(cid.toString()) === count) stop.abort()
+      return store.verify(cid)
+    }
+  }
+  await scrub({ blocks, logger: quiet, intervalMs: DAY_MS }, stop.signal)
+  return read
+}
+
+it('counts the interval across restarts, and continues an interrupted pass', { timeout: 30_000 }, async (t) => {
+  assert.deepEqual(await run(0), [])
+  const tomorrowMs = Date.now() + DAY_MS
+  t.mock.method(Date, 'now', () => tomorrowMs)
+  const first = await run(30)
+  assert.ok(first.length < BLOCKS)
+  const second = await run(BLOCKS - first.length)
+  assert.equal(new Set([...first, ...second]).size, BLOCKS)
 })

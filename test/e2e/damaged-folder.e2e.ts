@@ -1,0 +1,221 @@
+/**
+ * Damages the data folder of a stopped peer, then starts it, collects garbage and uploads. Content that was intact on any peer must stay readable, at the latest
+ * after the recovery that the error names, and a copy that is known to be missing must not be `pinned`.
+ *
+ * Every tier begins with the cases in `ALWAYS`. The seed (`QUORATE_SEED`) selects the others among all kinds of files and harms. `release` runs them all.
+ */
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { randomOf } from '../../packages/service/test/ipfs/embedded/churn.ts'
+import { readContent, whileFrozen } from './support/content.ts'
+import { bootstrapCluster, cleanUp, type Daemon, READY, run, until } from './support/daemon.ts'
+import { copyFolder, type Damage, damage, filesByKind, HARMS, type Harm } from './support/folder-damage.ts'
+import { tier } from './support/tier.ts'
+
+const SEED = Number(process.env.QUORATE_SEED ?? 1)
+/** So many that the tracker is still pinning them again when the first collection begins. */
+const SMALL_FILES = 150
+const PACKS = 'ipfs/packs/N.pack'
+const INDEX_LOG = 'ipfs/index/N.log'
+/** Not a file: the whole folder is deleted. */
+const INDEX = 'ipfs/index'
+
+type Case = readonly [kind: string, harm: Harm]
+
+const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
+  1: [
+    [INDEX, 'delete'],
+    [INDEX_LOG, 'flip'],
+    [PACKS, 'delete']
+  ],
+  3: [[PACKS, 'truncate']]
+}
+const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 24, 3: 10 }, release: { 1: Infinity, 3: Infinity } }[tier]
+const env = {
+  CLUSTER_STATELESS_CONCURRENTPINS: '1',
+  CLUSTER_RAFT_SNAPSHOTTHRESHOLD: '2',
+  CLUSTER_RAFT_SNAPSHOTINTERVAL: '1s'
+}
+
+interface File {
+  readonly cid: string
+  readonly content: Buffer
+}
+
+/** Small files are one block that equals the file. Large ones have inner nodes. */
+async function add(daemon: Daemon, contents: readonly Buffer[]): Promise<File[]> {
+  const sources = contents.map((content, at) => ({ path: String(at), content }))
+  const files: File[] = []
+  for await (const { name, cid } of daemon.client.add(sources, { cidVersion: 1, rawLeaves: true }))
+    if (cid !== undefined) files.push({ cid, content: contents[Number(name)]! })
+  assert.equal(files.length, contents.length)
+  return files
+}
+
+const someContents = (count: number): Buffer[] => [
+  randomBytes(600_000),
+  ...Array.from({ length: count }, () => randomBytes(500))
+]
+
+async function pinnedAt(daemon: Daemon): Promise<Set<string>> {
+  const pinned = new Set<string>()
+  for await (const { cid, peerMap } of daemon.client.statusAll({ local: true }))
+    if (peerMap[daemon.id]?.status === 'pinned') pinned.add(cid)
+  return pinned
+}
+
+async function untilPinned(daemon: Daemon, files: readonly File[]): Promise<void> {
+  await until(`${daemon.name} has pinned all files`, async () => {
+    const pinned = await pinnedAt(daemon)
+    const others = files.filter(({ cid }) => !pinned.has(cid))
+    if (others.length > 0) throw new Error(`${others.length} of ${files.length} are not pinned: ${daemon.log}`)
+    return true
+  })
+}
+
+async function assertReadable(daemon: Daemon, files: readonly File[]): Promise<void> {
+  for (let at = 0; at < files.length; at += 16) {
+    await Promise.all(
+      files
+        .slice(at, at + 16)
+        .map(async ({ cid, content }) => assert.ok(content.equals(await readContent(daemon, cid))))
+    )
+  }
+}
+
+/** Starts a peer. If it ends, does what its error says, and starts it again. @param intact - a backup, for the files that only the operator has */
+async function startOrRecover(daemon: Daemon, { file }: Damage, intact: string): Promise<void> {
+  daemon.start()
+  const isWaiting = (): boolean =>
+    /quorate-service recover/.test(daemon.log) && /no other peer|only member/.test(daemon.log)
+  await until(
+    `${daemon.name} is READY or says why not`,
+    () => daemon.log.includes(READY) || daemon.pid === undefined || isWaiting()
+  )
+  if (daemon.log.includes(READY)) return
+  await daemon.stop()
+  if (/^(service|identity)\.json$/.test(file)) {
+    assert.match(daemon.log, new RegExp(basename(file)))
+    await cp(join(intact, file), join(daemon.folder, file))
+  } else {
+    assert.match(daemon.log, /quorate-service recover/)
+    const words = ['--config', daemon.folder, 'recover', '--peers', daemon.id, '--yes']
+    const { code, stderr } = await run(daemon.programs.service, words)
+    assert.equal(code, 0, `${stderr}\nafter: ${daemon.log}`)
+  }
+  await daemon.start().ready()
+}
+
+/** The files that may have lost bytes, and those among them of which the peer must know it without reading them. */
+async function victimsOf({ file, harm, from, to }: Damage, intact: string, files: readonly File[]) {
+  if (!file.startsWith('ipfs/packs/') || from >= to) return { possible: [], known: [] }
+  const pack = await readFile(join(intact, file))
+  const isHit = ({ content }: File): boolean => {
+    const start = pack.indexOf(content.subarray(0, 500))
+    return start >= 0 && start < to && start + content.length > from
+  }
+  const hit = files.filter(isHit)
+  // The inner node of a large file may be anywhere.
+  const possible = files.filter((each) => hit.includes(each) || each.content.length > 500)
+  return { possible, known: harm === 'flip' ? [] : hit }
+}
+
+for (const count of [1, 3] as const) {
+  describe(`a damaged data folder in a cluster of ${count}, seed ${SEED}`, () => {
+    const random = randomOf(SEED)
+    let daemons: readonly Daemon[] = []
+    let scratch = ''
+    let files: readonly File[] = []
+    const copyOf = (daemon: Daemon, age: 'older' | 'intact'): string => join(scratch, `${daemon.name}-${age}`)
+
+    before(async () => {
+      scratch = await mkdtemp(join(tmpdir(), 'quorate-damage-'))
+      daemons = await bootstrapCluster(count, { env })
+      const addSome = async (): Promise<void> => {
+        files = [...files, ...(await add(daemons[0]!, someContents(SMALL_FILES / 2)))]
+        for (const daemon of daemons) await untilPinned(daemon, files)
+      }
+      await addSome()
+      for (const daemon of daemons)
+        await whileFrozen([daemon], () => copyFolder(daemon.folder, copyOf(daemon, 'older')))
+      await addSome()
+      // LevelDB makes tables at a start, and a further upload gives each store a log too.
+      for (const daemon of daemons) {
+        await daemon.stop()
+        await daemon.start().ready()
+      }
+      await addSome()
+      await Promise.all(daemons.map((daemon) => daemon.stop()))
+      for (const daemon of daemons) await copyFolder(daemon.folder, copyOf(daemon, 'intact'))
+    })
+
+    after(async () => {
+      await cleanUp(daemons)
+      await rm(scratch, { recursive: true, force: true })
+    })
+
+    async function survives(victim: Daemon, [kind, harm]: Case, report: (text: string) => void): Promise<void> {
+      const others = daemons.filter((daemon) => daemon !== victim)
+      const intact = copyOf(victim, 'intact')
+      await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
+      for (const daemon of daemons) await copyFolder(copyOf(daemon, 'intact'), daemon.folder)
+      let done: Damage = { file: INDEX, harm, from: 0, to: 0 }
+      if (kind === INDEX) await rm(join(victim.folder, INDEX), { recursive: true })
+      else {
+        const candidates = (await filesByKind(intact)).get(kind)!
+        const file = candidates[Math.floor(random() * candidates.length)]!
+        done = await damage(victim.folder, file, harm, { older: copyOf(victim, 'older'), random })
+      }
+      report(JSON.stringify(done))
+      for (const daemon of others) daemon.start()
+      await startOrRecover(victim, done, intact)
+
+      const { possible, known } = count === 1 ? await victimsOf(done, intact, files) : { possible: [], known: [] }
+      const collect = async (): Promise<void> => {
+        const [result] = Object.values((await victim.client.repoGc({ local: true })).peerMap)
+        if (result!.error !== '') throw new Error(result!.error)
+      }
+      // It may refuse to run, but must not delete content.
+      await collect().catch(() => undefined)
+      if (known.length > 0) {
+        const pinned = await pinnedAt(victim)
+        assert.deepEqual(
+          known.filter(({ cid }) => pinned.has(cid)).map(({ cid }) => cid),
+          []
+        )
+        await until('doctor reports the loss', async () => /PROBLEM pins/.test((await victim.ctl('doctor')).stdout))
+      }
+      const safe = files.filter((file) => !possible.includes(file))
+      await untilPinned(victim, safe)
+      const added = await add(victim, [randomBytes(500), ...possible.map(({ content }) => content)])
+      await untilPinned(victim, [...files, ...added])
+      await until('a collection succeeds', () => collect().then(() => true))
+      // A read finds a flipped byte, and repairs it from another peer.
+      if (count > 1 && harm === 'flip') await assertReadable(victim, files)
+      await whileFrozen(others, () => assertReadable(victim, [...files, ...added]))
+    }
+
+    it('loses no content, and reports no copy that is missing', { timeout: 7_000_000 }, async (t) => {
+      const kinds = await Promise.all(daemons.map((daemon) => filesByKind(copyOf(daemon, 'intact'))))
+      const all = [...kinds[0]!.keys()]
+        .filter((kind) => kinds.every((each) => each.has(kind)))
+        .flatMap((kind) => HARMS.map((harm) => ({ order: random(), which: [kind, harm] as const })))
+        .sort((a, b) => a.order - b.order)
+        .map(({ which }) => which)
+      const only = process.env.QUORATE_DAMAGE
+      const cases =
+        only === undefined
+          ? [...ALWAYS[count]!, ...all.slice(0, FURTHER_CASES[count])]
+          : all.filter(([kind, harm]) => new RegExp(only).test(`${kind}: ${harm}`))
+      for (const [at, which] of cases.entries()) {
+        const victim = daemons[at % count]!
+        await t.test(`${which[0]}: ${which[1]}`, (each) => survives(victim, which, (text) => each.diagnostic(text)))
+      }
+    })
+  })
+}
