@@ -48,6 +48,7 @@ export async function prepareStart(
     const log = await finishInstall(components, await bootstrap(components, init, { hardState, base, entries }))
     const start = await catchUpState(components, init, log, healing)
     requireKnownLevel(init, start)
+    requireCurrentHardState(start)
     return start
   } finally {
     await healing.end()
@@ -58,6 +59,14 @@ export async function prepareStart(
 function requireKnownLevel(init: RaftInit, { base, entries }: Log): void {
   const fault = logFault(base, entries, init.supportedLevel ?? SUPPORTED_LEVEL)
   if (fault !== undefined) throw new RaftStartError('unknown-level', fault)
+}
+
+/** The term is stored before any entry of that term. If it is lower, the file is an older copy, and it is unknown how the node voted since. */
+function requireCurrentHardState({ hardState, base, entries }: Log): void {
+  const { term } = entries.at(-1) ?? base
+  if (term <= hardState.term) return
+  const detail = `term and vote are an older copy: their term is ${hardState.term}, but the log ends in term ${term}`
+  throw new QuarantineNeededError('hard-state-lost', detail)
 }
 
 /** Writes the first configuration of a new group into an empty log. */
