@@ -46,6 +46,7 @@ import { RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import { LogFollowers } from '../telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../telemetry/logger.ts'
 import { packageVersion } from '../version.ts'
+import { RESTORE_ADVICE } from './damaged-state.ts'
 import { joinDatacenters, openWideArea } from './datacenters.ts'
 import { openDiscovery } from './discovery.ts'
 import { LocalAgent } from './local-agent.ts'
@@ -366,6 +367,8 @@ async function runServer(context: Context, agent: LocalAgent, start: ServerStart
       const advice = 'No other peer can repair it. To go on with what this peer has, run `quorate-service recover`'
       throw new StartError(`${error.message}. ${advice}`, { cause: error })
     }
+    if (error instanceof Error && (error as Error & { code?: unknown }).code === 'state-behind-log')
+      throw new StartError(`${error.message}. ${RESTORE_ADVICE}`, { cause: error })
     // If `end` is set, the error only says that the start was aborted, and `end` has the reason.
     if (end === undefined) throw error
   } finally {

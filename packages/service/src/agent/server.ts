@@ -26,6 +26,7 @@ import { ChangeFeed } from '../state/change-feed.ts'
 import type { OpResult } from '../state/ops.ts'
 import { openPinsetState, type PinsetState } from '../state/pinset-state.ts'
 import { stateCaughtUp } from './catch-up.ts'
+import { requireRebuildable } from './damaged-state.ts'
 import { finishImport } from './finish-import.ts'
 import { openRaftNode, type RaftNode, type RaftNodeInit } from './raft-node.ts'
 import { Readiness } from './ready.ts'
@@ -79,7 +80,8 @@ export async function startServer(init: ServerInit): Promise<Server> {
   let changes: ChangeFeed | undefined
   const state = await openPinsetState({
     folder: folderLayout(config.folder).state,
-    onChange: (change, index) => changes?.publish(change, index)
+    onChange: (change, index) => changes?.publish(change, index),
+    onDamagedTable: (error) => requireRebuildable(init, error)
   })
   parts.defer(() => state.close())
   changes = new ChangeFeed(state.appliedIndex())

@@ -38,6 +38,7 @@ import { searchPins } from './pin-search.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
 import {
   isDamage,
+  type OnDamagedTable,
   PEER_PREFIX,
   PIN_PREFIX,
   SESSION_PREFIX,
@@ -80,6 +81,8 @@ export interface PinsetStateInit {
   readonly folder: string
   /** Called in the order of the log, after the batch with the changes was written. Must not throw. */
   readonly onChange?: PinsetListener
+  /** Without it the checksums are not compared, so that commands can save what is left of a damaged state. */
+  readonly onDamagedTable?: OnDamagedTable | undefined
 }
 
 /**
@@ -87,9 +90,10 @@ export interface PinsetStateInit {
  * @throws {NewerFormatError} if a newer release has written it
  * @throws {Error} if another process uses it, or on a system error
  */
-export async function openPinsetState({ folder, onChange = () => {} }: PinsetStateInit): Promise<PinsetState> {
+export async function openPinsetState(init: PinsetStateInit): Promise<PinsetState> {
+  const { folder, onChange = () => {}, onDamagedTable } = init
   const name = await openCurrentGeneration(folder)
-  const state = await openGeneration({ folder, name, discarded: false, onChange })
+  const state = await openGeneration({ folder, name, discarded: false, onChange, onDamagedTable })
   if (state !== undefined) return state
   const next = await nextGeneration(folder, name)
   const empty = await openGeneration({ folder, name: next, discarded: true, onChange })
@@ -99,7 +103,8 @@ export async function openPinsetState({ folder, onChange = () => {} }: PinsetSta
   return empty
 }
 
-interface Generation extends Required<PinsetStateInit> {
+interface Generation extends PinsetStateInit {
+  readonly onChange: PinsetListener
   readonly name: string
   readonly discarded: boolean
 }
@@ -109,9 +114,10 @@ async function openGeneration({
   folder,
   name,
   discarded,
-  onChange
+  onChange,
+  onDamagedTable
 }: Generation): Promise<LevelPinsetState | undefined> {
-  const store = await StateStore.open(join(folder, name), name)
+  const store = await StateStore.open(join(folder, name), name, onDamagedTable)
   if (store === undefined) return undefined
   const state = new LevelPinsetState(folder, store, discarded, onChange)
   try {

@@ -29,6 +29,7 @@ import {
   ShortReads,
   scan
 } from './level-store.ts'
+import { DamagedTableError, openVerifiedStore } from './level-tables.ts'
 import { isDamage } from './level-writes.ts'
 
 export const PIN_PREFIX = '/p/'
@@ -55,6 +56,9 @@ export interface Totals {
 
 export type StoreWrite = { readonly key: string; readonly value: Uint8Array | undefined }
 
+/** Called before a database with a wrong checksum is discarded. It throws if the database must stay, because nothing can rebuild it. */
+export type OnDamagedTable = (error: Error) => Promise<void>
+
 export class StateStore {
   readonly name: string
   readonly store: LevelDatastore
@@ -78,12 +82,13 @@ export class StateStore {
    * @throws {NewerFormatError} if it has a newer format
    * @throws {Error} if another process uses it, or on a system error
    */
-  static async open(folder: string, name: string): Promise<StateStore | undefined> {
+  static async open(folder: string, name: string, onDamagedTable?: OnDamagedTable): Promise<StateStore | undefined> {
     if (await lacksCurrent(folder)) return undefined
     let store: LevelDatastore
     try {
-      store = await openLevelStore(folder)
+      store = await (onDamagedTable === undefined ? openLevelStore : openVerifiedStore)(folder)
     } catch (error) {
+      if (error instanceof DamagedTableError) await onDamagedTable?.(error)
       if (isDamage(error)) return undefined
       throw error
     }

@@ -18,7 +18,8 @@
 import { readFile } from 'node:fs/promises'
 import type { LevelDatastore } from 'datastore-level'
 import type { PageOptions } from '../ports.ts'
-import { beginBatch, makeDurable, openLevelStore, ShortReads, scanPages } from '../state/level-store.ts'
+import { beginBatch, makeDurable, ShortReads, scanPages } from '../state/level-store.ts'
+import { openVerifiedStore } from '../state/level-tables.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { LaneQueue, type LaneReader } from './lane-queue.ts'
 import {
@@ -141,7 +142,7 @@ export class OperationStore {
   }
 
   static async open(folder: string, config: TrackerConfig): Promise<OperationStore> {
-    const store = new OperationStore(await openLevelStore(folder), config)
+    const store = new OperationStore(await openVerifiedStore(folder), config)
     try {
       await store.#load()
     } catch (error) {

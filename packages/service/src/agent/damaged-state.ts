@@ -1,0 +1,25 @@
+/** Decides what a server does with a state that does not match its checksums, and what it tells the operator. Used by `server.ts` and `run.ts`. */
+
+import { inspectGroup } from '@quorate/raft'
+import { StartError } from '../errors.ts'
+import { seedOf } from '../members/group-file.ts'
+import type { RaftNodeInit } from './raft-node.ts'
+
+export const RESTORE_ADVICE =
+  'No other peer has the pins. Restore them with `quorate-service state import`, from a file of `state export`. The content in ipfs/ is kept'
+
+/** @throws {StartError} if neither the log nor another peer can rebuild the state. It then is the only copy of the pins */
+export async function requireRebuildable({ config, group, logger }: RaftNodeInit, damage: Error): Promise<void> {
+  const stored = await inspectGroup(config.consensus.raft.dataFolder, { seedContext: seedOf(group) })
+  if (
+    stored !== undefined &&
+    stored.base.index > 0 &&
+    stored.config.voters.length + stored.config.learners.length < 2
+  ) {
+    throw new StartError(
+      `the pinset is damaged: ${damage.message}. Save what is left with \`quorate-service state export\`, and check it. ${RESTORE_ADVICE}`,
+      { cause: damage }
+    )
+  }
+  logger('cluster').warn({ error: damage.message }, 'the state is damaged, and is made again from the log or a peer')
+}
