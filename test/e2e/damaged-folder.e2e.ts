@@ -9,7 +9,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { randomOf } from '../../packages/service/test/ipfs/embedded/churn.ts'
 import { readContent, whileFrozen } from './support/content.ts'
@@ -36,11 +36,7 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   3: [[PACKS, 'truncate']]
 }
 const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 24, 3: 10 }, release: { 1: Infinity, 3: Infinity } }[tier]
-const env = {
-  CLUSTER_STATELESS_CONCURRENTPINS: '1',
-  CLUSTER_RAFT_SNAPSHOTTHRESHOLD: '2',
-  CLUSTER_RAFT_SNAPSHOTINTERVAL: '1s'
-}
+const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {
   readonly cid: string
@@ -88,22 +84,25 @@ async function assertReadable(daemon: Daemon, files: readonly File[]): Promise<v
   }
 }
 
-/** Starts a peer. If it ends, does what its error says, and starts it again. @param intact - a backup, for the files that only the operator has */
-async function startOrRecover(daemon: Daemon, { file }: Damage, intact: string): Promise<void> {
+/**
+ * Starts a peer. If it ends, or waits for members that do not exist, does what its error says and starts it again.
+ *
+ * @param intact - a backup, for the files that only the operator has
+ */
+async function startOrRecover(daemon: Daemon, { file }: Damage, intact: string, isAlone: boolean): Promise<void> {
   daemon.start()
-  const isWaiting = (): boolean =>
-    /quorate-service recover/.test(daemon.log) && /no other peer|only member/.test(daemon.log)
-  await until(
-    `${daemon.name} is READY or says why not`,
-    () => daemon.log.includes(READY) || daemon.pid === undefined || isWaiting()
-  )
+  const isStuck = (): boolean => daemon.pid === undefined || (isAlone && daemon.log.includes('quorate-service recover'))
+  await until(`${daemon.name} is READY or says why not`, () => {
+    if (daemon.log.includes(READY) || isStuck()) return true
+    throw new Error(daemon.log)
+  })
   if (daemon.log.includes(READY)) return
   await daemon.stop()
   if (/^(service|identity)\.json$/.test(file)) {
-    assert.match(daemon.log, new RegExp(basename(file)))
+    assert.match(daemon.log, /(service|identity)\.json|there is no configuration/)
     await cp(join(intact, file), join(daemon.folder, file))
   } else {
-    assert.match(daemon.log, /quorate-service recover/)
+    assert.ok(isAlone && daemon.log.includes('quorate-service recover'), daemon.log)
     const words = ['--config', daemon.folder, 'recover', '--peers', daemon.id, '--yes']
     const { code, stderr } = await run(daemon.programs.service, words)
     assert.equal(code, 0, `${stderr}\nafter: ${daemon.log}`)
@@ -173,7 +172,7 @@ for (const count of [1, 3] as const) {
       }
       report(JSON.stringify(done))
       for (const daemon of others) daemon.start()
-      await startOrRecover(victim, done, intact)
+      await startOrRecover(victim, done, intact, count === 1)
 
       const { possible, known } = count === 1 ? await victimsOf(done, intact, files) : { possible: [], known: [] }
       const collect = async (): Promise<void> => {

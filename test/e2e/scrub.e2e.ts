@@ -34,7 +34,8 @@ it('a damaged block of a pin is found and fetched from another peer', async () =
   }
   assert.equal(places, 1)
 
-  await until('the peer says that it repaired a block', () => /damaged.* repaired=1 lost=0/.test(damaged.log))
+  await until('the peer reports the damage', () => /pins have lost blocks.* count=1/.test(damaged.log))
+  await untilStatus([damaged], root, 'pinned')
   const found = await whileFrozen([intact], () => readContent(damaged, root))
   assert.ok(found.equals(content))
 })

@@ -16,8 +16,8 @@ export interface Damage {
   readonly to: number
 }
 
-/** Files with the same name apart from numbers are of one kind, and so are the files of a snapshot. */
-const kindOf = (file: string): string => file.replace(/[0-9a-f]{12,}|\d+/g, 'N')
+/** Files with the same name apart from numbers are of one kind. */
+const kindOf = (file: string): string => file.replace(/[0-9a-f]{12,}|\b\d+\b/g, 'N')
 
 /** The files of a folder by their kind, so that a new kind of file is tested without a change here. */
 export async function filesByKind(folder: string): Promise<ReadonlyMap<string, readonly string[]>> {

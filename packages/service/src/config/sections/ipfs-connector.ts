@@ -55,7 +55,7 @@ export const embeddedShape = {
   ),
   scrubIntervalMs: duration(
     '24h0m0s',
-    'How often all pinned blocks are compared with their checksums. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
+    'The pause between two passes that compare all blocks with their checksums. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
     { zero: true }
   ),
   ...limits
