@@ -15,7 +15,7 @@ import { type Daemon, initPeers, until } from './daemon.ts'
 
 const MIB = 1024 * 1024
 /** Of a disk of 64 MiB. */
-const RESERVES = { ballast: 2 * MIB, 'ipfs/ballast': 2 * MIB, 'raft/ballast': 4 * MIB }
+const RESERVES = { ballast: 2 * MIB, 'ipfs-reserve/ballast': 2 * MIB, 'raft/ballast': 4 * MIB }
 /** All share a pack, and those that stay are larger than the reserve. */
 const FILE_BYTES = MIB
 const FILES = 10

@@ -42,6 +42,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
     const { createEmbeddedConnector } = await import('../ipfs/embedded/embedded-connector.ts')
     return createEmbeddedConnector({
       folder: folderLayout(config.folder).ipfs,
+      reserveFolder: `${folderLayout(config.folder).ipfs}-reserve`,
       network: section.network,
       listenMultiaddrs: section.listenMultiaddress,
       announceMultiaddrs: section.announceMultiaddress,

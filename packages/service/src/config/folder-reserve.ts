@@ -5,6 +5,7 @@
  * A writer finds the reserve by the path that it writes to. Without one, as in most commands and tests, it simply writes.
  */
 
+import { mkdirSync, statSync } from 'node:fs'
 import { resolve, sep } from 'node:path'
 import { type DiskReserve, openDiskReserve, type SpendOptions, spaceOf } from '@quorate/raft/disk'
 import type { Logger } from '../ports.ts'
@@ -20,11 +21,17 @@ const reserves = new Map<string, { readonly reserve: DiskReserve; readonly bytes
  * Keeps the file `ballast` in `folder`, until the result is disposed. The file stays for the next start.
  *
  * @param stopping - from then on, no write waits for space
+ * @param ballastFolder - another folder for the file, on the same disk
  */
-export function keepReserve(folder: string, logger: Logger, stopping: AbortSignal): AsyncDisposable {
+export function keepReserve(
+  folder: string,
+  logger: Logger,
+  stopping: AbortSignal,
+  ballastFolder = folder
+): AsyncDisposable {
   const totalBytes = spaceOf(folder)?.totalBytes ?? Number.POSITIVE_INFINITY
   const bytes = Math.min(LARGEST_RESERVE_BYTES, Math.floor(totalBytes * VOLUME_PART))
-  const reserve = openDiskReserve({ folder, ballastBytes: bytes, releasesEarly: false, logger })
+  const reserve = openDiskReserve({ folder: ballastFolder, ballastBytes: bytes, releasesEarly: false, logger })
   const key = resolve(folder) + sep
   const stop = (): void => void reserve.stop()
   reserves.set(key, { reserve, bytes })
@@ -37,6 +44,16 @@ export function keepReserve(folder: string, logger: Logger, stopping: AbortSigna
       reserves.delete(key)
       await reserve.stop()
     }
+  }
+}
+
+/** Returns `beside` if it can be made on the disk of `folder`, so that the reserve does not count in the size of `folder`. Otherwise returns `folder`. */
+export function ballastFolderFor(folder: string, beside: string): string {
+  try {
+    mkdirSync(beside, { recursive: true })
+    return statSync(beside).dev === statSync(folder).dev ? beside : folder
+  } catch {
+    return folder
   }
 }
 

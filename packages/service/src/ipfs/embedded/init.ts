@@ -14,6 +14,8 @@ export type AnnounceStrategy = 'roots' | 'all' | 'none'
 export interface EmbeddedNodeInit {
   /** The folder with the identity, blocks and pins. Only one node can use it at a time. */
   readonly folder: string
+  /** The folder for the reserve, which lets the node unpin and collect garbage on a full disk. @default no reserve */
+  readonly reserveFolder?: string
   readonly network: EmbeddedNetwork
   /** TCP addresses. Port 0 selects a free port. */
   readonly listenMultiaddrs: readonly MultiaddrString[]

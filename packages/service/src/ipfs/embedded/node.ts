@@ -13,7 +13,7 @@ import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '
 import { errorMessage } from '@quorate/wire'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
-import { keepReserve } from '../../config/folder-reserve.ts'
+import { ballastFolderFor, keepReserve } from '../../config/folder-reserve.ts'
 import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinProgress, PinRoot, RepoStat } from '../../ports.ts'
 import { isDamage } from '../../state/state-store.ts'
 import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../cids.ts'
@@ -138,10 +138,12 @@ export class EmbeddedNode {
   }
 
   async start(): Promise<void> {
-    mkdirSync(this.#init.folder, { recursive: true })
-    this.#reserve = keepReserve(this.#init.folder, this.#logger, this.#stopped.signal)
+    const { folder, reserveFolder } = this.#init
+    mkdirSync(folder, { recursive: true })
+    if (reserveFolder !== undefined)
+      this.#reserve = keepReserve(folder, this.#logger, this.#stopped.signal, ballastFolderFor(folder, reserveFolder))
     try {
-      await openIndex(this.#database, this.#init.folder, this.#logger)
+      await openIndex(this.#database, folder, this.#logger)
       this.#blocks.open()
       await this.#pins.open()
       this.#upkeep.start(this.#init.scrubIntervalMs ?? 0)
@@ -152,7 +154,7 @@ export class EmbeddedNode {
       }
       this.#network = await Network.start({ blocks: this.#blocks, keeper, logger: this.#logger }, this.#init)
     } catch (error) {
-      if (isDamage(error)) await noteDamagedIndex(this.#init.folder)
+      if (isDamage(error)) await noteDamagedIndex(folder)
       await this.stop()
       throw error
     }
