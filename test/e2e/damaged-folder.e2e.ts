@@ -18,7 +18,7 @@ import { copyFolder, type Damage, damage, filesByKind, HARMS, type Harm } from '
 import { tier } from './support/tier.ts'
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
-/** In each of three uploads. One peer has so many that its tracker is still pinning them again when the first collection begins. */
+/** In each upload. One peer has so many that its tracker is still pinning them again when the first collection begins. */
 const SMALL_FILES = { 1: 75, 3: 8 }
 const PACKS = 'ipfs/packs/N.pack'
 const INDEX_LOG = 'ipfs/index/N.log'
@@ -35,7 +35,7 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   ],
   3: [[PACKS, 'truncate']]
 }
-const FURTHER_CASES = { quick: { 1: 2, 3: 1 }, long: { 1: 24, 3: 10 }, release: { 1: Infinity, 3: Infinity } }[tier]
+const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 24, 3: 10 }, release: { 1: Infinity, 3: Infinity } }[tier]
 const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {
@@ -135,8 +135,8 @@ for (const count of [1, 3] as const) {
     before(async () => {
       scratch = await mkdtemp(join(tmpdir(), 'quorate-damage-'))
       daemons = await bootstrapCluster(count, { env })
-      const addSome = async (): Promise<void> => {
-        files = [...files, ...(await add(daemons[0]!, someContents(SMALL_FILES[count])))]
+      const addSome = async (smallFiles: number = SMALL_FILES[count]): Promise<void> => {
+        files = [...files, ...(await add(daemons[0]!, someContents(smallFiles)))]
         for (const daemon of daemons) await untilPinned(daemon, files)
       }
       await addSome()
@@ -149,6 +149,8 @@ for (const count of [1, 3] as const) {
         await daemon.start().ready()
       }
       await addSome()
+      // So that the log of the index has locations after most of its pins.
+      await addSome(1)
       await Promise.all(daemons.map((daemon) => daemon.stop()))
       for (const daemon of daemons) await copyFolder(daemon.folder, copyOf(daemon, 'intact'))
     })

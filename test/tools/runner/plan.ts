@@ -49,13 +49,16 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'long'],
   // The slowest unit tests, which would take a quarter of the time of `npm test`.
   'packages/gossip/test/gossip.test.ts': ['long'],
+  'packages/raft/test/core/checkpoint.test.ts': ['long'],
   'packages/raft/test/storage/segment-log.crash.test.ts': ['long'],
   'packages/raft/test/transport/identity.test.ts': ['long'],
+  'packages/raft/test/transport/libp2p-transport.test.ts': ['long'],
   'packages/service/test/endpoints/rest/upload.test.ts': ['long'],
   'packages/service/test/ipfs/embedded-connector.test.ts': ['long'],
   'packages/service/test/ipfs/embedded/announcer.test.ts': ['long'],
   'packages/service/test/ipfs/embedded/cluster-exchange.test.ts': ['long'],
   'packages/service/test/ipfs/embedded/dag-walk.test.ts': ['long'],
+  'packages/service/test/ipfs/embedded/garbage.test.ts': ['long'],
   'packages/service/test/pins/add/import-files.test.ts': ['long'],
   'packages/wire/test/rpc.test.ts': ['long'],
 
