@@ -318,7 +318,7 @@ export function createNode(init: NodeInit): Node {
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),
       reasonToKeep: keepsCopy,
-      onDifference: () => exchange.refresh('pin_problems')
+      onProblemsChanged: () => exchange.refresh('pin_problems')
     },
     {
       ...config.pinTracker.stateless,

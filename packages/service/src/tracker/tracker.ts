@@ -74,8 +74,8 @@ export interface TrackerComponents {
   readonly ipfsId?: () => IpfsId | undefined
   /** Called before a copy is removed. Returns the reason if the copy must stay for now. @default it may always be removed */
   readonly reasonToKeep?: (cid: CidString, signal: AbortSignal) => Promise<string | undefined>
-  /** Called after a comparison has queued operations. */
-  readonly onDifference?: () => void
+  /** Called when the first pin fails, when the last one is repaired, and after a comparison has queued operations. */
+  readonly onProblemsChanged?: () => void
   /** @default the system's */
   readonly clock?: TrackerClock
   /** In [0, 1). @default Math.random */
@@ -191,7 +191,12 @@ class DurableTracker implements LocalPinTracker {
       now
     })
     const scout = new Scout({ store, runner, connector, clock: this.#clock })
+    let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
+      if (hasFailed !== store.failedPinCount > 0) {
+        hasFailed = !hasFailed
+        this.#components.onProblemsChanged?.()
+      }
       scout.written(updates)
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
@@ -543,7 +548,7 @@ class DurableTracker implements LocalPinTracker {
       )
       if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
-        this.#components.onDifference?.()
+        this.#components.onProblemsChanged?.()
       }
       if (!this.#lostChanges) {
         this.#comparedRun = run

@@ -30,6 +30,8 @@ class Peer {
   readonly folder: string
   readonly config: TrackerConfig
   tracker!: LocalPinTracker
+  /** The number of failed pins at each moment at which the tracker has reported a change. */
+  readonly reported: number[] = []
 
   private constructor(folder: string, config: TrackerConfig) {
     this.folder = folder
@@ -54,7 +56,17 @@ class Peer {
   async start(): Promise<void> {
     const { ipfs: connector, pinset, clock, logger, folder } = this
     this.tracker = createTracker(
-      { peerId: SELF, peername: () => 'self', connector, pinset, clock, logger, folder, random: () => 0.5 },
+      {
+        peerId: SELF,
+        peername: () => 'self',
+        connector,
+        pinset,
+        clock,
+        logger,
+        folder,
+        random: () => 0.5,
+        onProblemsChanged: () => this.reported.push(this.tracker.failedPinCount())
+      },
       this.config
     )
     await this.tracker.start()
@@ -521,6 +533,21 @@ describe('a restarted tracker', () => {
     assert.ok(
       peer.logger.lines.includes('info the pinset and the IPFS node differ: queued the missing pins and unpins')
     )
+  })
+
+  it('reports a lost pin as failed until it is repaired, and reports the repair at once', async (t) => {
+    const peer = await Peer.start(t)
+    const cid = peer.pin(1)
+    await peer.settle()
+    peer.ipfs.pins.delete(cid)
+    peer.ipfs.hangs.add(cid)
+    peer.tracker.compare()
+    await peer.settle()
+    assert.match((await peer.tracker.status(cid)).error, /has lost this pin/)
+    assert.equal(peer.reported.at(-1), 1)
+    peer.ipfs.pending(cid)!.resolve()
+    await peer.settle()
+    assert.equal(peer.reported.at(-1), 0)
   })
 
   it('pins again within a minute what an IPFS node has lost that was restarted with an empty repository', async (t) => {
