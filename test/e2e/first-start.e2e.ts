@@ -123,6 +123,7 @@ describe('the first start of three peers that know of each other', () => {
     const fifth = await Daemon.init({ name: 'peer5', env: { CLUSTER_SECRET: await secretOf(first) } })
     daemons = [...daemons, fifth]
     const before = await readdir(fifth.folder)
+    const ofEveryStart = ['ballast', 'cluster.lock', 'formats.json', 'ipfs', 'libp2p']
     fifth.start(['--bootstrap', second.address])
     assert.equal(await fifth.exited(), 1)
     assert.match(
@@ -130,9 +131,10 @@ describe('the first start of three peers that know of each other', () => {
       /cannot join a cluster; nothing on this peer was changed.*2 of 4 voters reachable, 3 needed/
     )
     assert.deepEqual(
-      (await readdir(fifth.folder)).filter((name) => !['cluster.lock', 'libp2p'].includes(name)),
+      (await readdir(fifth.folder)).filter((name) => !ofEveryStart.includes(name)),
       before
     )
+    assert.deepEqual(await readdir(join(fifth.folder, 'ipfs')), ['formats.json'])
   })
 })
 
