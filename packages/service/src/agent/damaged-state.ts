@@ -6,7 +6,8 @@ import { seedOf } from '../members/group-file.ts'
 import type { RaftNodeInit } from './raft-node.ts'
 
 export const RESTORE_ADVICE =
-  'No other peer has the pins. Restore them with `quorate-service state import`, from a file of `state export`. The content in ipfs/ is kept'
+  'No other peer has the pins. To restore them from a file of `state export`, run `quorate-service state cleanup`, then `state import FILE`, then ' +
+  '`daemon --bootstrap-single`. The content in ipfs/ is kept'
 
 /** @throws {StartError} if neither the log nor another peer can rebuild the state. It then is the only copy of the pins */
 export async function requireRebuildable({ config, group, logger }: RaftNodeInit, damage: Error): Promise<void> {
