@@ -43,7 +43,7 @@ export class JsonList {
     if (!wasOpen && !/[{[,]$/.test(line)) yield* this.end()
   }
 
-  /** Reports what is not complete. */
+  /** Yields an error if an object or an array is still open. */
   *end(): Generator<Entry> {
     if (this.#depth > 0) yield { invalidJson: this.#object.trim() }
     else if (this.#inArray) yield { error: 'the file ends in the middle of an array' }

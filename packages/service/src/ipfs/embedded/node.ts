@@ -170,7 +170,12 @@ export class EmbeddedNode {
 
   /** Has the index replaced if its damage is the reason of a failure. Some damage is noticed only when a record is read. */
   noteFailure(error: unknown): void {
-    if (!isDamage(error) || this.#isIndexUnusable) return
+    // The message of a request error may begin with text of a client, which must not pass for one of LevelDB.
+    if (error instanceof IpfsRequestError) this.noteFailure(error.cause)
+    else if (isDamage(error) && !this.#isIndexUnusable) this.#replaceIndex(error)
+  }
+
+  #replaceIndex(error: unknown): void {
     this.#isIndexUnusable = true
     this.#logger.error(
       { error: errorMessage(error) },

@@ -3,11 +3,12 @@
 import assert from 'node:assert/strict'
 import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, it } from 'node:test'
+import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
 import type { EmbeddedNode, NodeOwner } from '../../../src/ipfs/embedded/node.ts'
+import { IpfsRequestError } from '../../../src/ipfs/errors.ts'
 import { collect, type Dag, randomDag, streamOf } from '../blocks.ts'
-import { temporaryFolder } from '../embedded-node.ts'
+import { quiet, temporaryFolder } from '../embedded-node.ts'
 import { randomOf, startNode } from './churn.ts'
 
 const never = new AbortController().signal
@@ -134,6 +135,14 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await restart(() => flip(firstPack(), (bytes) => bytes.indexOf(dags[0]!.blocks[0]!.bytes)))
     await add(dags[0]!)
     await assertReadable()
+  })
+
+  it('keeps its index if only the text of a refused request looks like damage', async () => {
+    await restart(async () => undefined, { onStuck: () => undefined })
+    const messages = mock.method(quiet, 'error')
+    ipfs.noteFailure(new IpfsRequestError('Corruption: x is not a path', 'bad-request'))
+    assert.equal(messages.mock.callCount(), 0)
+    messages.mock.restore()
   })
 
   it('uses a lost pack that is put back', async () => {
