@@ -16,17 +16,15 @@ import { ServiceRegistry } from '../catalog/registry.ts'
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { removeClientFile } from '../clients/client-file.ts'
 import { prepareAgentFolder } from '../config/agent-folder.ts'
-import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { changedKeys } from '../config/compare.ts'
 import { ConfigError } from '../config/errors.ts'
 import { keepReserve } from '../config/folder-reserve.ts'
 import { loadIdentity } from '../config/identity.ts'
-import { loadConfig, requireConfig } from '../config/load.ts'
+import { requireConfig } from '../config/load.ts'
 import { folderLayout } from '../config/paths.ts'
 import { peerIdOf } from '../config/peer-address.ts'
 import { PeerstoreFile } from '../config/peerstore-file.ts'
 import { refuseForeignRaft } from '../config/raft-folder.ts'
-import type { ServiceConfig } from '../config/schema.ts'
 import { lockDataFolder } from '../data-folder/markers.ts'
 import { prepareDataFolder } from '../data-folder/prepare.ts'
 import { createWaitingApi } from '../endpoints/rest/waiting-api.ts'
@@ -50,6 +48,7 @@ import { RESTORE_ADVICE } from './damaged-state.ts'
 import { joinDatacenters, openWideArea } from './datacenters.ts'
 import { openDiscovery } from './discovery.ts'
 import { LocalAgent } from './local-agent.ts'
+import { readConfig } from './read-config.ts'
 import { isClient, LEAVE_TIMEOUT_MS, runClient } from './run-client.ts'
 import type { PeerEnd } from './server.ts'
 import { moveAside } from './set-aside.ts'
@@ -133,33 +132,6 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
     stopReturning()
     process.off('SIGHUP', hangups.receive)
     unhook()
-  }
-}
-
-async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
-  const { folder, configFiles, flags } = options
-  const config = await loadConfig(folder, process.env, {
-    signal,
-    files: configFiles,
-    flags,
-    inWideArea: options.createFolder
-  })
-  if (options.createFolder && config.cluster.secret === undefined) {
-    throw new StartError(
-      'there is no secret, and any node could connect. Make one for the cluster with `openssl rand -hex 32`, and give it to each agent: ' +
-        'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir'
-    )
-  }
-  const { wan } = config.cluster
-  const advertise = wan.announceMultiaddress.length > 0 ? undefined : wan.advertise || options.advertise
-  return {
-    ...config,
-    cluster: {
-      ...config.cluster,
-      ...chooseAddresses(config.cluster, options),
-      wan: { ...wan, ...chooseAddresses(wan, { ...options, advertise }) }
-    },
-    api: listenForClients(config.api, options.clientAddress)
   }
 }
 

@@ -1,0 +1,34 @@
+/** Reads the configuration of a daemon, and applies the options that choose its addresses. Called by `run.ts` at the start and at each reload. */
+
+import type { RunDaemonOptions } from '../cli/daemon-options.ts'
+import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
+import { loadConfig } from '../config/load.ts'
+import type { ServiceConfig } from '../config/schema.ts'
+import { StartError } from '../errors.ts'
+
+export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
+  const { folder, configFiles, flags } = options
+  const config = await loadConfig(folder, process.env, {
+    signal,
+    files: configFiles,
+    flags,
+    inWideArea: options.createFolder
+  })
+  if (options.createFolder && config.cluster.secret === undefined) {
+    throw new StartError(
+      'there is no secret, and any node could connect. Make one for the cluster with `openssl rand -hex 32`, and give it to each agent: ' +
+        'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir'
+    )
+  }
+  const { wan } = config.cluster
+  const advertise = wan.announceMultiaddress.length > 0 ? undefined : wan.advertise || options.advertise
+  return {
+    ...config,
+    cluster: {
+      ...config.cluster,
+      ...chooseAddresses(config.cluster, options),
+      wan: { ...wan, ...chooseAddresses(wan, { ...options, advertise }) }
+    },
+    api: listenForClients(config.api, options.clientAddress)
+  }
+}
