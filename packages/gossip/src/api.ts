@@ -1,6 +1,7 @@
 /** The interface of this package: what `openGossip` takes and returns. */
 
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
 
 export type MemberRole = 'server' | 'client'
 
@@ -51,6 +52,10 @@ export interface GossipLogger {
 export interface GossipInit {
   /** A started host. `openGossip` does not stop it. */
   readonly libp2p: Libp2p
+  /** Whether an address leads to the host, although the host does not announce it. `join` skips such an address. @default none does */
+  readonly isOwnAddress?: (address: Multiaddr) => boolean
+  /** Asked every ten seconds. The result replaces `self.addresses`, so that the others learn a new IP address. @default they stay */
+  readonly currentAddresses?: () => readonly string[]
   /** The key of the host. It signs what this node says about itself, so that no other member can speak for it. */
   readonly privateKey: PrivateKey
   readonly self: SelfDescription

@@ -223,6 +223,16 @@ class Libp2pGossip implements Gossip {
     if (now() < this.#idleCheckMs) return
     this.#idleCheckMs = now() + IDLE_INTERVAL_MS
     this.#closeIdle()
+    this.#refreshAddresses()
+  }
+
+  #refreshAddresses(): void {
+    const addresses = this.#init.currentAddresses?.().map(withoutPeerId) ?? []
+    if (addresses.length === 0 || addresses.join() === this.#record.addresses.join()) return
+    this.#publish(() => ({ addresses })).then(
+      () => this.#init.log.info(`This node now has the addresses ${addresses.join(', ')}`),
+      (error: unknown) => this.#init.log.warn(`Cannot announce the addresses of this node: ${errorMessage(error)}`)
+    )
   }
 
   #step(input: Input): void {
@@ -443,7 +453,7 @@ class Libp2pGossip implements Gossip {
   async #joinThrough(address: Multiaddr, signal: AbortSignal): Promise<void> {
     const { libp2p } = this.#init
     const own = new Set(libp2p.getMultiaddrs().map((known) => withoutPeerId(known.toString())))
-    if (own.has(withoutPeerId(address.toString()))) return
+    if (own.has(withoutPeerId(address.toString())) || this.#init.isOwnAddress?.(address) === true) return
     const connection = await libp2p.dial(address, { signal })
     const peerId = connection.remotePeer.toString()
     this.#refusals.delete(peerId)

@@ -24,6 +24,7 @@ import type { AbortOptions, Logger } from '../ports.ts'
 import { formatInvitation } from './invitation-text.ts'
 
 const MAX_INVITATIONS = 100
+const MAX_ADDRESSES = 4
 const MAX_VALID_MS = 24 * 60 * 60 * 1_000
 export const MAX_MESSAGE_BYTES = 16 * 1024
 
@@ -51,7 +52,7 @@ interface StoredInvitation {
 export interface InvitationsInit {
   readonly privateKey: PrivateKey
   readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
-  /** The addresses of this peer, each ending in its ID. */
+  /** The addresses of this peer, each ending in its ID, the best one first. */
   readonly addresses: () => readonly string[]
   readonly logger: Logger
 }
@@ -85,7 +86,7 @@ export class Invitations {
     const secret = randomBytes(32)
     const expireAtMs = Date.now() + validMs
     this.#open.push({ hash: hashOf(secret.toString('base64url')), expireAtMs, usedBy: undefined })
-    return { token: formatInvitation({ secret, addresses: reachable(addresses()) }), expireAtMs }
+    return { token: formatInvitation({ secret, addresses: addresses().slice(0, MAX_ADDRESSES) }), expireAtMs }
   }
 
   /**
@@ -135,7 +136,7 @@ export class Invitations {
     return {
       secret: Buffer.from(config.secret).toString('hex'),
       datacenter: isAlone ? '' : config.datacenter,
-      addresses: [...reachable(addresses())]
+      addresses: addresses().slice(0, MAX_ADDRESSES)
     }
   }
 
@@ -150,10 +151,4 @@ export function encrypter(privateKey: PrivateKey) {
   const components = { privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger() }
   // The upgrader is needed only to choose a stream muxer.
   return noise()({ ...components, upgrader: undefined as never })
-}
-
-/** The addresses for other machines. Those of this machine only if there are no others. */
-function reachable(addresses: readonly string[]): readonly string[] {
-  const others = addresses.filter((address) => !/^\/(?:ip4\/127\.|ip6\/::1\/)/.test(address))
-  return (others.length > 0 ? others : addresses).slice(0, 4)
 }

@@ -7,7 +7,7 @@ import type { Pool } from '../members/pool.ts'
 import type { Network } from '../network/network.ts'
 import type { Datacenters } from '../ports.ts'
 
-const DEFAULT_ADDRESS = '/ip4/0.0.0.0/tcp/9196'
+const isDefault = (address: string): boolean => /^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\/tcp\/9196$/.test(address)
 
 /** @returns undefined if this server does without. @throws {Error} if it cannot listen where it was told to */
 export async function openWideArea(init: WideAreaInit): Promise<WideArea | undefined> {
@@ -16,7 +16,7 @@ export async function openWideArea(init: WideAreaInit): Promise<WideArea | undef
   try {
     return await WideArea.open(init)
   } catch (error) {
-    if (listenMultiaddress.join() !== DEFAULT_ADDRESS) throw error
+    if (!listenMultiaddress.every(isDefault)) throw error
     init
       .logger('datacenters')
       .warn(

@@ -1,9 +1,11 @@
 /** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. Called by `start-peer.ts`. */
 
 import { errorMessage } from '@quorate/wire'
+import { tcpAddress } from '../config/bind-address.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { SwarmKeeper } from '../ipfs/swarm-keeper.ts'
+import { offeredForIpfs } from '../network/own-addresses.ts'
 import type { IpfsConnector, Logger } from '../ports.ts'
 import { type IpfsCounts, meterConnector } from '../telemetry/metrics/metered-connector.ts'
 
@@ -18,8 +20,16 @@ export interface IpfsNode extends AsyncDisposable {
 }
 
 export async function startIpfsNode(config: ServiceConfig, logger: Logger): Promise<IpfsNode> {
-  const { connector, counts } = meterConnector(await createConnector(config, logger))
-  const section = config.ipfsConnector
+  const { connector: metered, counts } = meterConnector(await createConnector(config, logger))
+  const { ipfsConnector: section, advertised = { hosts: [], isExclusive: false } } = config
+  const given = section.kind === 'embedded' ? section.announceMultiaddress : []
+  const connector: IpfsConnector = {
+    ...metered,
+    id: async (options) => {
+      const id = await metered.id(options)
+      return { ...id, addresses: offeredForIpfs(id.addresses, advertised, given) }
+    }
+  }
   const swarm = new SwarmKeeper({ connector, logger }, section.kind === 'embedded' ? 0 : section.connectSwarmsDelayMs)
   return {
     connector,
@@ -40,12 +50,16 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
   const section = config.ipfsConnector
   if (section.kind === 'embedded') {
     const { createEmbeddedConnector } = await import('../ipfs/embedded/embedded-connector.ts')
+    const ports = section.listenMultiaddress
+      .map((address) => address.split('/')[4] ?? '0')
+      .filter((port) => port !== '0')
+    const advertised = (config.advertised?.hosts ?? []).flatMap((host) => ports.map((port) => tcpAddress(host, port)))
     return createEmbeddedConnector({
       folder: folderLayout(config.folder).ipfs,
       reserveFolder: `${folderLayout(config.folder).ipfs}-reserve`,
       network: section.network,
       listenMultiaddrs: section.listenMultiaddress,
-      announceMultiaddrs: section.announceMultiaddress,
+      announceMultiaddrs: [...section.announceMultiaddress, ...advertised],
       announce: section.announce,
       storageMaxBytes: section.storageMaxBytes,
       scrubIntervalMs: section.scrubIntervalMs,

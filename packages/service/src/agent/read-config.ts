@@ -3,16 +3,20 @@
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { loadConfig } from '../config/load.ts'
-import type { ServiceConfig } from '../config/schema.ts'
+import { objectAt, type ServiceConfig, sections } from '../config/schema.ts'
 import { StartError } from '../errors.ts'
 
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
   const { folder, configFiles, flags } = options
+  let isIpfsAddressSet = Boolean(process.env.CLUSTER_EMBEDDED_LISTENMULTIADDRESS)
   const config = await loadConfig(folder, process.env, {
     signal,
     files: configFiles,
     flags,
-    inWideArea: options.createFolder
+    inWideArea: options.createFolder,
+    onFile: (document) => {
+      isIpfsAddressSet ||= Boolean(objectAt(document, sections.embedded.path)?.listen_multiaddress)
+    }
   })
   if (options.createFolder && config.cluster.secret === undefined) {
     throw new StartError(
@@ -20,15 +24,8 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
         'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir'
     )
   }
-  const { wan } = config.cluster
-  const advertise = wan.announceMultiaddress.length > 0 ? undefined : wan.advertise || options.advertise
   return {
-    ...config,
-    cluster: {
-      ...config.cluster,
-      ...chooseAddresses(config.cluster, options),
-      wan: { ...wan, ...chooseAddresses(wan, { ...options, advertise }) }
-    },
+    ...chooseAddresses(config, { ...options, isIpfsAddressSet }),
     api: listenForClients(config.api, options.clientAddress)
   }
 }

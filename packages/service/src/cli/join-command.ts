@@ -30,8 +30,9 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })
+  const [answered] = addresses
   io.err(
-    `joining through ${addresses[0]}. If this fails, repeat it: quorate-service daemon --bootstrap ${addresses[0]}\n`
+    `joining through ${answered}. If this fails, repeat it: quorate-service daemon --bootstrap ${addresses.join()}\n`
   )
   return addresses
 }

@@ -1,15 +1,23 @@
 /**
- * Applies `--bind` and `--advertise`: the address on which the cluster network listens, and the address that other nodes get. Called by
- * `agent/run.ts` before anything is opened.
+ * Decides where the three networks of a node listen, and which addresses other nodes get: the cluster network, the wide-area pool and the IPFS node.
+ * `--bind`, `--advertise` and the address family apply to each of them (docs/networks.md). Called by `agent/read-config.ts` before anything is opened.
  *
  * Other nodes cannot use an address that exists only on this machine, such as that of a container bridge. Therefore a node that chooses its
  * address by itself refuses to start if it has several private ones.
  */
 
 import { isIP } from 'node:net'
-import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
-import { multiaddr } from '@multiformats/multiaddr'
 import { StartError } from '../errors.ts'
+import { errorMessage } from './errors.ts'
+import { parseHostAndPort } from './join-address.ts'
+import {
+  isContainerBridge,
+  isLinkLocalIp,
+  isLoopbackIp,
+  isPrivateIpv4,
+  type MachineAddress,
+  machineAddresses
+} from './machine.ts'
 import type { ServiceConfig } from './schema.ts'
 
 export interface BindOptions {
@@ -17,44 +25,91 @@ export interface BindOptions {
   readonly advertise: string | undefined
   /** Whether to refuse a choice among several private addresses. */
   readonly needsOneAddress: boolean
+  /** Whether a variable or a further file sets the address of the IPFS node. The wildcard in `service.json` does not count, because `init` writes it. */
+  readonly isIpfsAddressSet?: boolean
 }
 
-type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
+type Machine = readonly MachineAddress[]
 type Addresses = Pick<ServiceConfig['cluster'], 'listenMultiaddress' | 'announceMultiaddress'>
 
-const ANY: ReadonlySet<string> = new Set(['0.0.0.0', '::'])
+const isAny = (host: string): boolean => /^(?:0\.0\.0\.0|[0:]*::[0:]*)$/.test(host)
+const hostOf = (address: string): string => address.split('/')[2] ?? ''
+const portsOf = (addresses: readonly string[]): string[] => [
+  ...new Set(addresses.map((one) => one.split('/')[4] ?? '0'))
+]
+const withoutBrackets = (text: string): string => text.replace(/^\[(.*)\]$/, '$1')
 
-/**
- * @param cluster - the section of the configuration
- * @throws {StartError} if an address cannot be used, or if there are several private addresses
- */
+/** The TCP address of an IP address or a host name. */
+export const tcpAddress = (host: string, port: number | string): string =>
+  `/${isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`}/${host}/tcp/${port}`
+
+/** The addresses of a host with the ports of `listen`. */
+const at = (host: string, listen: readonly string[]): string[] => portsOf(listen).map((port) => tcpAddress(host, port))
+
+/** @throws {StartError} if an address cannot be used, or if there are several private addresses */
 export function chooseAddresses(
-  cluster: Addresses,
+  config: ServiceConfig,
   options: BindOptions,
-  interfaces: Interfaces = networkInterfaces()
-): Addresses {
-  const { bind, advertise } = options
-  const ports = [...new Set(cluster.listenMultiaddress.map(portOf))]
-  const at = (host: string): string[] => ports.map((port) => `/${protocolOf(host)}/${host}/tcp/${port}`)
-  const listenMultiaddress = bind === undefined ? cluster.listenMultiaddress : at(hostToBind(bind, interfaces))
-  if (advertise !== undefined) {
-    if (ANY.has(advertise)) throw new StartError(`cannot use --advertise ${advertise}: no node can connect to it`)
-    return { listenMultiaddress, announceMultiaddress: at(advertise) }
+  machine: Machine = machineAddresses()
+): ServiceConfig {
+  const { cluster, ipfsConnector: ipfs } = config
+  const { wan } = cluster
+  const bind = options.bind === undefined ? undefined : hostToBind(options.bind, machine)
+  const advertise = options.advertise === undefined ? undefined : toAdvertise(options.advertise)
+  // In IPFS Cluster, `announce_multiaddress` does what `--advertise` does.
+  const hosts = advertise === undefined ? announcedHosts(cluster) : [advertise.host]
+  const wanHost = wan.advertise || advertise?.host
+  const wanHosts = wan.announceMultiaddress.length > 0 || wanHost === undefined ? announcedHosts(wan) : [wanHost]
+  const allHosts = [...new Set([...hosts, ...wanHosts])]
+
+  const usesIpv6 = hasOnlyIpv6(machine) || cluster.listenMultiaddress.some((one) => /^\/ip6\/(?!::1\/)/.test(one))
+  const listen = (configured: readonly string[], announced: readonly string[]): readonly string[] => {
+    if (bind !== undefined) return at(bind, configured)
+    return usesIpv6 || announced.some((host) => isIP(host) === 6) ? alsoOnIpv6(configured) : configured
   }
-  const { announceMultiaddress } = cluster
-  const listensOnAll = listenMultiaddress.some((address) => address.startsWith('/ip4/0.0.0.0/'))
-  if (!options.needsOneAddress || !listensOnAll || announceMultiaddress.length > 0)
-    return { listenMultiaddress, announceMultiaddress }
-  const found = privateAddresses(interfaces)
-  const [only] = found
-  if (found.length > 1 && only !== undefined) {
-    const places = found.map(({ name, address }) => `${name}=${address}`).join(' ')
-    throw new StartError(
-      `Multiple private IPv4 addresses found: ${places}. Choose the one that the other nodes can reach, with --bind ${only.address} ` +
-        `to listen only there, or --advertise ${only.address} to listen on all`
-    )
+  const network = (configured: Addresses, announced: readonly string[], given: readonly string[]): Addresses => {
+    const listenMultiaddress = listen(configured.listenMultiaddress, announced)
+    if (given.length > 0 || !options.needsOneAddress) return { listenMultiaddress, announceMultiaddress: given }
+    const only = listenMultiaddress.some((one) => hostOf(one) === '0.0.0.0') ? onlyPrivateAddress(machine) : undefined
+    return { listenMultiaddress, announceMultiaddress: only === undefined ? [] : at(only, listenMultiaddress) }
   }
-  return { listenMultiaddress, announceMultiaddress: only === undefined ? [] : at(only.address) }
+  const forMembers =
+    advertise === undefined
+      ? cluster.announceMultiaddress
+      : advertise.port === undefined
+        ? at(advertise.host, cluster.listenMultiaddress)
+        : [tcpAddress(advertise.host, advertise.port)]
+  const forDatacenters =
+    wan.announceMultiaddress.length > 0
+      ? wan.announceMultiaddress
+      : wanHosts.flatMap((host) => at(host, wan.listenMultiaddress))
+
+  const chosen: ServiceConfig = {
+    ...config,
+    cluster: {
+      ...cluster,
+      ...network(cluster, hosts, forMembers),
+      wan: { ...wan, ...network(wan, wanHosts, forDatacenters) }
+    }
+  }
+  if (ipfs.kind !== 'embedded') {
+    // A Kubo on another machine, or in another container, has addresses of its own.
+    const isHere = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(ipfs.nodeMultiaddress)
+    return { ...chosen, advertised: { hosts: isHere ? allHosts : [], isExclusive: false } }
+  }
+  const isDefault = options.isIpfsAddressSet !== true && ipfs.listenMultiaddress.map(hostOf).join() === '0.0.0.0'
+  // A host that the operator has named with a port of its own is not announced with the local port too.
+  const further = allHosts.filter((host) => !announcedHosts(ipfs).includes(host))
+  return {
+    ...chosen,
+    advertised: { hosts: further, isExclusive: advertise !== undefined },
+    ipfsConnector: {
+      ...ipfs,
+      listenMultiaddress: isDefault
+        ? listen(ipfs.listenMultiaddress, [...allHosts, ...announcedHosts(ipfs)])
+        : ipfs.listenMultiaddress
+    }
+  }
 }
 
 /**
@@ -62,9 +117,10 @@ export function chooseAddresses(
  *
  * @throws {StartError} if it is not an IP address
  */
-export function listenForClients(api: ServiceConfig['api'], host: string | undefined): ServiceConfig['api'] {
-  if (host === undefined) return api
-  if (isIP(host) === 0) throw new StartError(`cannot use --client-addr ${host}: it must be an IP address`)
+export function listenForClients(api: ServiceConfig['api'], text: string | undefined): ServiceConfig['api'] {
+  if (text === undefined) return api
+  const host = withoutBrackets(text)
+  if (isIP(host) === 0) throw new StartError(`cannot use --client-addr ${text}: it must be an IP address`)
   const move = (addresses: readonly string[]): readonly string[] =>
     addresses.map((address) =>
       address.startsWith('/unix/') ? address : address.replace(/^\/[^/]+\/[^/]+/, `/ip${isIP(host)}/${host}`)
@@ -83,40 +139,62 @@ export function listenForClients(api: ServiceConfig['api'], host: string | undef
   }
 }
 
-const portOf = (address: string): string =>
-  multiaddr(address)
-    .getComponents()
-    .find(({ name }) => name === 'tcp')?.value ?? '0'
+const announcedHosts = ({ announceMultiaddress }: Pick<Addresses, 'announceMultiaddress'>): string[] => [
+  ...new Set(announceMultiaddress.filter((one) => /^\/(?:ip[46]|dns[46]?)\//.test(one)).map(hostOf))
+]
 
-const protocolOf = (host: string): string => (isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`)
+/** Adds the wildcard of IPv6 to that of IPv4, unless the operator has chosen an IPv6 address. */
+function alsoOnIpv6(listen: readonly string[]): readonly string[] {
+  if (listen.some((address) => address.startsWith('/ip6/'))) return listen
+  const wildcards = listen.filter((address) => hostOf(address) === '0.0.0.0')
+  return [...listen, ...at('::', wildcards)]
+}
 
-function hostToBind(bind: string, interfaces: Interfaces): string {
-  const all = Object.entries(interfaces).flatMap(([name, infos = []]) => infos.map((info) => ({ name, ...info })))
-  const ofInterface = all.filter(({ name }) => name === bind)
-  const host = isIP(bind) > 0 ? bind : (ofInterface.find(({ family }) => family === 'IPv4') ?? ofInterface[0])?.address
+/** The addresses at which another machine could reach this one. */
+const outward = (machine: Machine): Machine =>
+  machine.filter(({ name, address }) => !isLoopbackIp(address) && !isLinkLocalIp(address) && !isContainerBridge(name))
+
+function hasOnlyIpv6(machine: Machine): boolean {
+  const families = outward(machine).map(({ address }) => isIP(address))
+  return families.includes(6) && !families.includes(4)
+}
+
+function toAdvertise(text: string): { readonly host: string; readonly port: number | undefined } {
+  try {
+    const address = parseHostAndPort(text)
+    if (isAny(address.host)) throw new RangeError('no node can connect to it')
+    return address
+  } catch (error) {
+    throw new StartError(`cannot use --advertise ${text}: ${errorMessage(error)}`, { cause: error })
+  }
+}
+
+function hostToBind(text: string, machine: Machine): string {
+  const bind = withoutBrackets(text)
+  if (isAny(bind)) return isIP(bind) === 4 ? bind : '::'
   // Linux accepts connections on all addresses in 127.0.0.0/8.
-  const isHere =
-    host !== undefined && (ANY.has(host) || /^127\./.test(host) || all.some(({ address }) => address === host))
-  if (isHere) return host
-  const places = all.map(({ name, address }) => `${name}=${address}`).join(' ')
-  throw new StartError(`cannot use --bind ${bind}: this machine has only ${places}`)
-}
-
-/** Private addresses except loopback: RFC 1918, and RFC 6598 for carrier-grade NAT. */
-function privateAddresses(interfaces: Interfaces): readonly { readonly name: string; readonly address: string }[] {
-  return Object.entries(interfaces).flatMap(([name, infos = []]) =>
-    infos
-      .filter(({ family, internal, address }) => family === 'IPv4' && !internal && isPrivate(address))
-      .map(({ address }) => ({ name, address }))
+  if (isLoopbackIp(bind)) return bind
+  // The URL parser writes an IPv6 address in the short form that the system uses.
+  const wanted = URL.parse(`http://[${bind}]`)?.hostname.slice(1, -1) ?? bind
+  const found = machine.filter(
+    ({ name, address }) => (name === bind || address === wanted) && !(isIP(address) === 6 && isLinkLocalIp(address))
   )
+  const chosen = found.find(({ address }) => isIP(address) === 4) ?? found[0]
+  if (chosen !== undefined) return chosen.address
+  const usable = machine.filter(({ address }) => !(isIP(address) === 6 && isLinkLocalIp(address)))
+  throw new StartError(`cannot use --bind ${text}: this machine has only ${places(usable)}`)
 }
 
-function isPrivate(address: string): boolean {
-  const [first = 0, second = 0] = address.split('.').map(Number)
-  return (
-    first === 10 ||
-    (first === 172 && second >= 16 && second < 32) ||
-    (first === 192 && second === 168) ||
-    (first === 100 && second >= 64 && second < 128)
+const places = (addresses: Machine): string => addresses.map(({ name, address }) => `${name}=${address}`).join(' ')
+
+/** @returns undefined if there is none, or only that of a container bridge. @throws {StartError} if there are several */
+function onlyPrivateAddress(machine: Machine): string | undefined {
+  const found = machine.filter(({ address }) => isPrivateIpv4(address))
+  const best = outward(found)[0]
+  if (found.length < 2) return best?.address
+  const { address } = best ?? outward(machine)[0] ?? found[0]!
+  throw new StartError(
+    `Multiple private IPv4 addresses found: ${places(found)}. Choose the one that the other nodes can reach, with --bind ${address} ` +
+      `to listen only there, or --advertise ${address} to listen on all`
   )
 }

@@ -13,7 +13,7 @@ const CLUSTER_PORT = 9096
 
 interface HostAndPort {
   readonly host: string
-  readonly port: number
+  readonly port: number | undefined
 }
 
 /** Why a text is not the address of a node; undefined if it is one. */
@@ -34,9 +34,9 @@ export function joinAddressFault(text: string): string | undefined {
  * @throws {Error} if the name cannot be resolved
  */
 export async function resolveJoinAddress(text: string, defaultPort = CLUSTER_PORT): Promise<readonly string[]> {
-  const parsed = parse(text, defaultPort)
+  const parsed = parse(text)
   if (typeof parsed === 'string') return [parsed]
-  const { host, port } = parsed
+  const { host, port = defaultPort } = parsed
   const found = isIP(host) > 0 ? [{ address: host, family: isIP(host) }] : await lookup(host, { all: true })
   return found.map(({ address, family }) => `/ip${family}/${address}/tcp/${port}`)
 }
@@ -46,7 +46,7 @@ export const isHost = (text: string): boolean =>
   isIP(text) > 0 || (/^[a-z0-9_]([a-z0-9_.-]{0,252})$/i.test(text) && !/^[\d.]+$/.test(text))
 
 /** @returns a multiaddress, or host and port */
-function parse(text: string, defaultPort = CLUSTER_PORT): string | HostAndPort {
+function parse(text: string): string | HostAndPort {
   if (text.startsWith('/')) {
     const names = multiaddr(text)
       .getComponents()
@@ -55,13 +55,24 @@ function parse(text: string, defaultPort = CLUSTER_PORT): string | HostAndPort {
       throw new RangeError(`${JSON.stringify(text)} has no TCP port`)
     return text
   }
+  return parseHostAndPort(text, 'a host name, an IP address nor a multiaddress')
+}
+
+/**
+ * Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`.
+ *
+ * @param forms - what the caller accepts, for the message
+ * @throws {RangeError} if the text is none of these
+ */
+export function parseHostAndPort(text: string, forms = 'a host name nor an IP address'): HostAndPort {
   const bracketed = /^\[([^\]]+)\](?::(\d+))?$/.exec(text)
   const [host, port] =
     bracketed === null ? (isIP(text) === 6 ? [text] : text.split(/:(?=\d+$)/)) : [bracketed[1], bracketed[2]]
   if (host === undefined || !isHost(host) || (bracketed !== null && isIP(host) !== 6)) {
-    throw new RangeError(`${JSON.stringify(text)} is neither a host name, an IP address nor a multiaddress`)
+    throw new RangeError(`${JSON.stringify(text)} is neither ${forms}`)
   }
-  const number = port === undefined ? defaultPort : Number(port)
+  if (port === undefined) return { host, port }
+  const number = Number(port)
   if (number < 1 || number > 65_535) throw new RangeError(`${JSON.stringify(text)} has no valid port`)
   return { host, port: number }
 }

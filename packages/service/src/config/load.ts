@@ -65,6 +65,8 @@ export interface LoadOptions {
   readonly flags?: readonly ConfigFlag[]
   /** Whether the node listens for other datacenters even if the configuration does not mention any. @default false */
   readonly inWideArea?: boolean
+  /** Gets the content of each of the further files. */
+  readonly onFile?: (document: JsonObject) => void
 }
 
 /**
@@ -90,6 +92,7 @@ export async function loadConfig(folder: string, env: Environment, options: Load
   const further: { where: string; document: JsonObject }[] = []
   for (const path of files)
     further.push({ where: path, document: parse(await readFurtherFile(path, onGuess(path)), path) })
+  for (const { document } of further) options.onFile?.(document)
   const read = (document: JsonObject, where: string): ServiceConfig => {
     const { documents, registrations } = takeRegistrations([{ where, document }, ...further])
     const merged = documents.reduce(mergeDocuments)

@@ -64,6 +64,8 @@ export interface ServiceConfig extends Definitions {
     readonly dns: DnsSection | undefined
   }
   readonly ipfsConnector: IpfsConnectorSection
+  /** Set by `bind-address.ts`. It is not a key of the file. */
+  readonly advertised?: Advertised
   readonly pinTracker: { readonly stateless: StatelessSection }
   readonly monitor: { readonly pubsubmon: PubsubmonSection }
   readonly allocator: { readonly balanced: BalancedSection }
@@ -74,6 +76,14 @@ export interface ServiceConfig extends Definitions {
     readonly pinqueue: PinqueueSection | undefined
   }
   readonly observations: { readonly metrics: MetricsSection; readonly tracing: TracingSection }
+}
+
+/** What `--advertise` and its relatives mean for the IPFS node. */
+export interface Advertised {
+  /** IP addresses and names at which other nodes reach this machine. */
+  readonly hosts: readonly string[]
+  /** Whether the other private addresses of the machine are left out. */
+  readonly isExclusive: boolean
 }
 
 /** The IPFS node of the peer, by its kind. */

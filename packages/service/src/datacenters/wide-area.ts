@@ -24,8 +24,9 @@ import { type Gossip, type Member, openGossip } from '@quorate/gossip'
 import { errorMessage } from '@quorate/wire'
 import type { ServiceConfig } from '../config/schema.ts'
 import { rememberSender } from '../endpoints/authenticate.ts'
+import { hostAndPort } from '../members/best-address.ts'
 import { keepJoined, keepMeeting } from '../members/keep-joined.ts'
-import { asGroupMember, hostAndPort, joinGroups, type Pool } from '../members/pool.ts'
+import { asGroupMembers, joinGroups, type Pool } from '../members/pool.ts'
 import { withPeerId } from '../network/address-book.ts'
 import { BandwidthMeter } from '../network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../network/host.ts'
@@ -104,15 +105,18 @@ export class WideArea implements Datacenters {
     })
     try {
       const { libp2p } = host
+      const addresses = (): string[] => libp2p.getMultiaddrs().map(String).slice(0, 16)
       const gossip = await openGossip({
         libp2p: libp2p as unknown as Parameters<typeof openGossip>[0]['libp2p'],
         protocol: PROTOCOL,
         privateKey,
+        isOwnAddress: host.isOwnAddress,
+        currentAddresses: addresses,
         self: {
           name: `${name}.${datacenter}`,
           role: 'server',
           datacenter,
-          addresses: libp2p.getMultiaddrs().map(String).slice(0, 16),
+          addresses: addresses(),
           tags: { build: version }
         },
         ...(alternativeName === undefined ? {} : { alternativeName: `${alternativeName}.${datacenter}` }),
@@ -186,7 +190,7 @@ export class WideArea implements Datacenters {
   }
 
   members(): readonly GroupMember[] {
-    return this.#gossip.members().map(asGroupMember)
+    return asGroupMembers(this.#gossip.members())
   }
 
   join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
@@ -387,7 +391,7 @@ export class Fence {
 
   refusal(member: Member): string | undefined {
     const reason = this.#reason(member)
-    if (reason !== undefined) this.#report(member.peerId, member.addresses[0] ?? '', reason)
+    if (reason !== undefined) this.#report(member.peerId, hostAndPort(member.addresses), reason)
     return reason
   }
 

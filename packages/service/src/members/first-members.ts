@@ -128,7 +128,7 @@ export async function agreeOnFirstMembers(
 
 /** @throws {StartError} unless the obstacle is a cluster that this peer belongs to */
 async function giveWay(network: Network, obstacle: Obstacle, voters: readonly string[]): Promise<Membership> {
-  const [address = `<address of ${obstacle.peer}>`] = await network.addressBook.addressesOf(obstacle.peer)
+  const address = (await network.addressBook.addressesOf(obstacle.peer)).join() || `<address of ${obstacle.peer}>`
   const why = describeObstacle(obstacle, voters, address)
   if (obstacle.verdict.type === 'returns') return { ...obstacle.verdict, why }
   throw new StartError(why)

@@ -15,8 +15,6 @@ const MEET_INTERVAL_MS = 2_000
 /** Pause before a member that could not be joined is tried again. */
 const MEET_PAUSE_MS = 60_000
 
-const LOOPBACK = /^\/ip[46]\/(127\.|::1\/)/
-
 type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'>
 
 export interface Joining {
@@ -111,11 +109,7 @@ export function keepMeeting({ pool, members, connected, addressesOf, logger }: M
         const nowMs = performance.now()
         if (pool.isAlive(peer) || !reachable.has(peer) || nowMs < (notBeforeMs.get(peer) ?? 0)) continue
         notBeforeMs.set(peer, nowMs + MEET_PAUSE_MS)
-        // Loopback comes last, because it leads to this machine.
-        const addresses = (await addressesOf(peer)).toSorted(
-          (a, b) => Number(LOOPBACK.test(a)) - Number(LOOPBACK.test(b))
-        )
-        for (const address of addresses) if ((await pool.join([address], { signal })).joined > 0) break
+        for (const address of await addressesOf(peer)) if ((await pool.join([address], { signal })).joined > 0) break
       }
       await delay(MEET_INTERVAL_MS, undefined, { signal })
     }

@@ -76,11 +76,11 @@ export class PeerRecordKeeper {
     const { id, peername } = this.#init
     // Only a member can commit its record, and only while there is a leader.
     if (!consensus.peers().includes(id) || consensus.leader() === undefined) return
-    const addresses: MultiaddrString[] = libp2p.getMultiaddrs().map(String).sort()
+    const addresses: MultiaddrString[] = libp2p.getMultiaddrs().map(String)
     const stored = records.find((record) => record.peerId === id)
     if (
       addresses.length === 0 ||
-      (stored?.peername === peername && [...stored.addresses].sort().join() === addresses.join())
+      (stored?.peername === peername && stored.addresses.toSorted().join() === addresses.toSorted().join())
     )
       return
     if (performance.now() < this.#notBeforeMs) return

@@ -6,7 +6,6 @@
  */
 
 import { join } from 'node:path'
-import { isPrivateIp } from '@libp2p/utils'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { errorMessage } from '@quorate/wire'
@@ -15,6 +14,7 @@ import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
 import type { AbortOptions, Logger } from '../ports.ts'
+import { hostAndPort, withBestAddressFirst } from './best-address.ts'
 import { Fence } from './fence.ts'
 import { type KnownServer, knownServer, serverTags } from './first-servers.ts'
 
@@ -57,15 +57,18 @@ export class Pool {
     const { config, network, logger } = init
     const log = logger('gossip')
     const fence = new Fence(config.cluster.datacenter, logger('cluster'))
+    const addresses = (): string[] => network.libp2p.getMultiaddrs().map(String).slice(0, 16)
     const gossip = await openGossip({
       // The package knows nothing of the services of this host.
       libp2p: network.libp2p as unknown as Parameters<typeof openGossip>[0]['libp2p'],
       privateKey: network.privateKey,
+      isOwnAddress: network.isOwnAddress,
+      currentAddresses: addresses,
       self: {
         name: init.name,
         role: init.role,
         datacenter: config.cluster.datacenter,
-        addresses: network.libp2p.getMultiaddrs().map(String).slice(0, 16),
+        addresses: addresses(),
         tags: tagsOf(init, undefined, false)
       },
       ...(init.alternativeName === undefined ? {} : { alternativeName: init.alternativeName }),
@@ -105,7 +108,7 @@ export class Pool {
     this.gossip.members().find(({ peerId }) => peerId === peer)?.name ?? peer
 
   members(): readonly GroupMember[] {
-    return this.gossip.members().map(asGroupMember)
+    return asGroupMembers(this.gossip.members())
   }
 
   /** Whether no other node is alive. */
@@ -211,7 +214,10 @@ export async function joinGroups(
   return { joined: addresses.length - errors.length, errors }
 }
 
-export const asGroupMember = (member: GossipMember): GroupMember => ({
+export const asGroupMembers = (members: readonly GossipMember[]): GroupMember[] =>
+  withBestAddressFirst(members).map(asGroupMember)
+
+const asGroupMember = (member: GossipMember): GroupMember => ({
   name: member.name,
   id: member.peerId,
   address: hostAndPort(member.addresses),
@@ -235,12 +241,3 @@ const tagsOf = (
   ...(config.cluster.wan.advertise === '' ? {} : { wan_address: config.cluster.wan.advertise }),
   ...(wideAreaAddresses.length === 0 ? {} : { wan: wideAreaAddresses.slice(0, 4).join() })
 })
-
-/** `172.20.20.10:9096`; the first address that is not of loopback, if there is one, and a private one if possible. */
-export function hostAndPort(addresses: readonly string[]): string {
-  const others = addresses.filter((text) => !/^\/ip[46]\/(127\.|::1\/)/.test(text))
-  const address = others.find((text) => isPrivateIp(text.split('/')[2] ?? '')) ?? others[0] ?? addresses[0]
-  const [, protocol, host, , port] = address?.split('/') ?? []
-  if (host === undefined || port === undefined) return ''
-  return protocol === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`
-}

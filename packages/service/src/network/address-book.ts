@@ -13,9 +13,11 @@ import type { Connection, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '@quorate/wire'
+import { machineAddresses } from '../config/machine.ts'
 import { peerIdOf } from '../config/peer-address.ts'
 import type { Logger } from '../ports.ts'
 import type { ClusterHost } from './host.ts'
+import { isLoopbackAddress } from './own-addresses.ts'
 
 const KEEPER_FIRST_MS = 500
 const KEEPER_LONGEST_MS = 15_000
@@ -42,10 +44,23 @@ export const withPeerId = (address: string, id: string): string =>
 
 const isDns = (address: string): boolean => /^\/dns(4|6|addr)?\//.test(address)
 
-/** The sorted addresses of a peer. If it has DNS names, only those, because IP addresses change. */
+/** The sorted addresses of a peer, with loopback last. If it has DNS names, only those, because IP addresses change. */
 export function preferNames(addresses: readonly string[]): readonly string[] {
   const names = addresses.filter(isDns)
-  return (names.length > 0 ? [...names] : [...addresses]).sort()
+  return (names.length > 0 ? names : addresses)
+    .toSorted()
+    .sort((a, b) => Number(isLoopbackAddress(a)) - Number(isLoopbackAddress(b)))
+}
+
+/** Adds loopback for a peer on this machine, so that the peers on a laptop find each other in the next network too. */
+function withLoopback(addresses: readonly string[]): readonly string[] {
+  const own = new Set(machineAddresses().map(({ address }) => address))
+  if (!addresses.every((address) => own.has(address.split('/')[2] ?? '')) || addresses.some(isLoopbackAddress))
+    return addresses
+  const local = addresses
+    .filter((one) => one.startsWith('/ip4/'))
+    .map((one) => one.replace(/^\/ip4\/[^/]+/, '/ip4/127.0.0.1'))
+  return [...addresses, ...new Set(local)]
 }
 
 export class AddressBook {
@@ -54,8 +69,8 @@ export class AddressBook {
   readonly #save: (addresses: readonly string[]) => Promise<void>
   readonly #stopping = new AbortController()
   readonly #keepers = new Set<Promise<void>>()
-  /** The content of the file; undefined if the last write failed. */
-  #saved: string | undefined = ''
+  /** The members that the file lists, as JSON; undefined if the last write failed. */
+  #saved: string | undefined = '[]'
   #saveFails = false
   #saving: Promise<void> = Promise.resolve()
 
@@ -108,12 +123,12 @@ export class AddressBook {
     const others = members.filter(
       (member) => member.id !== this.#libp2p.peerId.toString() && member.addresses.length > 0
     )
-    const lines = others.flatMap((member) =>
-      preferNames(member.addresses).map((address) => withPeerId(address, member.id))
-    )
-    const text = lines.join('\n')
+    const text = JSON.stringify(others)
     if (text === this.#saved) return
     this.#saved = text
+    const lines = others.flatMap((member) =>
+      preferNames(withLoopback(member.addresses)).map((address) => withPeerId(address, member.id))
+    )
     for (const member of others) await this.learn(member)
     this.#saving = this.#saving.then(() => this.#write(lines))
     await this.#saving

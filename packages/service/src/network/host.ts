@@ -30,7 +30,7 @@ import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { ConnectionLimits } from './connection-limits.ts'
 import { DialOrder } from './dial-order.ts'
-import { announceListenAddresses, without, withoutPeerId } from './own-addresses.ts'
+import { announceListenAddresses, offered, without, withoutPeerId } from './own-addresses.ts'
 
 /** The DHT protocol of the cluster network. It is separate from that of IPFS. */
 const DHT_PROTOCOL = '/quorate/kad/1'
@@ -75,6 +75,8 @@ export interface ClusterHostInit {
 /** The host and its datastore. `stop` closes both. */
 export interface OpenedClusterHost {
   readonly libp2p: ClusterHost
+  /** Whether this host announces the address or listens on it. */
+  readonly isOwnAddress: (address: Multiaddr) => boolean
   stop(): Promise<void>
 }
 
@@ -109,7 +111,10 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
     answerInvited: init.answerInvited
   })
   const dialOrder = new DialOrder(() => true)
+  const withoutHidden = without(init.noAnnounceMultiaddrs)
   let ownAddresses = (): string[] => []
+  const isOwnAddress = (address: Multiaddr): boolean => ownAddresses().includes(withoutPeerId(address))
+  let listening = (): Multiaddr[] => []
   try {
     const libp2p = await createLibp2p({
       privateKey: init.privateKey,
@@ -117,7 +122,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       addresses: {
         listen: init.listenMultiaddrs.filter(isTcp),
         announce: [...init.announceMultiaddrs],
-        announceFilter: without(init.noAnnounceMultiaddrs)
+        announceFilter: (addresses) => offered(withoutHidden(addresses))
       },
       metrics: init.metrics,
       transports: [dialOrder.watch(tcp())],
@@ -125,8 +130,8 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       streamMuxers: [boundedYamux(yamux())],
       connectionProtector: () => limits.watch(protector()),
       connectionGater: {
-        // Peers on other machines announce 127.0.0.1 too, with the same port.
-        denyDialMultiaddr: (address) => ownAddresses().includes(withoutPeerId(address)),
+        // Peers on other machines may have an address of this one, such as that of a container bridge.
+        denyDialMultiaddr: isOwnAddress,
         denyInboundEncryptedConnection: (peer, connection) => {
           if (init.isMember(peer.toString())) limits.handshakeDone(connection)
           return !init.mayConnect(peer.toString(), connection.remoteAddr)
@@ -150,6 +155,9 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       connectionMonitor: { pingTimeout: { minTimeout: PING_TIMEOUT_MS } },
       services: {
         announceListenAddresses,
+        listening: ({ transportManager }: { readonly transportManager: { getAddrs(): Multiaddr[] } }) => {
+          listening = () => transportManager.getAddrs()
+        },
         identify: identify(),
         // libp2p closes a connection when one ping fails for any reason, and its DHT also sends pings. By default, only one ping may run at
         // a time, so two concurrent pings would close a healthy connection.
@@ -170,10 +178,11 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       },
       ...(init.mdns ? { peerDiscovery: [mdns({ serviceTag: mdnsServiceTag(init.secret) })] } : {})
     })
-    ownAddresses = () => libp2p.getMultiaddrs().map(withoutPeerId)
+    ownAddresses = () => [...libp2p.getMultiaddrs(), ...listening()].map(withoutPeerId)
     limits.limitOpen(libp2p, init.maxConnections, init.isMember)
     return {
       libp2p: libp2p as unknown as ClusterHost,
+      isOwnAddress,
       stop: async () => {
         await libp2p.stop()
         await datastore?.close()

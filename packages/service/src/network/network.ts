@@ -16,7 +16,7 @@ import { AddressBook } from './address-book.ts'
 import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { connectedPeers } from './connected-peers.ts'
-import { type ClusterHost, openClusterHost } from './host.ts'
+import { type ClusterHost, type OpenedClusterHost, openClusterHost } from './host.ts'
 import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
 import { StaleConnections } from './stale-connections.ts'
@@ -29,6 +29,7 @@ export interface Network {
   /** The key of this peer. Must not be logged. */
   readonly privateKey: PrivateKey
   readonly libp2p: ClusterHost
+  readonly isOwnAddress: OpenedClusterHost['isOwnAddress']
   readonly rpc: PeerRpc
   readonly addressBook: AddressBook
   readonly sessions: Sessions
@@ -137,6 +138,7 @@ export async function openNetwork({ config, privateKey, logger, savePeerstore }:
     id: self,
     privateKey,
     libp2p,
+    isOwnAddress: host.isOwnAddress,
     rpc,
     addressBook,
     sessions,

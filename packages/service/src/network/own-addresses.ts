@@ -1,7 +1,11 @@
-/** Decides which of its addresses a libp2p host tells to others. Used by `host.ts`, and by the hosts of the embedded IPFS node and of the HTTP API. */
+/** Decides which of its addresses a libp2p host tells to others, and in which order. Used by `host.ts`, and by the hosts of the embedded IPFS node and of the HTTP API. */
 
 import { BlockList } from 'node:net'
+import { isPrivateIp } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { tcpAddress } from '../config/bind-address.ts'
+import { isContainerBridge, isLoopbackIp, type MachineAddress, machineAddresses } from '../config/machine.ts'
+import type { Advertised } from '../config/schema.ts'
 
 interface AddressManager {
   getAddressesWithMetadata(): { readonly type: string; readonly verified: boolean }[]
@@ -38,4 +42,51 @@ export function without(hidden: readonly string[]): (addresses: Multiaddr[]) => 
       const [, family, host = ''] = text.split('/')
       return !exact.has(text) && !masks.check(host, family === 'ip6' ? 'ipv6' : 'ipv4')
     })
+}
+
+const hostOf = (address: Multiaddr | string): string => address.toString().split('/')[2] ?? ''
+
+export const isLoopbackAddress = (address: Multiaddr | string): boolean => isLoopbackIp(hostOf(address))
+
+/**
+ * The addresses that other machines get, the best one first: private before public ones, and those of the default route before others. Container
+ * bridges come last. Loopback is left out unless there is no other address.
+ */
+export function offered<Address extends Multiaddr | string>(
+  addresses: readonly Address[],
+  machine?: readonly MachineAddress[]
+): Address[] {
+  const others = addresses.filter((address) => !isLoopbackAddress(address))
+  if (others.length < 2) return others.length === 0 ? [...addresses] : others
+  const interfaces = new Map((machine ?? machineAddresses()).map((one) => [one.address, one]))
+  const rank = (address: Address): number => {
+    const { name = '', isDefault = false } = interfaces.get(hostOf(address)) ?? {}
+    if (isContainerBridge(name)) return 8
+    const isIpv6 = address.toString().startsWith('/ip6/')
+    return (isIpv6 ? 4 : 0) + (isPrivateIp(hostOf(address)) === true ? 0 : 2) + (isDefault ? 0 : 1)
+  }
+  return others.sort((a, b) => rank(a) - rank(b))
+}
+
+/**
+ * The addresses of an IPFS node for other machines: the advertised hosts with the TCP port of the node, and then its own addresses.
+ *
+ * @param reported - as the node reports them, each with its peer ID at the end
+ * @param given - addresses that the operator has set for this node. They come first, and are never left out
+ */
+export function offeredForIpfs(
+  reported: readonly string[],
+  { hosts, isExclusive }: Advertised,
+  given: readonly string[] = [],
+  machine?: readonly MachineAddress[]
+): string[] {
+  const isGiven = (address: string): boolean => given.map(withoutPeerId).includes(withoutPeerId(address))
+  const own = reported.filter((address) => !isGiven(address))
+  const [, port, peer] = own.map((one) => /\/tcp\/(\d+)(\/p2p\/[^/]+)$/.exec(one)).find((found) => found !== null) ?? []
+  const advertised = port === undefined ? [] : hosts.map((host) => tcpAddress(host, port) + peer)
+  const first = [...reported.filter(isGiven), ...advertised]
+  // A public address stays, because the public IPFS network uses it.
+  const isUseful = (address: string): boolean =>
+    first.length === 0 || (isExclusive ? isPrivateIp(hostOf(address)) !== true : !isLoopbackAddress(address))
+  return [...new Set([...first, ...offered(own, machine).filter(isUseful)])]
 }

@@ -41,7 +41,7 @@ function setUp(context: TestContext) {
   return { world, keeper, pass }
 }
 
-const own = { peerId: 'me', peername: 'myself', addresses: ['/ip4/127.0.0.1/tcp/1', '/ip4/127.0.0.1/tcp/2'] }
+const own = { peerId: 'me', peername: 'myself', addresses: ['/ip4/127.0.0.1/tcp/2', '/ip4/127.0.0.1/tcp/1'] }
 
 describe('the record of a peer', () => {
   it('is written once, and again when the peer listens elsewhere or has another name', async (context) => {

@@ -16,7 +16,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { boundedYamux, bulkNoise, fastNoise } from '@quorate/wire'
 import type { Libp2pOptions } from 'libp2p'
 import { DialOrder } from '../../network/dial-order.ts'
-import { announceListenAddresses } from '../../network/own-addresses.ts'
+import { announceListenAddresses, offered } from '../../network/own-addresses.ts'
 import type { EmbeddedNetwork } from './init.ts'
 
 /** The bootstrap nodes of the public network, over TCP. Their names are resolved at each dial. */
@@ -52,7 +52,11 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   return {
     start: false,
     privateKey: init.privateKey,
-    addresses: { listen: [...init.listenMultiaddrs], appendAnnounce: [...(init.announceMultiaddrs ?? [])] },
+    addresses: {
+      listen: [...init.listenMultiaddrs],
+      appendAnnounce: [...(init.announceMultiaddrs ?? [])],
+      announceFilter: (addresses) => offered(addresses)
+    },
     transports: [dialOrder.watch(tcp())],
     connectionEncrypters: [bulkNoise(fastNoise(noise()))],
     streamMuxers: [boundedYamux(yamux())],
