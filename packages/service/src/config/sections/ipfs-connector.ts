@@ -34,14 +34,14 @@ export const embeddedShape = {
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],
-    'The addresses on which the node listens for other IPFS nodes.',
+    'The addresses on which the node listens for other IPFS nodes. The default [follows `--bind`](networks.md#where-a-node-listens).',
     {
       nonEmpty: true
     }
   ),
   announceMultiaddress: addresses(
     [],
-    'The addresses at which the public IPFS network can reach the node, for example `/ip4/203.0.113.5/tcp/4001` behind a router that forwards the port. Public addresses of the machine itself are detected.'
+    'The addresses at which other IPFS nodes can reach the node, for example `/ip4/203.0.113.5/tcp/4001` behind a router that forwards the port. Public addresses of the machine itself are detected.'
   ),
   announce: choice(
     ['roots', 'all', 'none'],
