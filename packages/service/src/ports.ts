@@ -232,6 +232,8 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly mode: PinMode
   /** Peers that should have the content. The node connects to at most 10 of them first, and ignores errors. */
   readonly origins?: readonly MultiaddrString[]
+  /** Another datacenter stores the content, so a private node must not reveal the CID by asking strangers for it. */
+  readonly isMirrored?: boolean | undefined
   /** A pin that the new one shares most blocks with. */
   readonly updateFrom?: CidString | undefined
   /** Called on progress. The tracker cancels a pin without progress for `pin_timeout`. */
@@ -342,7 +344,24 @@ export interface IpfsConnector extends Startable {
   /** IDs of the nodes it is connected to. */
   swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]>
   /** Connects to the IPFS nodes of the other members. Retries in the background until the next call. */
-  connectSwarm(addresses: readonly MultiaddrString[], options?: AbortOptions): Promise<void>
+  connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void>
+}
+
+export interface SwarmOptions extends AbortOptions {
+  /** Only the embedded node uses them. @default all addresses are those of members */
+  readonly roles?: SwarmRoles | undefined
+}
+
+/** What the IPFS nodes are to this cluster, by their IDs. */
+export interface SwarmRoles {
+  /** The nodes of the servers. They pass on requests between members that cannot reach each other. */
+  readonly servers: readonly PeerIdString[]
+  /** The nodes among the addresses that belong to other datacenters. */
+  readonly far: readonly PeerIdString[]
+  /** The nodes of the datacenters that may read here. They need not be among the addresses. */
+  readonly readers: readonly PeerIdString[]
+  /** Whether the node of every member is among the addresses. */
+  readonly isComplete: boolean
 }
 
 // --- tracker ----------------------------------------------------------------------------------------------------------------
@@ -479,8 +498,11 @@ export interface Datacenters {
   /** Joins this datacenter with those of the servers at these addresses. @throws {ApiError} on a client */
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
   /** Sets what answers the requests of other datacenters to one API. Before that, this one refuses them. */
-  answerWith(api: 'rest' | 'consul', answer: AnswerRequest): void
+  answerWith(api: DatacenterApi, answer: AnswerRequest): void
 }
+
+/** `ipfs-nodes`: the IDs of the IPFS nodes of this datacenter. Every other datacenter may ask for them, so that it can let these nodes read. */
+export type DatacenterApi = 'rest' | 'consul' | 'ipfs-nodes'
 
 export type AnswerRequest = (request: IncomingMessage, response: ServerResponse) => void
 
