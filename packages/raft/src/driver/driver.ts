@@ -117,7 +117,7 @@ class Driver<Result> implements Raft<Result> {
       wake: () => this.#wake(),
       input: (input) => this.#input(input),
       send: (to, message) => this.#send(to, message),
-      onHealth: (health) => this.#onHealth(health),
+      onHealth: (health, cause) => this.#onHealth(health, cause),
       onPersisted: (seq, release) => this.#onPersisted(seq, release),
       onApplied: (entries, results) => this.#onApplied(entries, results),
       onRestored: (base) => this.#onRestored(base),
@@ -235,12 +235,9 @@ class Driver<Result> implements Raft<Result> {
     this.#wake()
   }
 
-  #onHealth(health: Health): void {
+  #onHealth(health: Health, cause: string): void {
     if (health === 'good') this.#components.logger?.info('This node is healthy again')
-    else
-      this.#components.logger?.warn(
-        `This node is ${health}: its disk or its event loop is slow, or its disk is nearly full`
-      )
+    else this.#components.logger?.warn(`This node is ${health}, because ${cause}`)
     this.#input({ type: 'health', health })
   }
 

@@ -71,7 +71,8 @@ export interface HealthMonitorInit {
   readonly electionTimeoutMs: number
   /** Between two calls of `tick`, if nothing holds them up. Milliseconds. */
   readonly tickMs: number
-  readonly onChanged: (health: Health) => void
+  /** @param cause - the measure with the worst score, in words */
+  readonly onChanged: (health: Health, cause: string) => void
 }
 
 export class HealthMonitor {
@@ -143,14 +144,26 @@ export class HealthMonitor {
     return Math.max(0, nowMs - this.#writing.sinceMs - (this.#lateUntil(nowMs) - this.#writing.lateMs))
   }
 
+  #diskMs(nowMs: number): number {
+    return Math.max(this.#writingMs(nowMs), this.#writes.p99)
+  }
+
   #score(nowMs: number): number {
     const { electionTimeoutMs } = this.#init
     return Math.max(
-      this.#writingMs(nowMs) / electionTimeoutMs,
-      this.#writes.p99 / electionTimeoutMs,
+      this.#diskMs(nowMs) / electionTimeoutMs,
       Math.min(this.#meanLateMs / (LATE_SHARE * electionTimeoutMs), WORST_LATE_SCORE),
       SPACE_SCORE[this.#space]
     )
+  }
+
+  #cause(nowMs: number): string {
+    const score = this.#score(nowMs)
+    const diskMs = this.#diskMs(nowMs)
+    if (score === SPACE_SCORE[this.#space]) return `its disk is ${this.#space === 'none' ? 'full' : 'nearly full'}`
+    if (score === diskMs / this.#init.electionTimeoutMs)
+      return `its disk is slow: a write takes about ${Math.round(diskMs)} ms`
+    return `its processor is overloaded: timers run ${Math.round(this.#meanLateMs)} ms late on average`
   }
 
   #judge(nowMs: number): void {
@@ -158,7 +171,7 @@ export class HealthMonitor {
     const wanted: Health = score >= UNFIT_SCORE ? 'unfit' : score >= DEGRADED_SCORE ? 'degraded' : 'good'
     if (RANK[wanted] >= RANK[this.#health]) {
       this.#betterSinceMs = undefined
-      this.#change(wanted)
+      this.#change(wanted, nowMs)
       return
     }
     if (score > THRESHOLD[this.#health] * RELIEF) {
@@ -168,13 +181,13 @@ export class HealthMonitor {
     this.#betterSinceMs ??= nowMs
     if (nowMs - this.#betterSinceMs >= RELIEF_TIMEOUTS * this.#init.electionTimeoutMs) {
       this.#betterSinceMs = undefined
-      this.#change(wanted)
+      this.#change(wanted, nowMs)
     }
   }
 
-  #change(health: Health): void {
+  #change(health: Health, nowMs: number): void {
     if (health === this.#health) return
     this.#health = health
-    this.#init.onChanged(health)
+    this.#init.onChanged(health, health === 'good' ? '' : this.#cause(nowMs))
   }
 }

@@ -57,7 +57,7 @@ export interface PartsHooks<Result> {
   readonly wake: () => void
   readonly input: (input: Input) => void
   readonly send: (to: NodeId, message: Message) => void
-  readonly onHealth: (health: Health) => void
+  readonly onHealth: (health: Health, cause: string) => void
   readonly onPersisted: (seq: number, release: readonly Envelope[]) => void
   readonly onApplied: (entries: readonly Entry[], results: readonly Result[]) => void
   /** A snapshot at `base` replaced the state. */

@@ -10,6 +10,7 @@ const TIMEOUT_MS = 450
 class Patient {
   readonly clock = new ManualClock()
   readonly changes: Health[] = []
+  readonly causes: string[] = []
   readonly monitor: HealthMonitor
   #finish: (() => void)[] = []
 
@@ -18,7 +19,10 @@ class Patient {
       clock: this.clock,
       electionTimeoutMs: TIMEOUT_MS,
       tickMs: TICK_MS,
-      onChanged: (health) => this.changes.push(health)
+      onChanged: (health, cause) => {
+        this.changes.push(health)
+        this.causes.push(cause)
+      }
     })
     this.monitor.tick()
   }
@@ -128,6 +132,20 @@ describe('HealthMonitor', () => {
       patient.live(2000)
     }
     assert.deepEqual(patient.changes, [])
+  })
+
+  it('says which measure has made it worse', () => {
+    const [slow, late, full] = [new Patient(), new Patient(), new Patient()]
+    slow.hang()
+    slow.live(TIMEOUT_MS)
+    assert.match(slow.causes[0]!, /^its disk is slow: a write takes about \d+ ms$/)
+    late.live(20_000, TICK_MS + 200)
+    assert.match(late.causes[0]!, /^its processor is overloaded: timers run \d+ ms late/)
+    for (const space of ['low', 'none'] as const) {
+      full.monitor.setSpace(space)
+      full.live(TICK_MS)
+    }
+    assert.deepEqual(full.causes, ['its disk is nearly full', 'its disk is full'])
   })
 
   it('is degraded while the disk is nearly full, and unfit when it is full', () => {
