@@ -14,6 +14,7 @@ import type {
   ReloadOutcome,
   ServerReach
 } from './api/agent-codec.ts'
+import type { NodeCheck } from './api/check-codec.ts'
 import { classifyError, errorCodeHeader, errorCodes, staleHeader, streamErrorTrailer } from './api/error-codes.ts'
 import { ApiError, createApiError } from './api/errors.ts'
 import type { EventType, ReceivedEvent } from './api/event-codec.ts'
@@ -225,6 +226,11 @@ export class QuorateClient {
   /** Tries to reach the servers of all datacenters from the server that answers. */
   healthReachability(options: AbortOptions = {}): AsyncGenerator<ServerReach> {
     return this.#stream(routes.healthReachability, {}, {}, options)
+  }
+
+  /** Lets the nodes check each other's ports, and report their stalled pins. @param options - `local`: only the node that answers checks */
+  healthChecks(options: AbortOptions & { readonly local?: boolean } = {}): AsyncGenerator<NodeCheck> {
+    return this.#stream(routes.healthChecks, {}, { local: options.local ?? false }, options)
   }
 
   /**

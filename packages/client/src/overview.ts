@@ -104,6 +104,9 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
   const lost = members.filter((member) => member.status !== 'left' && isLost(member))
   if (lost.length === 1) return { level: 'warning', text: `${nameOf(lost[0]!)} does not answer.` }
   if (lost.length > 1) return { level: 'warning', text: `${lost.length} of ${members.length} peers do not answer.` }
+  // Its counters say nothing about copies that cannot be read.
+  const withoutIpfs = alerts.find(({ name }) => name === 'ipfs')
+  if (withoutIpfs !== undefined) return { level: 'warning', text: describeAlert(withoutIpfs, members) }
   if (stats === undefined) return { level: 'busy', text: 'Asking the peers…' }
   const { failed, pending } = groupCopies(stats.copies)
   if (failed > 0) return { level: 'warning', text: `${counted(failed, 'copy has', 'copies have')} failed.` }

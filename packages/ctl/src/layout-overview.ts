@@ -45,7 +45,7 @@ export function layoutOverview(
   const copies = groupCopies(stats?.copies ?? {})
   const numbers = [
     `${count(pins)} ${pins === 1 ? 'pin' : 'pins'}`,
-    `${count(copies.pinned)} copies`,
+    `${stats === undefined ? '–' : count(copies.pinned)} copies`,
     ...(copies.pending > 0 ? [`${count(copies.pending)} being made`] : []),
     ...(copies.failed > 0 ? [yellow(`${count(copies.failed)} failed`)] : [])
   ]
@@ -67,8 +67,12 @@ export function layoutOverview(
       row(
         cut(names.get(member.id)!, nameWidth),
         member.id === leader ? 'leader' : member.role,
-        layoutHealth(member, isLost),
-        layoutDisk(own?.disk, barWidth),
+        layoutHealth(
+          member,
+          isLost,
+          alerts.some(({ name, peer }) => name === 'ipfs' && peer === member.id)
+        ),
+        layoutDisk(isLost ? undefined : own?.disk, barWidth),
         own === undefined || isLost ? '–' : count(groupCopies(own.copies).pinned),
         own?.lagEntries === undefined ? '–' : count(own.lagEntries)
       )
@@ -81,7 +85,7 @@ export function layoutOverview(
   lines.push(
     chart(
       'New pins per second',
-      (stats?.pinsPerSecond ?? 0).toFixed(1),
+      stats?.pinsPerSecond.toFixed(1) ?? '–',
       history.map(({ pinsPerSecond }) => pinsPerSecond)
     ),
     chart(
@@ -102,7 +106,8 @@ export function layoutOverview(
 
 const cut = (text: string, width: number): string => (text.length > width ? `${text.slice(0, width - 1)}…` : text)
 
-function layoutHealth(member: EventMember, isLost: boolean): string {
+function layoutHealth(member: EventMember, isLost: boolean, isWithoutIpfs: boolean): string {
+  if (isWithoutIpfs && !isLost) return yellow('no IPFS'.padEnd(9))
   const health = isLost ? 'no answer' : member.status === 'left' ? 'left' : member.draining ? 'draining' : 'healthy'
   const color = isLost ? yellow : health === 'healthy' ? green : quiet
   return color(health.padEnd(9))

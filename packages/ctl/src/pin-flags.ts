@@ -18,6 +18,7 @@ import { type Arguments, parseOption } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, exitCodes } from './io.ts'
 import { layoutPin, layoutStatus } from './layout.ts'
+import { watchStuckCopies } from './stuck-copies.ts'
 
 export const expiryFlag: Record<string, Options> = {
   'expire-in': { type: 'string', describe: 'Unpin after this time, such as 72h or 30m' }
@@ -116,9 +117,15 @@ export async function waitForCopies(
   timeoutMs: number
 ): Promise<GlobalPinInfo> {
   const timeout = timeoutMs > 0 ? AbortSignal.timeout(timeoutMs) : undefined
-  const signal = timeout === undefined ? context.signal : AbortSignal.any([context.signal, timeout])
+  const ended = new AbortController()
+  const signal = AbortSignal.any([context.signal, ended.signal, ...(timeout === undefined ? [] : [timeout])])
+  const options = { status: target, limit, signal }
   try {
-    return await waitForStatus(context.client, cid, { status: target, limit, signal })
+    const waiting = waitForStatus(context.client, cid, options)
+    // A user who has set a time limit waits that long, because the port may be opened meanwhile.
+    const watching =
+      target === 'pinned' ? [watchStuckCopies(context, cid, { ...options, mayFail: timeoutMs === 0 })] : []
+    return await Promise.race([waiting, ...watching])
   } catch (error) {
     if (timeout?.aborted === true && !context.signal.aborted && error === timeout.reason) {
       throw new CtlError(
@@ -131,6 +138,8 @@ export async function waitForCopies(
       )
     }
     throw error
+  } finally {
+    ended.abort()
   }
 }
 

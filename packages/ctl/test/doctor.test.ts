@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { RaftPeer } from '@quorate/client'
-import { diagnose, type Facts } from '../src/commands/doctor.ts'
+import type { NodeCheck, PortCheck, RaftPeer } from '@quorate/client'
+import { diagnose } from '../src/commands/doctor.ts'
+import type { Facts } from '../src/doctor/facts.ts'
 import { deadHost, peerA, peerB, run } from './harness.ts'
 
 const now = Date.UTC(2026, 4, 6, 7, 8, 9)
@@ -28,12 +29,26 @@ const metric = (name: string, id: string, bytes: number): Facts['free'][number] 
   ...{ name, peer: id, value: String(bytes), weight: bytes, partitionable: false, valid: true },
   ...{ receivedAtMs: now, expireAtMs: now + 30_000 }
 })
+const gossiped = (id: string, name: string): Facts['members'][number] => ({
+  ...{ name, id, address: '10.0.0.2:9096', addresses: [], status: 'alive', role: 'server' },
+  ...{ build: '1.0.0', protocol: '1', datacenter: 'dc1', tags: {} }
+})
+const port = (network: PortCheck['network'], address: string, state: PortCheck['state']): PortCheck => ({
+  ...{ peer: peerB, name: 'beta', network, state, addresses: [address] },
+  error: state === 'open' ? '' : 'connection refused'
+})
+const node = (id: string, name: string, more: Partial<NodeCheck> = {}): NodeCheck => ({
+  ...{ id, name, state: 'checked', error: '', ports: [], stalledPins: [] },
+  ...more
+})
+const seen = (...ports: PortCheck[]): Partial<Facts> => ({ checks: [node(peerA, 'alpha', { ports })] })
 const healthy: Facts = {
   agent: {
     ...{ id: peerA, name: 'alpha', role: 'server', datacenter: 'dc1', clusterId: 'c', bootstrapMode: 'auto' },
     ...{ waitingFor: '', members: 2, failed: 0, left: 0 }
   },
-  members: [],
+  members: [gossiped(peerA, 'alpha'), gossiped(peerB, 'beta')],
+  ...seen(port('cluster', '10.0.0.2:9096', 'open'), port('ipfs', '10.0.0.2:4001', 'open')),
   peers: [peer(peerA, 'alpha'), peer(peerB, 'beta')],
   raft: [raft(peerA, 'alpha', 'leader'), raft(peerB, 'beta', 'follower')],
   alerts: [],
@@ -46,8 +61,11 @@ describe('doctor', () => {
   it('says that all is well, for each check', () => {
     const findings = diagnose(healthy)
     assert.deepEqual(
-      findings.map(({ check, ok }) => [check, ok]),
-      ['ports', 'secret', 'versions', 'clocks', 'quorum', 'ipfs', 'disk', 'pins'].map((check) => [check, true])
+      findings.map(({ check, ok, unknown }) => [check, ok && !unknown]),
+      ['ports', 'secret', 'members', 'versions', 'clocks', 'quorum', 'ipfs', 'disk', 'pins'].map((check) => [
+        check,
+        true
+      ])
     )
     assert.match(findings.find(({ check }) => check === 'quorum')!.message, /alpha leads.*none may fail: add servers/)
   })
@@ -61,6 +79,39 @@ describe('doctor', () => {
         { closedPorts: [{ name: 'beta', address: '10.0.0.2:9096', reason: 'refused' }] },
         /beta cannot be reached at 10\.0\.0\.2:9096: refused/,
         /firewall/
+      ],
+      [
+        'ports',
+        seen(port('cluster', '10.0.0.2:9096', 'closed')),
+        /alpha cannot reach the cluster port of beta at 10\.0\.0\.2:9096: connection refused/,
+        /open TCP port 9096/
+      ],
+      ['ipfs', seen(port('ipfs', '[fd00::2]:4001', 'closed')), /IPFS port of beta at \[fd00::2\]:4001/, /port 4001/],
+      ['ipfs', seen(port('ipfs', '10.0.0.2:4001', 'unconnected')), /is open, but/, /swarm key/],
+      [
+        'wan',
+        seen(port('wan', '10.0.0.2:9196', 'closed')),
+        /wide-area port of beta at 10\.0\.0\.2:9196/,
+        /-advertise-wan/
+      ],
+      [
+        'wan',
+        { agent: { ...healthy.agent, joinErrors: [{ address: '10.0.0.9', error: 'refused', wan: true }] } },
+        /alpha cannot join 10\.0\.0\.9: refused/,
+        /9196/
+      ],
+      [
+        'members',
+        { members: [gossiped(peerA, 'alpha')] },
+        /beta is a member and answers, but gossip does not know it/,
+        /join/
+      ],
+      ['members', { peers: [a] }, /gossip knows beta at 10\.0\.0\.2:9096 as alive, but it is not a member/, /info/],
+      [
+        'pins',
+        { checks: [node(peerB, 'beta', { stalledPins: [{ cid: 'Qm1', idleMs: 20_000 }] })] },
+        /beta has received no block of Qm1 for 20 s/,
+        /status Qm1/
       ],
       ['secret', { peers: [a, { ...b, error: 'no answer' }] }, /does not answer/, /cluster\.secret/],
       ['versions', { peers: [a, { ...b, version: '2.0.0' }] }, /1\.0\.0 \(alpha\), 2\.0\.0 \(beta\)/, /upgrade/],
@@ -103,17 +154,41 @@ describe('doctor', () => {
       diagnose(facts)
         .filter(({ ok }) => !ok)
         .map(({ check, message }) => `${check}: ${message}`)
-    assert.deepEqual(problems({ ...down, members: [member('left')] }), [])
+    assert.deepEqual(problems({ ...down, members: [gossiped(peerA, 'alpha'), member('left')] }), [])
     assert.deepEqual(
       problems({
-        ...{ ...down, members: [member('failed')] },
+        ...{ ...down, members: [gossiped(peerA, 'alpha'), member('failed')] },
         closedPorts: [{ name: 'beta', address: '10.0.0.2:9096', reason: 'refused' }]
       }),
       ['ports: beta cannot be reached at 10.0.0.2:9096: refused']
     )
-    assert.deepEqual(problems({ ...down, members: [member('alive')] }), [
+    assert.deepEqual(problems({ ...down, members: [gossiped(peerA, 'alpha'), member('alive')] }), [
       'secret: beta does not answer the other peers'
     ])
+  })
+
+  it('accepts a client that only dials out, as long as it answers', () => {
+    const ports = [port('cluster', '192.168.1.2:9096', 'dial-out'), port('ipfs', '192.168.1.2:4001', 'dial-out')]
+    const withClient = (state: NodeCheck['state']) =>
+      diagnose({ ...healthy, checks: [node(peerA, 'alpha', { ports }), node(peerB, 'beta', { state })] })
+    assert.ok(withClient('checked').every(({ ok }) => ok))
+    assert.match(withClient('checked')[0]!.message, /Clients that only dial out: beta/)
+    assert.match(withClient('silent')[0]!.message, /cannot reach the cluster port of beta/)
+  })
+
+  it('calls unknown what it could not check', () => {
+    const [a, b] = healthy.peers as [Facts['peers'][number], Facts['peers'][number]]
+    const findings = diagnose({
+      ...healthy,
+      peers: [a, { ...b, error: 'no answer' }],
+      failures: { alerts: 'not ready' }
+    })
+    const unknown = Object.fromEntries(
+      findings.filter(({ unknown }) => unknown).map(({ check, message }) => [check, message])
+    )
+    assert.deepEqual(Object.keys(unknown), ['members', 'versions', 'ipfs', 'disk', 'pins'])
+    assert.equal(unknown.disk, 'no problem found, but nothing is known of beta')
+    assert.equal(unknown.pins, 'not checked: not ready')
   })
 
   it('says how to start a peer that does not answer', async () => {

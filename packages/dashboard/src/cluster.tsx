@@ -85,7 +85,7 @@ export function Cluster() {
                     Remove
                   </button>
                 </div>
-                {member.draining && own !== undefined && (
+                {member.draining && own?.error === '' && (
                   <p class="wide">
                     Its pins move to other peers. It still has {formatCount(groupCopies(own.copies).pinned)} copies.
                   </p>

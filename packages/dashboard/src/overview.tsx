@@ -211,7 +211,7 @@ function Peers({ members, leader, stats }: PeersProps) {
                 <td>
                   <MemberState member={member} error={own?.error ?? ''} />
                 </td>
-                <td class="disk">{own?.disk === undefined ? '–' : <Disk {...own.disk} />}</td>
+                <td class="disk">{own?.disk === undefined || isTroubled(member) ? '–' : <Disk {...own.disk} />}</td>
                 <td class="number" data-label="Copies">
                   {own === undefined || own.error !== '' ? '–' : formatCount(groupCopies(own.copies).pinned)}
                 </td>
@@ -311,6 +311,8 @@ function Datacenters() {
 
 function Charts() {
   const timesMs = samples.value.map(({ timeMs }) => timeMs)
+  const peers = overview.value.stats?.peers ?? []
+  const measured = peers.filter(({ disk }) => disk !== undefined).length
   return (
     <div class="charts">
       <Chart
@@ -326,7 +328,7 @@ function Charts() {
         format={(value) => `${formatShort(value)} ms`}
       />
       <Chart
-        title="Disk in use"
+        title={measured < peers.length ? `Disk in use on ${measured} of ${peers.length} peers` : 'Disk in use'}
         timesMs={timesMs}
         values={samples.value.map(({ usedBytes }) => usedBytes)}
         format={formatBytes}

@@ -1,7 +1,7 @@
 /** Adds dropped and chosen files, one pin for each file or folder, and shows the progress. */
 
 import { signal } from '@preact/signals'
-import type { AddSource } from '@quorate/client'
+import { type AddSource, describeShortfall } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { contentUrl, uploadClient } from './api.ts'
 import { copyText, messageOf, tellError } from './dialog.tsx'
@@ -17,6 +17,8 @@ interface Upload {
   readonly sentBytes: number
   readonly cid: string
   readonly error: string
+  /** Set if the content has fewer copies than it should. */
+  readonly warning?: string
   readonly controller: AbortController
 }
 
@@ -43,8 +45,10 @@ async function send(id: number, name: string, sources: readonly AddSource[], sig
     const client = uploadClient((sentBytes) => change(id, { sentBytes }))
     // The answer comes at once at the end, with a status that tells about errors.
     let cid = ''
-    for await (const entry of client.add(sources, { name, cidVersion: 1, streamChannels: false }, { signal }))
+    for await (const entry of client.add(sources, { name, cidVersion: 1, streamChannels: false }, { signal })) {
       cid = entry.cid ?? cid
+      if (entry.shortfall !== undefined) change(id, { warning: describeShortfall(entry.shortfall) })
+    }
     change(id, { cid })
   } catch (error) {
     if (!signal.aborted) change(id, { error: messageOf(error) })
@@ -163,7 +167,7 @@ export function Uploads() {
   )
 }
 
-function UploadLine({ id, name, bytes, sentBytes, cid, error, controller }: Upload) {
+function UploadLine({ id, name, bytes, sentBytes, cid, error, warning, controller }: Upload) {
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
@@ -181,7 +185,7 @@ function UploadLine({ id, name, bytes, sentBytes, cid, error, controller }: Uplo
   if (cid !== '')
     return (
       <li>
-        <Mark tone="good" />
+        <Mark tone={warning === undefined ? 'good' : 'warning'} />
         <div>
           <p class="name">
             <a href={linkTo({ page: 'pins', cid })}>{name}</a>
@@ -189,6 +193,7 @@ function UploadLine({ id, name, bytes, sentBytes, cid, error, controller }: Uplo
           <p class="quiet">
             <code>{shortCid(cid)}</code>
           </p>
+          {warning !== undefined && <p class="failure">{warning}</p>}
         </div>
         <button type="button" onClick={() => void copyText(contentUrl(cid), 'Link')}>
           Copy link

@@ -32,6 +32,7 @@ import type {
   LogLine,
   LogQuery,
   MultiaddrString,
+  NodeCheck,
   PeerIdString,
   PeerInfo,
   PeerMetric,
@@ -497,6 +498,8 @@ export interface Datacenters {
   reachability(options?: AbortOptions): Promise<readonly ServerReach[]>
   /** Joins this datacenter with those of the servers at these addresses. @throws {ApiError} on a client */
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
+  /** Why the addresses of `retry_join` do not answer, while no other datacenter is known. Missing on a client. */
+  joinErrors?(): JoinOutcome['errors']
   /** Sets what answers the requests of other datacenters to one API. Before that, this one refuses them. */
   answerWith(api: DatacenterApi, answer: AnswerRequest): void
 }
@@ -585,6 +588,8 @@ export interface ClusterHealth {
   /** Traffic of this peer in the cluster network. */
   bandwidth(): BandwidthByProtocol
   graph(options?: AbortOptions): Promise<ConnectGraph>
+  /** Which ports of the others each node reaches, and its stalled pins. @param options - `local`: ask no other node */
+  checks?: ((options: { readonly local: boolean }, call?: AbortOptions) => Promise<readonly NodeCheck[]>) | undefined
 }
 
 /** What the HTTP API calls (`pins/cluster-peer.ts`). */

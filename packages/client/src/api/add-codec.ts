@@ -20,7 +20,7 @@ import {
   readString,
   readStrings
 } from './json.ts'
-import type { AddedOutput, GlobalRepoGc, RepoGc, RepoGcKey } from './types.ts'
+import type { AddedOutput, GlobalRepoGc, RepoGc, RepoGcKey, Shortfall } from './types.ts'
 
 export const addedOutputCodec: Codec<AddedOutput> = {
   encode: (output) => ({
@@ -28,7 +28,8 @@ export const addedOutputCodec: Codec<AddedOutput> = {
     cid: output.cid ?? null,
     bytes: output.bytes === 0 ? undefined : output.bytes,
     size: output.size === 0 ? undefined : output.size,
-    allocations: output.allocations.length === 0 ? undefined : output.allocations
+    allocations: output.allocations.length === 0 ? undefined : output.allocations,
+    ...(output.shortfall && { shortfall: { ...output.shortfall } })
   }),
   decode: (value) => {
     const at = 'added'
@@ -38,10 +39,25 @@ export const addedOutputCodec: Codec<AddedOutput> = {
       cid: readOptional(json, 'cid', at, parseCid),
       bytes: readInteger(json, 'bytes', at),
       size: readInteger(json, 'size', at),
-      allocations: readStrings(json, 'allocations', at, parsePeerId)
+      allocations: readStrings(json, 'allocations', at, parsePeerId),
+      ...(json.shortfall !== undefined && { shortfall: decodeShortfall(json.shortfall) })
     }
   }
 }
+
+function decodeShortfall(value: unknown): Shortfall {
+  const at = 'added.shortfall'
+  const json = readObject(value, at)
+  return {
+    copies: readInteger(json, 'copies', at),
+    wanted: readInteger(json, 'wanted', at),
+    causes: readStrings(json, 'causes', at, (cause) => cause)
+  }
+}
+
+/** Says how many copies added content has, and why the others are missing. */
+export const describeShortfall = ({ copies, wanted, causes }: Shortfall): string =>
+  `${copies} of ${wanted} copies ${copies === 1 ? 'is' : 'are'} confirmed: ${causes.join('; ')}`
 
 /** The answer with `stream-channels=false` is one array, or null if nothing was added. */
 export const addedOutputsCodec: Codec<readonly AddedOutput[]> = {

@@ -79,6 +79,8 @@ export interface AgentInfo {
   readonly bootstrapMode: string
   /** What the node waits for, or why it cannot form a cluster. Empty if it belongs to a cluster. */
   readonly waitingFor: string
+  /** Why the addresses of `retry_join` do not answer, while this node has found no other node, or with `wan` no other datacenter. */
+  readonly joinErrors?: readonly { readonly address: string; readonly error: string; readonly wan: boolean }[]
   /** The number of members by status, including this node. */
   readonly members: number
   readonly failed: number
@@ -161,6 +163,7 @@ export const agentInfoCodec: Codec<AgentInfo> = {
     cluster_id: omitEmpty(info.clusterId),
     bootstrap_mode: info.bootstrapMode,
     waiting_for: omitEmpty(info.waitingFor),
+    ...(info.joinErrors && { join_errors: info.joinErrors }),
     members: info.members,
     failed: info.failed,
     left: info.left
@@ -176,6 +179,16 @@ export const agentInfoCodec: Codec<AgentInfo> = {
       clusterId: readString(json, 'cluster_id', at),
       bootstrapMode: readString(json, 'bootstrap_mode', at),
       waitingFor: readString(json, 'waiting_for', at),
+      ...(json.join_errors !== undefined && {
+        joinErrors: readList(json, 'join_errors', at, (item) => {
+          const failure = readObject(item, `${at}.join_errors`)
+          return {
+            address: readString(failure, 'address', at),
+            error: readString(failure, 'error', at),
+            wan: readBoolean(failure, 'wan', at)
+          }
+        })
+      }),
       members: readInteger(json, 'members', at),
       failed: readInteger(json, 'failed', at),
       left: readInteger(json, 'left', at)

@@ -37,6 +37,7 @@ import {
   type ServerReach,
   serverReachCodec
 } from './agent-codec.ts'
+import { type NodeCheck, nodeCheckCodec } from './check-codec.ts'
 import { parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
 import { type ClusterEvent, clusterEventCodec, type EventType, eventTypes } from './event-codec.ts'
@@ -459,6 +460,8 @@ export interface Routes {
   readonly datacenters: Route<None, None, undefined, StreamAnswer<DatacenterInfo>>
   /** Whether this server reaches the servers of all datacenters. Not part of IPFS Cluster's API. */
   readonly healthReachability: Route<None, None, undefined, StreamAnswer<ServerReach>>
+  /** Which ports of the other nodes each node reaches, and its stalled pins. Not part of IPFS Cluster's API. */
+  readonly healthChecks: Route<None, LocalQuery, undefined, StreamAnswer<NodeCheck>>
   /** What happens in the cluster, from now on or after a log index. Not part of IPFS Cluster's API. */
   readonly events: Route<None, EventsQuery, undefined, EventsAnswer<ClusterEvent>>
   readonly add: Route<None, AddOptions, undefined, AddAnswer>
@@ -606,6 +609,14 @@ export const routes: Routes = {
     method: 'GET',
     path: '/health/reachability',
     answer: streamOf(serverReachCodec)
+  },
+  healthChecks: {
+    ...plain,
+    role: 'read',
+    method: 'GET',
+    path: '/health/checks',
+    query: localQuery,
+    answer: streamOf(nodeCheckCodec)
   },
   events: {
     ...plain,

@@ -193,6 +193,18 @@ export interface AddedOutput {
   readonly bytes: number
   readonly size: number
   readonly allocations: readonly PeerIdString[]
+  /** Only on the root, if the upload has ended with fewer copies than it should have. The peers go on trying. */
+  readonly shortfall?: Shortfall
+}
+
+/** The copies that added content lacks. */
+export interface Shortfall {
+  /** The copies that are confirmed to be on disk. */
+  readonly copies: number
+  /** The number of peers that should hold a copy. */
+  readonly wanted: number
+  /** One sentence for each peer that has no copy; for a few of them if there are many. */
+  readonly causes: readonly string[]
 }
 
 /** The options of `/add`, including those of the pin. */

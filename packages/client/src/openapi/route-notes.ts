@@ -93,6 +93,11 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     meaning: 'Whether this server reaches the servers of all datacenters. It asks each of them.',
     parameters: none
   },
+  healthChecks: {
+    meaning:
+      'Lets the nodes open new connections to each other, and returns which ports each of them reaches, and which of its pins get no blocks. Takes up to 16 s.',
+    parameters: ['local']
+  },
   leave: { meaning: 'Lets this node leave permanently, and stops it.', parameters: none },
   forceLeave: { meaning: 'Removes a failed node permanently.', parameters: ['prune'] },
   invite: {

@@ -1,11 +1,17 @@
 /** `add`: uploads files and directories, and pins their root. */
 
-import { type AddedOutput, type AddOptions, addedOutputCodec, addedOutputsCodec } from '@quorate/client'
+import {
+  type AddedOutput,
+  type AddOptions,
+  addedOutputCodec,
+  addedOutputsCodec,
+  describeShortfall
+} from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
-import { layoutAdded } from '../layout.ts'
+import { layoutAdded, printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
 import { measureSources, openSources } from '../sources.ts'
@@ -110,6 +116,10 @@ export const add: Command = {
       root = await printOutputs(args, context, outputs, bar)
     } finally {
       bar?.clear()
+    }
+    if (root?.shortfall !== undefined) {
+      const advice = 'The content stays pinned, and the peers go on trying. See quorate-ctl doctor'
+      await context.warn(`${printable(describeShortfall(root.shortfall))}. ${advice}`)
     }
     if (waits && root?.cid !== undefined) {
       const { pin } = await context.client.allocation(root.cid, { signal: context.signal })

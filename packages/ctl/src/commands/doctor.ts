@@ -1,91 +1,76 @@
 /** `doctor`: checks the cluster as one peer sees it, and prints for each problem what to do. Not a command of `ipfs-cluster-ctl`. */
 
-import { once } from 'node:events'
-import { connect } from 'node:net'
-import {
-  type AgentInfo,
-  type Alert,
-  type GroupMember,
-  type PeerInfo,
-  type PeerMetric,
-  type RaftPeer,
-  TransportError
-} from '@quorate/client'
+import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
-import type { Context } from '../context.ts'
-import { errorMessage, exitCodes, QuietExit } from '../io.ts'
+import { type Facts, gather, nameOf } from '../doctor/facts.ts'
+import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
+import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
+import { exitCodes, QuietExit } from '../io.ts'
 import { layoutBytes, printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
 
 /** Expiring pins, certificates and tokens need clocks that agree. An answer may take a part of this time. */
 const MAX_CLOCK_DIFFERENCE_MS = 5_000
-const DIAL_TIMEOUT_MS = 3_000
 const LOW_SPACE = 0.1
+/** A pin that gets no block for this time counts as stuck, although its attempt has not timed out yet. */
+const STUCK_MS = 15_000
 
-export interface Finding {
-  readonly check: string
-  readonly ok: boolean
-  readonly message: string
-  /** What to do next. Empty if all is well. */
-  readonly advice: string
-}
-
-/** What the peer and the ports say. */
-export interface Facts {
-  readonly agent: AgentInfo
-  readonly members: readonly GroupMember[]
-  readonly peers: readonly PeerInfo[]
-  readonly raft: readonly { readonly peer: RaftPeer; readonly arrivedAtMs: number }[]
-  readonly alerts: readonly Alert[]
-  readonly free: readonly PeerMetric[]
-  readonly used: readonly PeerMetric[]
-  /** Addresses of the cluster network that cannot be reached from here, with the reason. */
-  readonly closedPorts: readonly { readonly name: string; readonly address: string; readonly reason: string }[]
-}
-
-const fine = (check: string, message: string): Finding => ({ check, ok: true, message, advice: '' })
-const problem = (check: string, message: string, advice: string): Finding => ({ check, ok: false, message, advice })
-
-/** At least one finding for each check. */
+/** At least one finding for each check that applies. A check is `ok` only if all that it needs was observed. */
 export function diagnose(facts: Facts): readonly Finding[] {
-  const checks: [string, (facts: Facts) => Finding[], string][] = [
-    ['ports', ports, 'the cluster network of each peer can be reached from here'],
-    ['secret', secret, 'all known nodes are connected, so they have the same secret'],
-    ['versions', versions, `all peers have version ${facts.peers.find(({ error }) => error === '')?.version}`],
-    ['clocks', clocks, 'the clocks of the servers agree'],
-    ['quorum', quorum, quorumText(facts)],
-    ['ipfs', ipfs, 'the IPFS node of each peer answers'],
-    ['disk', disk, 'no disk is almost full'],
-    ['pins', pins, 'no pin fails or lacks copies']
-  ]
-  return checks.flatMap(([name, check, message]) => {
+  const { agent, peers, failures = {} } = facts
+  const noCluster = agent.clusterId === '' ? 'this node belongs to no cluster' : undefined
+  const noPeers = noCluster ?? failures.peers
+  const silent = peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id))
+  const silentServers = facts.raft.filter(({ peer }) => peer.error !== '').map(({ peer }) => nameOf(facts, peer.id))
+  const unmeasured = peers
+    .filter(({ id, error }) => error !== '' || !facts.free.some(({ peer }) => peer === id))
+    .map(({ id }) => nameOf(facts, id))
+  /** @param failure - why the check cannot be made. @param missing - the names of the nodes that it leaves out */
+  const judge = (
+    name: string,
+    check: (facts: Facts) => Finding[],
+    allIsWell: string,
+    failure: string | undefined,
+    missing: readonly string[] = []
+  ): Finding[] => {
     const found = check(facts)
-    return found.length > 0 ? found : [fine(name, message)]
-  })
+    if (found.length > 0) return found
+    if (failure !== undefined) return [unknown(name, `not checked: ${failure}`)]
+    if (missing.length > 0) return [unknown(name, `no problem found, but nothing is known of ${listNames(missing)}`)]
+    return [fine(name, allIsWell)]
+  }
+  const ifListed = (check: (facts: Facts) => Finding[]) => (noPeers === undefined ? check : () => [])
+  const version = peers.find(({ error }) => error === '')?.version
+  return [
+    ...clusterPorts(facts),
+    ...wideAreaPorts(facts),
+    ...judge('secret', secret, 'all known nodes are connected, so they have the same secret', noPeers, silent),
+    ...judge(
+      'members',
+      ifListed(members),
+      `gossip and consensus agree on the members (${peers.length})`,
+      noPeers,
+      silent
+    ),
+    ...judge('versions', versions, `all peers have version ${version}`, noPeers, silent),
+    ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, silentServers),
+    ...judge('quorum', quorum, quorumText(facts), undefined),
+    ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
+    ...judge('disk', disk, 'no disk is almost full', noCluster ?? failures.disks, unmeasured),
+    ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, silent)
+  ]
 }
-
-/** The list of peers has no names of those that do not answer. */
-const nameOf = ({ peers, members }: Facts, id: string): string =>
-  members.find((member) => member.id === id)?.name || peers.find((peer) => peer.id === id)?.peername || id
-
-const ports = ({ closedPorts }: Facts): Finding[] =>
-  closedPorts.map(({ name, address, reason }) =>
-    problem(
-      'ports',
-      `${name} cannot be reached at ${address}: ${reason}`,
-      `start the peer, or open its port in the firewall. If the address is wrong, set cluster.announce_multiaddress on ${name}`
-    )
-  )
 
 function secret(facts: Facts): Finding[] {
   const { peers, members, closedPorts } = facts
   const names = new Set([
     ...peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id)),
-    ...members.filter(({ status }) => status === 'failed').map(({ name }) => name)
+    ...members.filter(({ status }) => status === 'failed' && peers.length === 0).map(({ name }) => name)
   ])
   // A closed port has its own finding, and explains why the peer does not answer. So does a stop.
   const explained = new Set([
     ...closedPorts.map(({ name }) => name),
+    ...unreachablePeers(facts).map((id) => nameOf(facts, id)),
     ...members.filter(({ status }) => status === 'left').map(({ name }) => name)
   ])
   return [...names]
@@ -133,7 +118,8 @@ function quorumText({ raft }: Facts): string {
   return `${name} leads; of the servers, ${more}`
 }
 
-function quorum({ agent, raft, alerts }: Facts): Finding[] {
+function quorum(facts: Facts): Finding[] {
+  const { agent, raft, alerts, failures } = facts
   if (agent.clusterId === '')
     return [
       problem(
@@ -142,34 +128,31 @@ function quorum({ agent, raft, alerts }: Facts): Finding[] {
         'see quorate-ctl info, or join one: quorate-ctl join <address>'
       )
     ]
+  if (failures?.raft !== undefined)
+    return [
+      problem(
+        'quorum',
+        `no server tells its state: ${failures.raft}`,
+        'start the servers, and let this node reach them'
+      )
+    ]
   const { leader, servers, tolerance } = judgeHealth(raft.map(({ peer }) => peer))
   const sick = servers.filter((server) => server.voice === 'voter' && server.problem !== '')
-  const list = sick.map(({ name, id, problem: reason }) => `${name || id}: ${reason}`).join('; ')
+  const list = sick.map(({ name, id, problem: reason }) => `${name || nameOf(facts, id)}: ${reason}`).join('; ')
   const alert = alerts.find(({ name }) => name === 'leader')?.value
   if (leader === '' || tolerance < 0)
     return [
       problem(
         'quorum',
         `${alert ?? 'there is no majority, so writes wait.'} ${list}`,
-        'start the missing servers. If they are lost for good: quorate-service recover on the remaining one'
+        'start the missing servers, and let them reach each other. If they are lost for good: quorate-service recover on the remaining one'
       )
     ]
   if (sick.length === 0) return []
   return [
-    problem('quorum', `a server does not take part. ${list}`, 'start it, or remove it: quorate-ctl peers rm <peer ID>')
+    problem('quorum', `a server does not take part. ${list}`, 'start it, or remove it: quorate-ctl peers rm <name>')
   ]
 }
-
-const ipfs = (facts: Facts): Finding[] =>
-  facts.peers
-    .filter(({ error, ipfs: node }) => error === '' && node.error !== '')
-    .map(({ peername, ipfs: node }) =>
-      problem(
-        'ipfs',
-        `the IPFS node of ${peername} does not answer: ${node.error}`,
-        'start the Kubo daemon there, or correct ipfs_connector.ipfshttp.node_multiaddress'
-      )
-    )
 
 function disk(facts: Facts): Finding[] {
   return facts.free.flatMap(({ peer, weight: free }) => {
@@ -193,58 +176,31 @@ const pinAdvice: Readonly<Record<string, string>> = {
     'Then run quorate-service state cleanup there, and start it again'
 }
 
-const pins = (facts: Facts): Finding[] =>
-  facts.alerts.flatMap(({ peer, name, value }) => {
+function pins(facts: Facts): Finding[] {
+  const alerts = facts.alerts.flatMap(({ peer, name, value }) => {
     const advice = pinAdvice[name]
     return advice === undefined ? [] : [problem('pins', `${nameOf(facts, peer)}: ${value}`, advice)]
   })
-
-async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = []
-  for await (const item of items) found.push(item)
-  return found
+  const stuck = (facts.checks ?? []).flatMap(({ name, stalledPins }) => {
+    const [first, ...others] = stalledPins.filter(({ idleMs }) => idleMs >= STUCK_MS)
+    if (first === undefined) return []
+    const more =
+      others.length > 0 ? `, and ${others.length} more ${others.length === 1 ? 'pin is' : 'pins are'} stuck` : ''
+    return [
+      problem(
+        'pins',
+        `${name} has received no block of ${first.cid} for ${Math.round(first.idleMs / 1000)} s${more}`,
+        `see which peers have it: quorate-ctl status ${first.cid}. If none has, add the content again, or remove the pin`
+      )
+    ]
+  })
+  return [...alerts, ...stuck]
 }
 
-async function gather({ client, signal }: Context): Promise<Facts> {
-  const agent = await client.agent({ signal })
-  const [members, peers, raft, alerts, free, used] = await Promise.all([
-    collect(client.members({ signal })),
-    collect(client.peers({ signal })),
-    collect(withArrival(client.peersRaft({ signal }))),
-    client.healthAlerts({ signal }),
-    client.metrics('freespace', { signal }),
-    client.metrics('reposize', { signal })
-  ])
-  const closed = await Promise.all(
-    members.filter(({ status }) => status !== 'left').map((member) => dial(member, signal))
-  )
-  return { agent, members, peers, raft, alerts, free, used, closedPorts: closed.flat() }
+function layoutFinding({ check, ok, unknown: isUnknown, message, advice }: Finding): string {
+  const line = `${isUnknown ? 'unknown' : ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}`
+  return advice === '' ? line : `${line}\n${' '.repeat(17)}→ ${printable(advice)}`
 }
-
-async function* withArrival(peers: AsyncIterable<RaftPeer>): AsyncGenerator<Facts['raft'][number]> {
-  for await (const peer of peers) yield { peer, arrivedAtMs: Date.now() }
-}
-
-/** @returns nothing if the port is open, or if the node announces no address */
-async function dial({ name, address }: GroupMember, signal: AbortSignal): Promise<Facts['closedPorts']> {
-  const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
-  if (host === undefined) return []
-  const socket = connect({ host, port: Number(port) })
-  try {
-    await once(socket, 'connect', { signal: AbortSignal.any([signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)]) })
-    return []
-  } catch (error) {
-    signal.throwIfAborted()
-    const reason =
-      (error as Error).name === 'AbortError' ? `no answer in ${DIAL_TIMEOUT_MS / 1000} s` : errorMessage(error)
-    return [{ name, address, reason }]
-  } finally {
-    socket.destroy()
-  }
-}
-
-const layoutFinding = ({ check, ok, message, advice }: Finding): string =>
-  `${ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}${advice === '' ? '' : `\n${' '.repeat(17)}→ ${advice}`}`
 
 export const doctor: Command = {
   options: {},

@@ -1,8 +1,8 @@
 /** `peers drain`: moves the pins of a member to other members, before its removal or maintenance. Not a command of `ipfs-cluster-ctl`. */
 
-import { type DrainProgress, drainProgressCodec, parsePeerId } from '@quorate/client'
-import { parseOption } from '../arguments.ts'
+import { type DrainProgress, drainProgressCodec } from '@quorate/client'
 import type { Command } from '../command-table.ts'
+import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
 
 const layoutDrain = ({ allocated, kept, stuck }: DrainProgress): string =>
@@ -10,9 +10,9 @@ const layoutDrain = ({ allocated, kept, stuck }: DrainProgress): string =>
 
 export const peersDrain: Command = {
   options: { cancel: { type: 'boolean', describe: 'End the draining, so that the member can hold pins again' } },
-  operands: { usage: '<peer ID>', min: 1, max: 1 },
+  operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
-    const peer = parseOption('peer ID', args.operands[0] ?? '', parsePeerId)
+    const peer = await findPeer(context, args.operands[0] ?? '')
     const { client, signal } = context
     if (args.flag('cancel')) {
       await client.peerUndrain(peer, { signal })

@@ -55,7 +55,7 @@ export function layoutHealth({ leader, servers, tolerance }: GroupHealth): strin
   const areAllUp = servers.every(({ role }) => role !== '')
   const advice =
     tolerance < 0
-      ? `Writes have stopped: ${areAllUp ? 'the servers are choosing a leader' : 'start the servers that are down'}`
+      ? `Writes have stopped: ${areAllUp ? 'the servers are choosing a leader' : 'start the servers that are down. If they run, this peer cannot reach them, and they may go on without it'}`
       : tolerance === 0
         ? 'No server may fail now'
         : `${tolerance} more ${tolerance === 1 ? 'server' : 'servers'} may fail`

@@ -12,6 +12,7 @@ import { namesOf } from '../consensus/member-names.ts'
 import type { Membership } from '../consensus/membership.ts'
 import { ClientSessionExpiredError, type RaftConsensus } from '../consensus/raft-consensus.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/local-pins.ts'
 import type { ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -93,10 +94,13 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
     await raft.readBarrier({ signal })
     if (namesOf(raft.status().config, peer).length > 0) {
       const advice = 'Remove it first: quorate-ctl peers rm'
-      throw new ApiError('bad-request', `${peer} is a server of this cluster, and cannot be a client too. ${advice}`)
+      throw new ApiError(
+        'bad-request',
+        `${nameOfPeer(peer)} is a server of this cluster, and cannot be a client too. ${advice}`
+      )
     }
     if (returns && records.get(peer)?.session === undefined) {
-      const message = `${peer} was removed from the cluster: start it with --bootstrap to join again`
+      const message = `${nameOfPeer(peer)} was removed from the cluster: start it with --bootstrap to join again`
       throw new ApiError('bad-request', message)
     }
     const holdsPins = request.holdsPins ? {} : { holdsPins: false as const }

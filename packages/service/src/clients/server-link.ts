@@ -12,6 +12,7 @@ import {
   type PeerIdString
 } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
+import { nameOfPeer } from '../peer-names.ts'
 import type { AbortOptions, Logger } from '../ports.ts'
 
 /** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
@@ -100,7 +101,7 @@ export class ServerLink {
   leave(server: PeerIdString, reason: unknown): void {
     if (this.#order[0] !== server) return
     this.#order = [...this.#order.slice(1), server]
-    this.#change(`server ${server} has failed: ${errorMessage(reason)}`)
+    this.#change(`server ${nameOfPeer(server)} has failed: ${errorMessage(reason)}`)
     if (this.#silent.has(server)) return
     this.#silent.add(server)
     this.#parts.logger.info(

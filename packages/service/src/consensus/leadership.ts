@@ -15,6 +15,7 @@ import {
 } from '@quorate/client/api'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
 import { errorMessage } from '@quorate/wire'
+import { nameOfPeer } from '../peer-names.ts'
 import type { AbortOptions, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
@@ -161,19 +162,22 @@ const whyNot: Readonly<Record<Exclude<RaftVoice, 'voter'>, string>> = {
 }
 
 const refused = (to: PeerIdString, why: string): ApiError =>
-  new ApiError('transfer-refused', `cannot hand leadership to ${to}: ${why}`)
+  new ApiError('transfer-refused', `cannot hand leadership to ${nameOfPeer(to)}: ${why}`)
 
 /** Checks the result of a transfer. @returns the leader. @throws {ApiError} when it is not the peer that should lead */
 function confirmed(leader: PeerIdString | undefined, to: PeerIdString | undefined): PeerIdString {
   if (leader !== undefined && (to === undefined || leader === to)) return leader
-  const who = leader === undefined ? 'there is no leader at the moment' : `${leader} leads now`
-  throw new ApiError('transfer-failed', `leadership was not handed to ${to ?? 'another peer'}: ${who}`)
+  const who = leader === undefined ? 'there is no leader at the moment' : `${nameOfPeer(leader)} leads now`
+  throw new ApiError(
+    'transfer-failed',
+    `leadership was not handed to ${to === undefined ? 'another peer' : nameOfPeer(to)}: ${who}`
+  )
 }
 
 /** The API error for a failed transfer. Other errors are returned unchanged, and `withLeader` decides whether to retry. */
 function translate(error: unknown, to: PeerIdString | undefined): unknown {
   const { name, reason, message } = error as Error & { reason?: unknown }
-  const whom = to ?? 'another peer'
+  const whom = to === undefined ? 'another peer' : nameOfPeer(to)
   if (name === 'OutcomeUnknownError') {
     return new ApiError('transfer-failed', `it is not known whether ${whom} leads: ${message}`, { cause: error })
   }

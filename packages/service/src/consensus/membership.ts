@@ -15,6 +15,7 @@ import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } fro
 import { IdentityInUseError } from '../errors.ts'
 import type { Grants } from '../members/grants.ts'
 import type { Sessions } from '../network/sessions.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { AbortOptions, Logger } from '../ports.ts'
 import { retry } from '../retry.ts'
 import { encodeOperation, type OpResult, type PeerRecord } from '../state/ops.ts'
@@ -115,7 +116,7 @@ export class Membership {
       if (request.returns === true && names.length === 0) {
         throw new ApiError(
           'bad-request',
-          `${peer} was removed from cluster ${this.clusterId}: start it with --bootstrap to join again`
+          `${nameOfPeer(peer)} was removed from cluster ${this.clusterId}: start it with --bootstrap to join again`
         )
       }
       await this.propose({ peerId: peer, peername, addresses }, options)
@@ -156,7 +157,7 @@ export class Membership {
     if (this.isClient(peer)) {
       throw new ApiError(
         'bad-request',
-        `cannot add peer ${peer} as a server, because it runs as a client. Stop it, and start it without --client and with --bootstrap <address of a server>`
+        `cannot add peer ${nameOfPeer(peer)} as a server, because it runs as a client. Stop it, and start it without --client and with --bootstrap <address of a server>`
       )
     }
     const advice = 'The members are as before. To let a peer join, start it with --bootstrap <address of a member>'
@@ -165,12 +166,12 @@ export class Membership {
       const reason = error instanceof Error ? error.message : String(error)
       throw new ApiError(
         'peer-unreachable',
-        `cannot add peer ${peer}, because it does not answer: ${reason}. ${advice}`
+        `cannot add peer ${nameOfPeer(peer)}, because it does not answer: ${reason}. ${advice}`
       )
     })
     if (clusterId !== this.clusterId) {
       const reason = `it belongs to cluster ${clusterId}, and this is cluster ${this.clusterId}`
-      throw new ApiError('bad-request', `cannot add peer ${peer}, because ${reason}. ${advice}`)
+      throw new ApiError('bad-request', `cannot add peer ${nameOfPeer(peer)}, because ${reason}. ${advice}`)
     }
     await this.addLearner(peer, peer, options)
   }
@@ -224,8 +225,10 @@ export class Membership {
     if (answering >= needed) return
     throw new ApiError(
       'peer-needed',
-      `cannot remove ${peer}: ${answering} of the ${staying.length} other voters answer, and ${needed} are needed. ` +
-        `Start the missing ones or remove them first: ${peersOf(silent.map(({ id }) => id)).join(', ')}`
+      `cannot remove ${nameOfPeer(peer)}: ${answering} of the ${staying.length} other voters answer, and ${needed} are needed. ` +
+        `Start the missing ones or remove them first: ${peersOf(silent.map(({ id }) => id))
+          .map(nameOfPeer)
+          .join(', ')}`
     )
   }
 

@@ -1,8 +1,9 @@
 /**
- * Describes a quorum for errors and the log: how many voters are reachable, how many are needed, and which are missing. Pure.
+ * Describes a quorum for errors and the log: how many voters are reachable, how many are needed, and which are missing.
  */
 
 import type { ClusterConfig } from '@quorate/raft'
+import { nameOfPeer } from '../peer-names.ts'
 import { peersOf } from './member-names.ts'
 
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1
@@ -14,7 +15,7 @@ function describeSet(names: readonly string[], connected: ReadonlySet<string>, n
   const needed = majorityOf(voters.length)
   return (
     `${here} of ${voters.length} ${name} reachable, ${needed} needed.` +
-    (missing.length > 0 ? ` Missing: ${missing.join(', ')}.` : '')
+    (missing.length > 0 ? ` Missing: ${missing.map(nameOfPeer).join(', ')}.` : '')
   )
 }
 

@@ -11,6 +11,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import { asError } from '@quorate/wire'
 import { errorResponse } from '../endpoints/error-response.ts'
 import type { ClusterHost } from '../network/host.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { DatacenterRequest } from '../ports.ts'
 import { StreamSocket } from './stream-socket.ts'
 
@@ -89,7 +90,11 @@ export class PeerHttp {
       const outgoing = request({ agent: this.#agent, host: peer, method, path, headers, signal })
       let isConnected = false
       outgoing.on('error', (error) =>
-        reject(isConnected ? error : new NotSentError(`cannot connect to ${peer}: ${error.message}`, { cause: error }))
+        reject(
+          isConnected
+            ? error
+            : new NotSentError(`cannot connect to ${nameOfPeer(peer)}: ${error.message}`, { cause: error })
+        )
       )
       outgoing.on('response', resolve)
       outgoing.on('socket', () => {

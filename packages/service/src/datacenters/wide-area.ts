@@ -25,12 +25,14 @@ import { errorMessage } from '@quorate/wire'
 import type { ServiceConfig } from '../config/schema.ts'
 import { rememberSender } from '../endpoints/authenticate.ts'
 import { hostAndPort } from '../members/best-address.ts'
+import { JoinErrors } from '../members/join-errors.ts'
 import { keepJoined, keepMeeting } from '../members/keep-joined.ts'
 import { asGroupMembers, joinGroups, type Pool } from '../members/pool.ts'
 import { withPeerId } from '../network/address-book.ts'
 import { BandwidthMeter } from '../network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../network/host.ts'
 import { createReporter } from '../network/reporter.ts'
+import { knowNames } from '../peer-names.ts'
 import type { AbortOptions, AnswerRequest, DatacenterRequest, Datacenters, Logger } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
 import { otherDatacenter } from './pass-on.ts'
@@ -66,6 +68,8 @@ export class WideArea implements Datacenters {
   readonly #distances = new Map<string, { readonly ms: number | undefined; readonly atMs: number }>()
   /** The server of each datacenter that answered last. */
   readonly #preferred = new Map<string, PeerIdString>()
+  readonly #joinErrors: JoinErrors
+  readonly #forgetNames: () => void
   #reaching: Promise<readonly ServerReach[]> | undefined
   readonly #answers = new Map<'rest' | 'consul', AnswerRequest>()
 
@@ -75,6 +79,8 @@ export class WideArea implements Datacenters {
     this.#host = host
     this.#gossip = gossip
     this.#fence = fence
+    this.#joinErrors = new JoinErrors(init.config.cluster.wan.retryJoin)
+    this.#forgetNames = knowNames(() => this.members().filter(({ datacenter }) => datacenter !== this.local))
     this.#http = new PeerHttp(host.libp2p)
     this.#report = createReporter(init.logger('datacenters'), Number.POSITIVE_INFINITY)
   }
@@ -193,8 +199,13 @@ export class WideArea implements Datacenters {
     return asGroupMembers(this.#gossip.members())
   }
 
-  join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
-    return joinGroups(this.#gossip, addresses, { ...options, defaultPort: DEFAULT_PORT })
+  async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
+    const outcome = await joinGroups(this.#gossip, addresses, { ...options, defaultPort: DEFAULT_PORT })
+    return this.#joinErrors.note(addresses, outcome)
+  }
+
+  joinErrors(): JoinOutcome['errors'] {
+    return this.#knowsOthers() ? [] : this.#joinErrors.list()
   }
 
   async list({ signal }: AbortOptions = {}): Promise<readonly DatacenterInfo[]> {
@@ -288,6 +299,7 @@ export class WideArea implements Datacenters {
   }
 
   async close(): Promise<void> {
+    this.#forgetNames()
     await this.#http.stop()
     await this.#gossip.close()
     await this.#host.stop()

@@ -141,17 +141,20 @@ export class ClusterWatch {
         unpinsPerSecond: (now.unpins - before.unpins) / seconds,
         commitLatencyMs: averageCommitMs(raft, commitsBefore),
         copies,
-        peers: members.list().map(({ id, peername }): PeerStats => {
+        peers: members.list().map(({ id, peername, status }): PeerStats => {
           const counted = peerMap[id]
           const server = raftOf.get(id)
+          // Members that hold no pins are not asked.
+          const error = counted?.error ?? (status === 'alive' ? '' : 'the peer does not answer')
           return {
             id,
             peername,
-            error: counted?.error ?? '',
+            error,
             copies: counted?.copies ?? {},
             lagEntries:
               server === undefined || server.error !== '' ? undefined : Math.max(0, commitIndex - server.appliedIndex),
-            disk: disks.get(id)
+            // The last metric of a peer stays valid for some time after its failure.
+            disk: error === '' ? disks.get(id) : undefined
           }
         })
       }

@@ -9,6 +9,7 @@ import { namesOf } from '../consensus/member-names.ts'
 import type { JoinAnswer, Membership } from '../consensus/membership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import type { Sessions } from '../network/sessions.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import { MAX_DUPLICATES, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
@@ -33,7 +34,7 @@ export function checkApplicant(
 ): void {
   if (!isTrusted(peer)) {
     const reason = 'its cluster.trusted_peers does not name it'
-    throw new ApiError('bad-request', `Peer ${self} does not let ${peer} join: ${reason}`)
+    throw new ApiError('bad-request', `Peer ${nameOfPeer(self)} does not let ${peer} join: ${reason}`)
   }
   const { peername, datacenter: theirs = datacenter } = applicant
   if (theirs !== datacenter) throw new ApiError('bad-request', wrongDatacenter(peername, theirs, datacenter))

@@ -12,6 +12,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { NodeId, NodeStart, Raft } from '@quorate/raft'
 import { errorMessage } from '@quorate/wire'
 import { namesIn } from '../consensus/member-names.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { Logger } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
@@ -123,7 +124,7 @@ export class MembershipWatch {
   #tell(peer: PeerIdString, loss: MembershipLoss): void {
     if (this.#told || this.#stopping.signal.aborted) return
     this.#told = true
-    const how = `reported by peer ${peer} and confirmed by the leader`
+    const how = `reported by peer ${nameOfPeer(peer)} and confirmed by the leader`
     if (loss.type === 'removed') this.#components.logger.warn({ how }, 'this peer was removed from the cluster')
     else
       this.#components.logger.warn(

@@ -13,10 +13,12 @@ import { resolveJoinAddress } from '../config/join-address.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
+import { knowNames } from '../peer-names.ts'
 import type { AbortOptions, Logger } from '../ports.ts'
 import { hostAndPort, withBestAddressFirst } from './best-address.ts'
 import { Fence } from './fence.ts'
 import { type KnownServer, knownServer, serverTags } from './first-servers.ts'
+import { JoinErrors } from './join-errors.ts'
 
 /** Version of the gossip protocol, shown by `members`. */
 const PROTOCOL_VERSION = '1'
@@ -42,6 +44,8 @@ export class Pool {
   readonly gossip: Gossip
   readonly #init: PoolInit
   readonly #fence: Fence
+  readonly #joinErrors: JoinErrors
+  readonly #forgetNames: () => void
   #isFormer = false
   #hasLeft = false
   #waitingFor = ''
@@ -51,6 +55,8 @@ export class Pool {
     this.gossip = gossip
     this.#init = init
     this.#fence = fence
+    this.#joinErrors = new JoinErrors(init.config.cluster.retryJoin)
+    this.#forgetNames = knowNames(() => gossip.members().map(({ peerId, name }) => ({ id: peerId, name })))
   }
 
   static async open(init: PoolInit): Promise<Pool> {
@@ -140,8 +146,13 @@ export class Pool {
   }
 
   /** Joins the groups of the nodes at these addresses with this one. @param addresses - host names, IP addresses or multiaddresses */
-  join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
-    return joinGroups(this.gossip, addresses, options)
+  async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
+    return this.#joinErrors.note(addresses, await joinGroups(this.gossip, addresses, options))
+  }
+
+  /** Why the addresses of `retry_join` do not answer, while this node is alone. */
+  joinErrors(): JoinOutcome['errors'] {
+    return this.isAlone() ? this.#joinErrors.list() : []
   }
 
   /**
@@ -157,6 +168,7 @@ export class Pool {
 
   /** Without `leave` before, the others list this node as `failed`. */
   async close(): Promise<void> {
+    this.#forgetNames()
     await this.gossip.close()
   }
 

@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { IdentityInUseError, StartError } from '../errors.ts'
 import { dialFailure } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { Logger } from '../ports.ts'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
 import type { JoinAnswer } from './join.ts'
@@ -47,7 +48,7 @@ export async function rejoin(network: Network, init: RejoinInit): Promise<Rejoin
       const outcome = await askOne(network, peer, init).catch((error: unknown) => {
         signal.throwIfAborted()
         if (error instanceof StartError) throw error
-        return `${peer}: ${dialFailure(error)}`
+        return `${nameOfPeer(peer)}: ${dialFailure(error)}`
       })
       if (typeof outcome !== 'string') return outcome
       obstacles.push(outcome)
@@ -72,8 +73,8 @@ async function askOne(
     signal,
     timeoutMs: ASK_TIMEOUT_MS
   })
-  if (membership.clusterId !== clusterId) return `${peer} belongs to cluster ${membership.clusterId}`
-  if (!membership.confirmed) return `${peer} has no leader`
+  if (membership.clusterId !== clusterId) return `${nameOfPeer(peer)} belongs to cluster ${membership.clusterId}`
+  if (!membership.confirmed) return `${nameOfPeer(peer)} has no leader`
   if (!membership.member) return { type: 'removed' }
   try {
     const answer = await network.rpc.call(peer, rpcMethods.cluster.join, request, {

@@ -1,5 +1,5 @@
 /**
- * Whether the answers of other peers allow this one to start a new cluster. Pure; `first-members.ts` asks for the answers.
+ * Whether the answers of other peers allow this one to start a new cluster. `first-members.ts` asks for the answers.
  *
  * A majority of the listed peers may start a cluster if all of that majority have the same list. The answers of a minority do not matter,
  * because the result must not depend on which peer answers first. The minority gets an error that shows the difference, and cannot start a
@@ -8,6 +8,7 @@
 
 import type { ClusterConfig } from '@quorate/raft'
 import { hasQuorum } from '../consensus/quorum-report.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import { clusterIdOfPeerset } from './group-file.ts'
 
@@ -99,10 +100,10 @@ export const hasMajority = (voters: readonly string[], present: ReadonlySet<stri
 export function describeObstacle({ peer, verdict }: Obstacle, voters: readonly string[], address: string): string {
   switch (verdict.type) {
     case 'returns':
-      return `according to peer ${peer}, this peer is a member of cluster ${verdict.clusterId}, but its consensus data is missing`
+      return `according to peer ${nameOfPeer(peer)}, this peer is a member of cluster ${verdict.clusterId}, but its consensus data is missing`
     case 'running':
       return (
-        `no new cluster was started, because peer ${peer} is already in cluster ${verdict.clusterId}. ` +
+        `no new cluster was started, because peer ${nameOfPeer(peer)} is already in cluster ${verdict.clusterId}. ` +
         (verdict.counted ? `${describeDifference(peer, voters, verdict.voters)} ` : '') +
         `To join that cluster, start this peer with --bootstrap ${address}`
       )
@@ -117,5 +118,5 @@ export function describeObstacle({ peer, verdict }: Obstacle, voters: readonly s
 export function describeDifference(peer: string, here: readonly string[], there: readonly string[]): string {
   const missing = (from: readonly string[], list: readonly string[]): string =>
     from.filter((id) => !list.includes(id)).join(', ') || 'none'
-  return `The init_peerset of this peer differs from that of peer ${peer}. Missing here: ${missing(there, here)}. Missing there: ${missing(here, there)}.`
+  return `The init_peerset of this peer differs from that of peer ${nameOfPeer(peer)}. Missing here: ${missing(there, here)}. Missing there: ${missing(here, there)}.`
 }

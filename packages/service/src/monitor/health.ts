@@ -19,6 +19,7 @@ export interface HealthComponents {
   readonly members: Members
   /** Provided by the monitor of a server. */
   readonly report: ClusterHealth['report']
+  readonly checks?: ClusterHealth['checks']
   readonly bandwidth: () => BandwidthByProtocol
   readonly connected: () => ReadonlySet<PeerIdString>
   readonly connector: Pick<IpfsConnector, 'id' | 'swarmPeers'>
@@ -32,11 +33,16 @@ interface Links {
 }
 
 export class PeerHealth implements ClusterHealth {
+  readonly checks: ClusterHealth['checks']
   readonly #parts: HealthComponents
 
   constructor(components: HealthComponents) {
     this.#parts = components
-    components.rpc.handle(rpcMethods.health.links, async (_request, { signal }) => await this.#ownLinks({ signal }))
+    this.checks = components.checks
+    components.rpc.handle(rpcMethods.health.links, async (_request, { signal }) => ({
+      ...(await this.#ownLinks({ signal })),
+      hasChecks: this.checks !== undefined
+    }))
   }
 
   report(metric: string | undefined, options: AbortOptions = {}): Promise<HealthReport> {

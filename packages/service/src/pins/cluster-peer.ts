@@ -24,10 +24,12 @@ import {
   parseContentPath,
   type RaftPeer,
   type RebalanceProgress,
+  type Shortfall,
   type TrackerStatus
 } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import type { PeerDirectory } from '../members/peer-directory.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type {
   AbortOptions,
   AddEntry,
@@ -48,7 +50,7 @@ import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
 import { approximateBytes } from '../state/recent-list.ts'
 import { threadTurns } from '../turns.ts'
 import { type AddedFiles, addFiles } from './add/add-files.ts'
-import type { Copies } from './add/copies.ts'
+import { type Copies, worse } from './add/copies.ts'
 import { ShardedUploads } from './add/sharded-uploads.ts'
 import {
   ClusterStatus,
@@ -154,7 +156,7 @@ export class QuorateClusterPeer implements ClusterPeer {
           if (stuck === 0) continue
           throw new ApiError(
             'peer-needed',
-            `cannot remove ${peer}: ${stuck} pins have no copy elsewhere, and no other peer can hold them`
+            `cannot remove ${nameOfPeer(peer)}: ${stuck} pins have no copy elsewhere, and no other peer can hold them`
           )
         }
       } catch (error) {
@@ -456,12 +458,13 @@ export class QuorateClusterPeer implements ClusterPeer {
       for (;;) {
         const step = await added.next()
         if (step.done === true) {
+          let shortfall: Shortfall | undefined
           try {
-            if (plan !== undefined) await this.#pinAdded(step.value, plan.pinOptions, call)
+            if (plan !== undefined) shortfall = await this.#pinAdded(step.value, plan.pinOptions, call)
           } finally {
             step.value.release()
           }
-          if (last !== undefined) yield last
+          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
           return
         }
         if (last !== undefined) yield last
@@ -480,7 +483,11 @@ export class QuorateClusterPeer implements ClusterPeer {
   }
 
   /** Pins everything at the top of an upload, and waits for the copies. */
-  async #pinAdded({ root, others }: AddedFiles, options: PinOptions, call: AbortOptions): Promise<void> {
+  async #pinAdded(
+    { root, others }: AddedFiles,
+    options: PinOptions,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
     const { pins, copies } = this.#parts
     if (others.length > 0) {
       const refusals = await pins.pinMany(
@@ -490,14 +497,15 @@ export class QuorateClusterPeer implements ClusterPeer {
       const refusal = refusals.find((error) => error !== undefined)
       if (refusal !== undefined) throw refusal
     }
-    await copies.wait(await this.pin(root, options, call), call)
+    let shortfall = await copies.wait(await this.pin(root, options, call), call)
     for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
       const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
         const pin = await pins.get(cid)
-        if (pin !== undefined) await copies.wait(pin, call)
+        return pin && (await copies.wait(pin, call))
       })
-      await Promise.all(some)
+      shortfall = (await Promise.all(some)).reduce(worse, shortfall)
     }
+    return shortfall
   }
 
   async *repoGc({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<RepoGcResult> {

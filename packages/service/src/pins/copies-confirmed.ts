@@ -4,6 +4,7 @@
  */
 
 import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
+import { nameOfPeer } from '../peer-names.ts'
 import type { AbortOptions, PinsetReader } from '../ports.ts'
 import { concerns } from '../tracker/decide.ts'
 
@@ -47,5 +48,5 @@ export async function reasonToKeep(
   const unconfirmed = missing.filter((peer) => peer !== undefined)
   return unconfirmed.length === 0
     ? undefined
-    : `this copy is kept until these peers have pinned theirs: ${unconfirmed.join(', ')}`
+    : `this copy is kept until these peers have pinned theirs: ${unconfirmed.map(nameOfPeer).join(', ')}`
 }

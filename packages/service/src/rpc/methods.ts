@@ -14,6 +14,8 @@ import {
   type PinOptions,
   parseCid,
   pinOptionNames,
+  portNetworks,
+  portStates,
   type RaftPeer,
   raftProgressStates,
   raftRoles,
@@ -320,6 +322,19 @@ const healthMetric = z.object({
   expireAtMs: z.number()
 })
 
+/** Limits of the peers that one call asks to check, and of the stalled pins in its answer. */
+export const MAX_CHECKED_PEERS = 12
+export const MAX_STALLED_PINS = 16
+
+const portCheck = z.object({
+  peer: peerId,
+  name: z.string().max(1024),
+  network: z.enum(portNetworks),
+  state: z.enum(portStates),
+  addresses: multiaddrs,
+  error: z.string().max(4096)
+})
+
 /** Limit of operations in one call. */
 export const MAX_PROPOSED_OPS = 1024
 
@@ -589,7 +604,23 @@ export const rpcMethods = {
       'Health.links',
       'member',
       nothing,
-      z.object({ cluster: z.array(peerId).max(4096), ipfsId: peerId.optional(), ipfs: z.array(peerId).max(65536) })
+      z.object({
+        cluster: z.array(peerId).max(4096),
+        ipfsId: peerId.optional(),
+        ipfs: z.array(peerId).max(65536),
+        /** The peer knows `Health.check`. Missing in older releases. */
+        hasChecks: z.boolean().optional()
+      })
+    ),
+    /** Dials the ports of these members, at the addresses that the called peer knows of them (`monitor/checks.ts`). */
+    check: unary(
+      'Health.check',
+      'member',
+      z.object({ peers: z.array(peerId).max(MAX_CHECKED_PEERS), withDatacenters: z.boolean() }),
+      z.object({
+        ports: z.array(portCheck).max(256),
+        stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS)
+      })
     ),
     /** For clients: the alerts, the names of all metrics, and the latest values of one. */
     report: unary(

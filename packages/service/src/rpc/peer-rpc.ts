@@ -5,6 +5,7 @@
 
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import type { ClusterHost } from '../network/host.ts'
+import { withPeerName } from '../peer-names.ts'
 import type { AbortOptions } from '../ports.ts'
 import { threadTurns } from '../turns.ts'
 import {
@@ -123,12 +124,12 @@ export class PeerRpc {
     request: RpcRequest<M>,
     options: CallOptions = {}
   ): Promise<RpcResponse<M>> {
-    return readPayload(
-      method,
-      'response',
-      await this.#endpoint.call(peer, method.name, writePayload(request), options),
-      peer
-    )
+    try {
+      const answer = await this.#endpoint.call(peer, method.name, writePayload(request), options)
+      return readPayload(method, 'response', answer, peer)
+    } catch (error) {
+      throw withPeerName(error, peer)
+    }
   }
 
   /** Calls a peer and yields the rows of its answer as they come. Errors as of `call`. */
@@ -138,8 +139,12 @@ export class PeerRpc {
     request: RpcRequest<M>,
     options: CallOptions = {}
   ): AsyncIterable<RpcResponse<M>[number]> {
-    for await (const frame of this.#endpoint.stream(peer, method.name, writePayload(request), options)) {
-      yield* readPayload(method, 'response', frame, peer) as RpcResponse<M>[number][]
+    try {
+      for await (const frame of this.#endpoint.stream(peer, method.name, writePayload(request), options)) {
+        yield* readPayload(method, 'response', frame, peer) as RpcResponse<M>[number][]
+      }
+    } catch (error) {
+      throw withPeerName(error, peer)
     }
   }
 }

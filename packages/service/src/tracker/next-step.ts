@@ -68,7 +68,7 @@ export function nextOfSettled(status: TrackerStatus): string {
  */
 export function nextOfSilentPeer(graceMs: number | undefined, everywhere: boolean): string {
   const known = 'is known again when the peer answers'
-  if (everywhere) return `${known}; every other peer has a copy too`
+  if (everywhere) return `${known}. The pin does not move, because it is allocated to all peers`
   return graceMs === undefined
     ? `${known}. No other peer takes over the pin, because cluster.disable_repinning is true`
     : `${known}. When it has been down for ${formatSeconds(graceMs)}, another peer takes over the pin`

@@ -15,7 +15,7 @@
  * While the IPFS node is unavailable, no operation is started and no attempt is counted. The runner polls the node until it answers.
  */
 
-import type { CidString } from '@quorate/client/api'
+import type { CidString, StalledPin } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import type { IpfsConnector, Logger, PinProgress } from '../ports.ts'
 import type { TrackerClock } from './clock.ts'
@@ -130,6 +130,14 @@ export class Runner {
   /** True while the runner chooses operations or writes results, but not while it waits for the IPFS node or a timer. */
   get busy(): boolean {
     return this.#pumping || [...this.#runs.values()].some((run) => run.settling)
+  }
+
+  /** The running pins that have had no block for the grace period, the oldest first. */
+  stalled(): readonly StalledPin[] {
+    return this.#running('pin')
+      .filter((run) => run.ended === undefined && this.#idleMs(run) >= this.#graceMs())
+      .map((run) => ({ cid: run.operation.pin.cid, idleMs: Math.round(this.#idleMs(run)) }))
+      .sort((a, b) => b.idleMs - a.idleMs)
   }
 
   /** The attempt that runs now for a CID, if there is one. */

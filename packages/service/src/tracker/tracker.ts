@@ -9,6 +9,7 @@
  * next comparison with the IPFS node finds them.
  */
 
+import type { StalledPin } from '@quorate/client/api'
 import {
   ApiError,
   type CidString,
@@ -94,6 +95,8 @@ export interface LocalPinTracker extends PinTracker {
   queuedPinCount(): number
   /** The number of pins that failed on this peer and wait for a retry. */
   failedPinCount(): number
+  /** The running pins that get no blocks. They have not failed yet. */
+  stalledPins(): readonly StalledPin[]
   /** For tests: resolves when all work is done that needs neither a timer nor an answer of the IPFS node. */
   settled(): Promise<void>
 }
@@ -251,6 +254,10 @@ class DurableTracker implements LocalPinTracker {
 
   failedPinCount(): number {
     return this.#parts?.store.failedPinCount ?? 0
+  }
+
+  stalledPins(): readonly StalledPin[] {
+    return this.#parts?.runner.stalled() ?? []
   }
 
   async settled(): Promise<void> {

@@ -47,6 +47,6 @@ describe('the next step of a copy', () => {
       nextOfSilentPeer(undefined, false),
       /No other peer takes over the pin, because cluster.disable_repinning is true/
     )
-    assert.doesNotMatch(nextOfSilentPeer(300_000, true), /takes over/)
+    assert.doesNotMatch(nextOfSilentPeer(300_000, true), /takes over|has a copy/)
   })
 })

@@ -8,8 +8,11 @@ import {
   NotEnoughAllocationsError,
   type PeerIdString,
   type Pin,
-  type PinOptions
+  type PinOptions,
+  type Shortfall
 } from '@quorate/client/api'
+import { errorMessage } from '@quorate/wire'
+import { nameOfPeer } from '../../peer-names.ts'
 import type { AbortOptions, BlockCopies, CopyStatus, Logger, Member, Members, Pins, PinTracker } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
@@ -22,11 +25,14 @@ const ABSENCE_MS = 5000
 const QUEUE_MS = 10_000
 /** So does a peer that gets no further block for this time. It would try again without end, also if the only node with the content is down. */
 const STALL_MS = 60_000
+/** After this time without a block, the ports between the two peers are checked. If one is blocked, the peer counts as unreachable at once. */
+const SUSPECT_MS = 2000
+const CHECK_AGAIN_MS = 15_000
+const MAX_CAUSES = 5
 const FIRST_PAUSE_MS = 4
 const LONGEST_PAUSE_MS = 250
 /** Made once, because an error with the place where it was made costs as much as a call to another peer. */
 const ENOUGH = new Error('there are enough copies')
-const UNREACHABLE = { status: 'cluster_error', blockCount: 0 } as const
 
 /** The decisions that are made before the content is read. */
 export interface CopyPlan {
@@ -44,6 +50,8 @@ export interface CopiesComponents {
   readonly rpc: PeerRpc
   /** The ID of a member's IPFS node; undefined if unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
+  /** Why blocks cannot get from this peer to another; undefined if no reason was found. */
+  readonly obstacleTo?: AwaitCopiesInit['obstacleTo']
   readonly logger: Logger
 }
 
@@ -76,15 +84,21 @@ export class Copies {
   /**
    * Resolves when the minimum number of copies is on disk, or cannot be reached for now.
    *
+   * @returns what is missing, if there are fewer copies than the minimum, or if a peer that should have one is down
    * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
    */
-  async wait(pin: Pin, call: AbortOptions): Promise<void> {
-    const { members, tracker, rpc, logger } = this.#components
+  async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
+    const { members, tracker, rpc, obstacleTo, logger } = this.#components
     const { cid } = pin
     const count = leastCopies(pin, ids(members))
+    const holders = holdersOf(pin, ids(members))
+    /** Why a holder has no copy, by peer. */
+    const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
     const copies = await awaitCopies({
-      holders: holdersOf(pin, ids(members)),
+      holders,
       count,
+      obstacleTo: async (peer, signal) => (peer === this.#self ? undefined : await obstacleTo?.(peer, signal)),
+      onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
       statusOf: (peer, signal) =>
         peer === this.#self
           ? tracker.status(cid, { signal, isAwaited: true })
@@ -96,11 +110,28 @@ export class Copies {
             ),
       signal: call.signal ?? new AbortController().signal
     })
-    if (copies === 0)
-      throw new NotEnoughAllocationsError(`no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`)
-    if (copies < count) logger.warn({ cid, copies, wanted: count }, 'added content has fewer copies than it should')
+    // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
+    const causes =
+      copies < count
+        ? [...missing].slice(0, MAX_CAUSES).map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause()}`)
+        : members
+            .list()
+            .filter(({ id, status }) => missing.has(id) && (status === 'failed' || status === 'left'))
+            .slice(0, MAX_CAUSES)
+            .map(({ id, status }) => `${nameOfPeer(id)} ${status === 'left' ? 'is stopped' : 'does not answer'}`)
+    if (copies === 0) {
+      const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
+      throw new NotEnoughAllocationsError([message, ...causes].join('. '))
+    }
+    if (copies < count)
+      logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
+    return copies < count || causes.length > 0 ? { copies, wanted: Math.max(count, holders.length), causes } : undefined
   }
 }
+
+/** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
+export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
+  a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
 
 /** The members that hold pins. A client may hold none. */
 export const holdersIn = (members: Members): readonly Member[] => members.list().filter(({ holdsPins }) => holdsPins)
@@ -122,14 +153,42 @@ interface AwaitCopiesInit {
   readonly count: number
   /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
   readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
+  /** Looks for a blocked port between this peer and one that gets no blocks. */
+  readonly obstacleTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
+  /** Called after each answer. `cause` tells why the peer has no copy, and is undefined if it has one. */
+  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
   readonly signal: AbortSignal
+}
+
+type Answer = Pick<CopyStatus, 'status' | 'error' | 'next' | 'blockCount'>
+
+const unreachable = (error: unknown): Answer => ({
+  status: 'cluster_error',
+  error: errorMessage(error),
+  next: '',
+  blockCount: 0
+})
+
+/** Earlier releases tell their progress only in words (`tracker/next-step.ts`). Undefined if it is unknown. */
+function blocksOf({ blockCount, next }: Answer): number | undefined {
+  if (blockCount !== undefined) return blockCount
+  const words = /^(?:looks for a peer|fetches the content: (\d+) blocks)/.exec(next)
+  return words === null ? undefined : Number(words[1] ?? 0)
+}
+
+function causeOf({ status, error }: Answer, idleMs: number): string {
+  if (status === 'cluster_error') return `its status is unknown: ${error}`
+  if (error !== '') return `its attempt has failed: ${error}`
+  if (status === 'pinning') return `it has received no block for ${Math.round(idleMs / 1000)} s`
+  return status === 'pin_queued' ? 'the pin waits in its queue' : 'it has not learned of the pin yet'
 }
 
 /**
  * Waits until `count` peers have the pin on disk, and returns the number of copies. Returns fewer if the other peers are unreachable or fail for five
  * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
  */
-export async function awaitCopies({ holders, count, statusOf, signal }: AwaitCopiesInit): Promise<number> {
+export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
+  const { holders, count, statusOf, obstacleTo, onStatus, signal } = init
   const finished = new AbortController()
   const either = AbortSignal.any([signal, finished.signal])
   let copies = 0
@@ -156,21 +215,40 @@ export async function awaitCopies({ holders, count, statusOf, signal }: AwaitCop
       let progressAtMs = 0
       // Each attempt counts from zero, so only a new maximum is progress.
       let mostBlocks = 0
+      let obstacle: string | undefined
+      let checkAtMs = 0
       for (let pauseMs = FIRST_PAUSE_MS; !either.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
         const askedAtMs = performance.now()
-        const { status, blockCount } = await statusOf(peer, either).catch(() => UNREACHABLE)
+        const answer: Answer = await statusOf(peer, either).catch(unreachable)
         if (either.aborted) return
+        const { status } = answer
+        const blockCount = blocksOf(answer)
+        waitedMs += performance.now() - askedAtMs
         if (status === 'pinned') copies++
         // The peer has not applied the pin yet, or the pin is queued there.
         const isWaiting = status === 'unpinned' || status === 'pin_queued'
         if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
         mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
-        const isFetching = status === 'pinning' && waitedMs - progressAtMs < STALL_MS
-        if (isFetching || (isWaiting && waitedMs < QUEUE_MS)) hopeful.add(peer)
+        const idleMs = waitedMs - progressAtMs
+        // Blocks arrive, whatever the check has found.
+        if (idleMs < SUSPECT_MS) obstacle = undefined
+        else if (status !== 'pinned' && waitedMs >= checkAtMs) {
+          checkAtMs = waitedMs + CHECK_AGAIN_MS
+          const blocksBefore = mostBlocks
+          void obstacleTo?.(peer, either).then(
+            (found) => {
+              if (mostBlocks === blocksBefore) obstacle = found
+            },
+            () => undefined
+          )
+        }
+        const isFetching = status === 'pinning' && idleMs < STALL_MS
+        if (obstacle === undefined && (isFetching || (isWaiting && waitedMs < QUEUE_MS))) hopeful.add(peer)
         else hopeful.delete(peer)
+        onStatus?.(peer, status === 'pinned' ? undefined : () => obstacle ?? causeOf(answer, idleMs))
         onChange()
         if (status === 'pinned') return
-        waitedMs += performance.now() - askedAtMs + pauseMs
+        waitedMs += pauseMs
         await pause(pauseMs, either)
       }
     }

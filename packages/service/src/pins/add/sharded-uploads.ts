@@ -20,7 +20,8 @@ import {
   InvalidPinError,
   type PeerIdString,
   type Pin,
-  PinNotFoundError
+  PinNotFoundError,
+  type Shortfall
 } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -29,7 +30,7 @@ import { linksOf } from '../../ipfs/embedded/links.ts'
 import type { AbortOptions, AddEntry, IpfsBlock, IpfsConnector, Pins, PinsetRequest } from '../../ports.ts'
 import { neededBy, rootOf, SHARD_OF } from '../pin-request.ts'
 import { BlockQueue } from './block-queue.ts'
-import type { Copies } from './copies.ts'
+import { type Copies, worse } from './copies.ts'
 import { AddError } from './errors.ts'
 import { importFiles, isTopEntry } from './import-files.ts'
 import { UploadedDag } from './uploaded-dag.ts'
@@ -76,7 +77,8 @@ export class ShardedUploads {
         const step = await importing.next()
         if (step.done === true) {
           await upload.finish(step.value)
-          if (last !== undefined) yield last
+          const { shortfall } = upload
+          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
           return
         }
         if ('block' in step.value) await upload.add(step.value.block)
@@ -170,6 +172,8 @@ interface OpenShard {
 }
 
 class Upload {
+  /** Of the shard with the fewest copies. */
+  shortfall: Shortfall | undefined
   readonly #parts: ShardedUploadsComponents
   readonly #init: UploadInit
   readonly #shardBytes: number
@@ -290,7 +294,8 @@ class Upload {
       await this.#pin([this.#shard(at, unfinished())])
       const pin = await this.#parts.pins.get(this.#shards[at]!)
       if (pin === undefined) throw new PinNotFoundError()
-      await this.#parts.copies.wait(pin, { signal })
+      const shortfall = await this.#parts.copies.wait(pin, { signal })
+      this.shortfall = worse(this.shortfall, shortfall)
     } finally {
       release()
     }

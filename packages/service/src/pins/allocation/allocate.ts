@@ -10,6 +10,7 @@
  */
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
+import { nameOfPeer } from '../../peer-names.ts'
 import { balancedOrder, type Candidate } from './balanced-order.ts'
 
 /** Limit of peers in an error message. */
@@ -153,7 +154,9 @@ export function allocate(input: AllocationInput): readonly PeerIdString[] {
   if (result.ok) return result.allocations
   // Starts like the message of IPFS Cluster, because clients may match on it.
   const counts = `Needed at least: ${result.needed}. Wanted at most: ${result.wanted}. Available candidates: ${result.available}.`
-  const reasons = [...result.reasons].slice(0, MAX_NAMED_PEERS).map(([peer, reason]) => `${peer}: ${reason}`)
+  const reasons = [...result.reasons]
+    .slice(0, MAX_NAMED_PEERS)
+    .map(([peer, reason]) => `${nameOfPeer(peer)}: ${reason}`)
   if (result.reasons.size > MAX_NAMED_PEERS) reasons.push(`and ${result.reasons.size - MAX_NAMED_PEERS} more`)
   const passedOver =
     reasons.length === 0

@@ -17,6 +17,9 @@ export function healthRoutes(server: RouteServer, { health }: ClusterPeer, obsta
   server.object(routes.healthBandwidth, async () => health.bandwidth())
   server.object(routes.metricNames, async ({ signal }) => (await health.report(undefined, { signal })).names)
   server.object(routes.metrics, async ({ params, signal }) => (await health.report(params.name, { signal })).metrics)
+  server.stream(routes.healthChecks, async function* ({ query, signal }) {
+    yield* (await health.checks?.(query, { signal })) ?? []
+  })
   server.stream(routes.mirrors, async function* ({ signal }) {
     yield* mirrorsIn((await health.report(MIRRORS_METRIC, { signal })).metrics)
   })

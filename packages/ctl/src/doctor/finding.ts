@@ -1,0 +1,31 @@
+/** One line of the output of `doctor`. */
+
+export interface Finding {
+  readonly check: string
+  /** False if a problem was found. */
+  readonly ok: boolean
+  /** Set if no problem was found, but not everything could be checked. */
+  readonly unknown?: true
+  readonly message: string
+  /** What to do next. Empty if all is well. */
+  readonly advice: string
+}
+
+const MAX_NAMES = 4
+
+export const fine = (check: string, message: string): Finding => ({ check, ok: true, message, advice: '' })
+
+export const unknown = (check: string, message: string): Finding => ({ ...fine(check, message), unknown: true })
+
+export const problem = (check: string, message: string, advice: string): Finding => ({
+  check,
+  ok: false,
+  message,
+  advice
+})
+
+export function listNames(names: readonly string[]): string {
+  const sorted = [...new Set(names)].sort()
+  const more = sorted.length - MAX_NAMES
+  return `${sorted.slice(0, MAX_NAMES).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+}

@@ -1,0 +1,184 @@
+/** The checks of `doctor` that concern the network: the ports of the nodes, and whether gossip and consensus know the same members. */
+
+import { describePortCheck, type PortCheck } from '@quorate/client'
+import { disagreement, type Facts, nameOf } from './facts.ts'
+import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
+
+/** The setting for the address that a node tells the others. */
+const addressSettings: Readonly<Record<PortCheck['network'], string>> = {
+  cluster: '-advertise or cluster.announce_multiaddress',
+  ipfs: '-advertise or the announced address of the IPFS node',
+  wan: '-advertise-wan or cluster.wan.announce_multiaddress'
+}
+
+interface Attempt extends PortCheck {
+  /** The name of the node that has dialled. */
+  readonly from: string
+}
+
+/** All attempts to connect. A node's check of itself counts only if no other node has checked the same port. */
+function attemptsOf({ checks = [] }: Facts): readonly Attempt[] {
+  const all = checks.flatMap(({ id, name, ports }) =>
+    ports.map((port) => ({ ...port, from: name, isOwn: port.peer === id }))
+  )
+  const isSilent = (peer: string): boolean => checks.some(({ id, state }) => id === peer && state === 'silent')
+  const isChecked = ({ peer, network }: PortCheck): boolean =>
+    all.some((other) => !other.isOwn && other.peer === peer && other.network === network)
+  return (
+    all
+      .filter((attempt) => !attempt.isOwn || !isChecked(attempt))
+      // A client that does not answer has not opened its connections either.
+      .map((attempt) =>
+        attempt.state === 'dial-out' && attempt.network === 'cluster' && isSilent(attempt.peer)
+          ? { ...attempt, state: 'closed' }
+          : attempt
+      )
+  )
+}
+
+const hasFailed = ({ state }: PortCheck): boolean => state === 'closed' || state === 'unconnected'
+const portsIn = (addresses: readonly string[]): string => listNames(addresses.map((text) => text.split(':').at(-1)!))
+
+/** The IDs of the nodes whose cluster port some node cannot reach. */
+export const unreachablePeers = (facts: Facts): readonly string[] =>
+  attemptsOf(facts).flatMap((attempt) => (attempt.network === 'cluster' && hasFailed(attempt) ? [attempt.peer] : []))
+
+/** One finding for each port that fails, however many nodes have tried it. */
+function failedPorts(facts: Facts, check: string, network: PortCheck['network']): Finding[] {
+  const attempts = attemptsOf(facts).filter((attempt) => attempt.network === network)
+  const groups = new Map<string, Attempt[]>()
+  for (const attempt of attempts.filter(hasFailed)) {
+    const key = `${attempt.peer} ${attempt.state} ${attempt.error}`
+    groups.set(key, [...(groups.get(key) ?? []), attempt])
+  }
+  return [...groups.values()].map((group) => {
+    const first = group[0]!
+    const { name, peer, state, addresses } = first
+    const from = listNames(group.map((attempt) => attempt.from))
+    const port = `TCP port ${portsIn(addresses)}`
+    const reaching = attempts.filter((other) => other.peer === peer && other.state === 'open')
+    const advice =
+      state === 'unconnected'
+        ? `see the logs of both nodes. Check that this address leads to ${name}, and with Kubo, its swarm key and Swarm.AddrFilters`
+        : reaching.length > 0
+          ? `${listNames(reaching.map((other) => other.from))} can. Let ${from} connect to ${port} of ${name}: check the firewalls of both, and the route`
+          : `start ${name} if it is down. Otherwise open ${port} there, and let ${from} connect to it. If the address is wrong, set ${addressSettings[network]} on ${name}`
+    return problem(check, describePortCheck(from, first), advice)
+  })
+}
+
+export function clusterPorts(facts: Facts): Finding[] {
+  const { agent, checks, closedPorts } = facts
+  const found = [
+    ...failedPorts(facts, 'ports', 'cluster'),
+    ...failedJoins(facts, 'ports', false),
+    ...closedPorts.map(({ name, address, reason }) =>
+      problem(
+        'ports',
+        `${name} cannot be reached at ${address}: ${reason}`,
+        `start the peer, or open its port in the firewall. If the address is wrong, set ${addressSettings.cluster} on ${name}`
+      )
+    )
+  ]
+  if (found.length > 0) return found
+  if (checks === undefined) return [fine('ports', 'the cluster port of each known server can be reached from here')]
+  const attempts = attemptsOf(facts).filter(({ network }) => network === 'cluster')
+  const isOpen = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state === 'open')
+  const dialOut = attempts.filter(({ state, peer }) => state === 'dial-out' && !isOpen(peer)).map(({ name }) => name)
+  const checked = new Set([agent.id, ...attempts.filter(({ state }) => state !== 'unknown').map(({ peer }) => peer)])
+  const count = facts.peers.length
+  return [
+    fine(
+      'ports',
+      `the nodes reach each other on the cluster port${checked.size < count ? ` (${checked.size} of ${count} were checked)` : ''}` +
+        (dialOut.length > 0 ? `. Clients that only dial out: ${listNames(dialOut)}` : '')
+    )
+  ]
+}
+
+/** An address of `retry_join` that does not answer. It matters only while the node has found no other one. */
+const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =>
+  (agent.joinErrors ?? [])
+    .filter((failure) => failure.wan === wan)
+    .map(({ address, error }) =>
+      problem(
+        check,
+        `${agent.name} cannot join ${address}: ${error}`,
+        `start the node there, or open its ${wan ? 'wide-area port (9196' : 'cluster port (9096'} by default) in the firewall. Both nodes need the same secret`
+      )
+    )
+
+/** No finding if the cluster has nothing to do with other datacenters. */
+export function wideAreaPorts(facts: Facts): Finding[] {
+  const { agent, checks = [], wideArea = [] } = facts
+  const attempts = attemptsOf(facts).filter(({ network }) => network === 'wan')
+  const found = [...failedPorts(facts, 'wan', 'wan'), ...failedJoins(facts, 'wan', true)]
+  if (found.length > 0) return found
+  const far = checks.filter(({ id }) => id === undefined)
+  const own = wideArea.filter(({ datacenter, status }) => datacenter === agent.datacenter && status !== 'left')
+  const addresses = own.map(({ name, address }) => `${name} at ${address}`).join(', ')
+  if (far.length > 0)
+    return far.map(({ name, state, error }) =>
+      state === 'silent'
+        ? problem(
+            'wan',
+            `${name} does not answer: ${error}`,
+            `check that its servers run, and that they reach the wide-area port of ${addresses || 'the servers here'}`
+          )
+        : unknown('wan', `${name} does not say whether it reaches this one: ${error}`)
+    )
+  const isJoined = attempts.some(({ peer }) => peer !== agent.id)
+  return isJoined ? [fine('wan', 'the servers of all datacenters reach each other on the wide-area port')] : []
+}
+
+export function ipfsPorts(facts: Facts): Finding[] {
+  const { checks, peers, failures } = facts
+  const down = peers.filter(({ error, ipfs }) => error === '' && ipfs.error !== '')
+  const found = [
+    ...down.map(({ peername, ipfs }) =>
+      problem(
+        'ipfs',
+        `the IPFS node of ${peername} does not answer: ${ipfs.error}`,
+        'see its log. With Kubo, start the daemon there, or correct ipfs_connector.ipfshttp.node_multiaddress'
+      )
+    ),
+    ...failedPorts(facts, 'ipfs', 'ipfs')
+  ]
+  if (found.length > 0) return found
+  if (checks === undefined)
+    return [
+      unknown(
+        'ipfs',
+        `this peer cannot check whether the IPFS nodes reach each other: ${failures?.checks ?? 'it has no checks'}`
+      )
+    ]
+  const attempts = attemptsOf(facts).filter(({ network }) => network === 'ipfs')
+  const isKnown = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state !== 'unknown')
+  const unchecked = attempts.filter(({ peer }) => !isKnown(peer)).map(({ name }) => name)
+  return unchecked.length > 0
+    ? [unknown('ipfs', `no TCP address of the IPFS node of ${listNames(unchecked)} is known`)]
+    : []
+}
+
+export function members(facts: Facts): Finding[] {
+  const { onlyConsensus, onlyGossip } = disagreement(facts)
+  return [
+    ...onlyConsensus.map(({ id }) => {
+      const status = facts.members.find((member) => member.id === id)?.status
+      return problem(
+        'members',
+        `${nameOf(facts, id)} is a member and answers, but gossip ${status === undefined ? 'does not know it' : `lists it as ${status}`}. So DNS and Consul's API leave it out`,
+        'join it: quorate-ctl join <its address>'
+      )
+    }),
+    ...onlyGossip.map(({ name, address, status }) =>
+      problem(
+        'members',
+        `gossip knows ${name} at ${address} as ${status}, but it is not a member of the cluster`,
+        status === 'alive'
+          ? 'see what it waits for: quorate-ctl info there'
+          : `start it, or remove it from the list: quorate-ctl force-leave --prune ${name}`
+      )
+    )
+  ]
+}

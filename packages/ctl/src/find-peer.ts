@@ -1,0 +1,31 @@
+/** Reads an operand that names a member. Messages call peers by their names, so commands take these too. */
+
+import { parsePeerId } from '@quorate/client'
+import { parseOption } from './arguments.ts'
+import type { Context } from './context.ts'
+import { CtlError } from './io.ts'
+
+/** @param text - a peer ID, or the name of a member. @throws {CtlError} */
+export async function findPeer({ client, signal }: Context, text: string): Promise<string> {
+  try {
+    return parseOption('peer ID', text, parsePeerId)
+  } catch (error) {
+    const found = new Set<string>()
+    try {
+      for await (const { id, peername } of client.peers({ signal })) if (text !== '' && peername === text) found.add(id)
+      // Gossip gives a node another name if its own is taken.
+      if (found.size === 0)
+        for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
+    } catch {
+      throw error
+    }
+    const ids = [...found]
+    if (ids.length === 1) return ids[0]!
+    if (ids.length > 1)
+      throw new CtlError(
+        `${ids.length} members are named ${JSON.stringify(text)}. Give one of their IDs: ${ids.join(', ')}`
+      )
+    if (error instanceof Error) error.message += '. No member has this name either'
+    throw error
+  }
+}
