@@ -86,6 +86,10 @@ export function chooseAddresses(
 
   const chosen: ServiceConfig = {
     ...config,
+    warnings: [
+      ...config.warnings,
+      ...(forMembers.length > 0 ? [] : doubts(listen(cluster.listenMultiaddress, hosts), machine))
+    ],
     cluster: {
       ...cluster,
       ...network(cluster, hosts, forMembers),
@@ -183,6 +187,15 @@ function hostToBind(text: string, machine: Machine): string {
   if (chosen !== undefined) return chosen.address
   const usable = machine.filter(({ address }) => !(isIP(address) === 6 && isLinkLocalIp(address)))
   throw new StartError(`cannot use --bind ${text}: this machine has only ${places(usable)}`)
+}
+
+/** Warns if the node offers several private addresses, because DNS and Consul's API name only one of them. */
+function doubts(listen: readonly string[], machine: Machine): string[] {
+  const found = outward(machine).filter(({ address }) => isPrivateIpv4(address))
+  if (found.length < 2 || !listen.some((address) => hostOf(address) === '0.0.0.0')) return []
+  return [
+    `this machine has several private addresses, and offers all of them: ${places(found)}. If \`quorate-ctl members\` shows the wrong one, choose it with --advertise`
+  ]
 }
 
 const places = (addresses: Machine): string => addresses.map(({ name, address }) => `${name}=${address}`).join(' ')

@@ -123,6 +123,20 @@ describe('announcing', () => {
     assert.deepEqual(choose(options, [lo, eth0]).announce, ['/ip4/10.0.0.5/tcp/9096', '/ip4/10.0.0.5/tcp/9196'])
   })
 
+  it('warns of several private addresses if it need not choose', () => {
+    const warnings = (...machine: MachineAddress[]) =>
+      chooseAddresses(
+        configWith({ CLUSTER_SECRET: 'ab'.repeat(32) }),
+        { bind: undefined, advertise: undefined, needsOneAddress: false },
+        machine
+      ).warnings
+    assert.match(
+      warnings(eth0, { name: 'eth1', address: '10.1.0.5' }).join(),
+      /eth0=10.0.0.5 eth1=10.1.0.5.*--advertise/
+    )
+    assert.deepEqual(warnings(eth0, docker0, rented), [])
+  })
+
   it('never chooses a container bridge as the one address', () => {
     assert.deepEqual(choose({ needsOneAddress: true }, [lo, rented, docker0]).announce, [])
   })
