@@ -54,7 +54,9 @@ it('rented servers with Docker offer their public address, and follow its change
 
   await two.run('ip address flush dev eth0 && ip address add 11.0.0.22/24 dev eth0')
   await listedAt(one, 'two', '11.0.0.22:9096')
-  await copies(two, one)
+  await until('the new address of the IPFS node', async () =>
+    (await one.run('quorate-ctl peers ls')).includes('/ip4/11.0.0.22/tcp/4001')
+  )
 })
 
 it('-bind keeps all ports to one address, unless the IPFS node has one of its own', { skip }, async (context) => {
