@@ -453,7 +453,10 @@ class Libp2pGossip implements Gossip {
   async #joinThrough(address: Multiaddr, signal: AbortSignal): Promise<void> {
     const { libp2p } = this.#init
     const own = new Set(libp2p.getMultiaddrs().map((known) => withoutPeerId(known.toString())))
-    if (own.has(withoutPeerId(address.toString())) || this.#init.isOwnAddress?.(address) === true) return
+    const isOwn = own.has(withoutPeerId(address.toString())) || this.#init.isOwnAddress?.(address) === true
+    // Another machine may have the same IP address on a network of its own. Its peer ID tells it from this node.
+    const named = address.getComponents().findLast(({ name }) => name === 'p2p')?.value
+    if (isOwn && (named === undefined || named === libp2p.peerId.toString())) return
     const connection = await libp2p.dial(address, { signal })
     const peerId = connection.remotePeer.toString()
     this.#refusals.delete(peerId)

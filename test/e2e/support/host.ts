@@ -1,6 +1,8 @@
 /** One host of the test bed (`hosts.ts`): what its user can do in a terminal. */
 
-import { join } from 'node:path'
+import { existsSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import type { Finished } from './daemon.ts'
 import { quote, Running } from './running.ts'
 
@@ -23,11 +25,18 @@ export interface HttpResponse {
 
 interface HostParts {
   readonly name: string
-  readonly home: string
+  readonly disk: string
   readonly addresses: readonly string[]
   readonly enter: readonly string[]
   readonly path: string
 }
+
+/** What the programs need from the folders that `ownFolder` hides. */
+const KEPT = [
+  fileURLToPath(new URL('../../..', import.meta.url)),
+  process.execPath,
+  ...['hosts', 'ld.so.cache', 'nsswitch.conf', 'passwd'].map((name) => `/etc/${name}`)
+]
 
 const DNS_QUERY = `const resolver = new dns.promises.Resolver({ timeout: 2000, tries: 2 })
 resolver.setServers(['127.0.0.1:8600'])
@@ -37,6 +46,8 @@ Promise.all(process.argv.slice(2).map((name) => resolver.resolve(name, process.a
 
 export class Host {
   readonly name: string
+  /** The folder of this machine that has all files of the host. */
+  readonly disk: string
   /** Commands start in this folder. The test can read and write it under the same path. */
   readonly home: string
   /** Without prefix lengths, in the order of the interfaces. */
@@ -46,12 +57,13 @@ export class Host {
   readonly #enter: readonly string[]
   #daemon: Running | undefined
 
-  constructor({ name, home, addresses, enter, path }: HostParts) {
+  constructor({ name, disk, addresses, enter, path }: HostParts) {
     this.name = name
-    this.home = home
+    this.disk = disk
+    this.home = join(disk, 'home')
     this.addresses = addresses
     this.#enter = enter
-    this.env = { PATH: path, HOME: home, CLUSTER_EMBEDDED_NETWORK: 'private' }
+    this.env = { PATH: path, HOME: this.home, CLUSTER_EMBEDDED_NETWORK: 'private' }
   }
 
   get address(): string {
@@ -67,6 +79,17 @@ export class Host {
   /** The path of a file in the home folder. */
   file(...names: string[]): string {
     return join(this.home, ...names)
+  }
+
+  /** Gives this host its own, nearly empty version of a folder such as `/var/lib`, so that commands can name paths in it. */
+  async ownFolder(folder: string): Promise<void> {
+    const own = join(this.disk, 'root', folder)
+    const kept = [dirname(this.disk), ...KEPT].filter((path) => path.startsWith(`${folder}/`) && existsSync(path))
+    const mounts = kept.map((path) => {
+      const [from, to] = [quote(path), quote(join(own, relative(folder, path)))]
+      return `if [ -d ${from} ]; then mkdir -p ${to}; elif [ ! -e ${to} ]; then install -D /dev/null ${to}; fi && mount --rbind ${from} ${to}`
+    })
+    await this.run([`mkdir -p ${quote(own)}`, ...mounts, `mount --rbind ${quote(own)} ${quote(folder)}`].join(' && '))
   }
 
   /** Runs a line of the shell. @returns its standard output @throws unless the exit code is 0 */

@@ -21,6 +21,7 @@ import { isIPv6 } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { TestContext } from 'node:test'
 import { inNamespaces, whyNoNamespaces, whyNot } from '../../nemesis/sandbox.ts'
 import { defaultPrograms, type Programs } from './daemon.ts'
 import { Host, SYSTEM_PATH } from './host.ts'
@@ -32,11 +33,16 @@ export type { Running } from './running.ts'
 /** The option `skip` of a test on the bed: the reason, or false. */
 export const skipWithoutHosts: string | false = (await whyNoNamespaces()) ?? false
 
+const skipUnlessWorks = async (line: string): Promise<string | false> =>
+  skipWithoutHosts || ((await whyNot(inNamespaces(['env', `PATH=${SYSTEM_PATH}`, 'sh', '-c', line]))) ?? false)
+
 /** The same for a test that blocks ports or has a router. */
-export async function skipWithoutFirewall(): Promise<string | false> {
-  const rules = 'table inet probe { chain out { type nat hook postrouting priority srcnat; masquerade; }; }'
-  return skipWithoutHosts || ((await whyNot(inNamespaces(['env', `PATH=${SYSTEM_PATH}`, 'nft', rules]))) ?? false)
-}
+export const skipWithoutFirewall = (): Promise<string | false> =>
+  skipUnlessWorks(`nft 'table ip probe { chain out { type nat hook postrouting priority srcnat; masquerade; }; }'`)
+
+/** The same for a test with a slow link. */
+export const skipWithoutSlowLinks = (): Promise<string | false> =>
+  skipUnlessWorks('vde_switch --version && command -v wirefilter && ip tuntap add dev probe mode tap')
 
 /** The addresses of a host, with prefix lengths, by the name of their network. Each network is one switch, and one interface: `eth0`, `eth1`, and so on. */
 export type Interfaces = Readonly<Record<string, string | readonly string[]>>
@@ -54,6 +60,12 @@ export interface RouterInit {
   readonly inside: Interfaces
   /** `address:port` on the inside, by TCP port on the outside. No other connection gets in. */
   readonly publish?: Readonly<Record<number, string>>
+}
+
+export interface SlowLink {
+  /** Loses all packets, and tells neither side. */
+  cut(): Promise<void>
+  restore(): Promise<void>
 }
 
 /** No interface has this hardware address. */
@@ -75,6 +87,13 @@ export class Bed {
     this.#enter = ['nsenter', `--target=${pid}`, ...user, '--net', '--mount', `--pid=/proc/${pid}/ns/pid_for_children`]
   }
 
+  /** A bed that is closed when the test ends. */
+  static async of(test: TestContext): Promise<Bed> {
+    const bed = await Bed.create()
+    test.after(() => bed.close())
+    return bed
+  }
+
   static async create(): Promise<Bed> {
     const folder = await mkdtemp(join(tmpdir(), 'quorate-hosts-'))
     await writeFile(join(folder, 'hosts'), '127.0.0.1 localhost\n::1 localhost\n')
@@ -91,9 +110,9 @@ export class Bed {
 
   /** Adds a host. All hosts resolve its name to its first address. */
   async host(name: string, interfaces: Interfaces, init: HostInit = {}): Promise<Host> {
-    const home = join(this.folder, name, 'home')
-    const bin = join(this.folder, name, 'bin')
-    await mkdir(home, { recursive: true })
+    const disk = join(this.folder, name)
+    const bin = join(disk, 'bin')
+    await mkdir(join(disk, 'home'), { recursive: true })
     await mkdir(bin)
     for (const program of ['service', 'ctl'] as const) {
       const command = (init.programs ?? defaultPrograms)[program].map(quote).join(' ')
@@ -104,7 +123,7 @@ export class Bed {
     const networks = Object.entries(interfaces).map(([network, own]) => ({ network, addresses: [own].flat() }))
     const host = new Host({
       name,
-      home,
+      disk,
       addresses: networks.flatMap(({ addresses }) => addresses.map((address) => address.split('/')[0]!)),
       enter: [...this.#enter, 'nsenter', `--target=${pid}`, '--net', '--uts', '--mount'],
       path: [bin, dirname(process.execPath), SYSTEM_PATH].join(delimiter)
@@ -121,7 +140,7 @@ export class Bed {
       commands.push(`ip link set eth${at} up`)
     }
     await host.run([...commands, ...this.#defaultRoutes(host, init.gateway)].join(' && '))
-    await appendFile(join(this.folder, 'hosts'), `${host.address} ${name}\n`)
+    await this.addName(name, host.address)
     return host
   }
 
@@ -140,6 +159,28 @@ export class Bed {
     }`
     await router.run('echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f -', { input })
     return router
+  }
+
+  /** Lets all hosts resolve a name. */
+  addName(name: string, address: string): Promise<void> {
+    return appendFile(join(this.folder, 'hosts'), `${address} ${name}\n`)
+  }
+
+  /** Connects the switches of two networks. VDE's `wirefilter` delays the packets, because that works on every kernel. @param delayMs - in each direction */
+  async slowLink(from: string, to: string, delayMs: number): Promise<SlowLink> {
+    const [near, far] = [`link${this.#linkCount++}`, `link${this.#linkCount++}`]
+    const socket = quote(join(this.folder, near))
+    const commands = [
+      `ip tuntap add dev ${near} mode tap && ip link set ${near} up master ${await this.#switch(from)}`,
+      `ip tuntap add dev ${far} mode tap && ip link set ${far} up master ${await this.#switch(to)}`,
+      `vde_switch --hub --tap ${near} --sock ${socket} --daemon`
+    ]
+    await this.#shell(commands.join(' && ')).succeeded()
+    // It ends when its standard input does.
+    this.#shell(`sleep infinity | wirefilter -v ${socket}:tap://${far} -d ${delayMs}`)
+    const set = async (state: string): Promise<void> =>
+      void (await this.#shell(`ip link set ${far} ${state}`).succeeded())
+    return { cut: () => set('down'), restore: () => set('up') }
   }
 
   /** Kills all processes of all hosts, and deletes their folders. */
