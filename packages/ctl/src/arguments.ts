@@ -51,7 +51,7 @@ export class Arguments {
     let values: Record<string, unknown>
     try {
       // The commands were added only for the help. `words` no longer contains their names.
-      values = await parser.parseAsync(words)
+      values = await parser.parseAsync(withTwoDashes(words, init.options))
     } catch (error) {
       throw new CtlError(`${errorMessage(error)}. --help lists the options`, { cause: error })
     }
@@ -113,6 +113,13 @@ export function parseOption<T>(name: string, text: string, parse: (text: string)
       cause: error
     })
   }
+}
+
+/** Users of `consul` write long options with one dash. yargs would read `-wan` as three short options. */
+function withTwoDashes(words: readonly string[], options: Readonly<Record<string, Options>>): string[] {
+  const names = new Set(Object.entries(options).flatMap(([name, { alias = [] }]) => [name, alias].flat()))
+  const end = words.includes('--') ? words.indexOf('--') : words.length
+  return words.map((word, at) => (at < end && names.has(/^-([^-=][^=]+)/.exec(word)?.[1] ?? '') ? `-${word}` : word))
 }
 
 function withRequiredValues(options: Readonly<Record<string, Options>>): Record<string, Options> {

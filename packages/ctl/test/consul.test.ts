@@ -48,6 +48,18 @@ it('join says how many nodes it has reached, and why not the others', async () =
   assert.equal(peer.requests[0], 'POST /agent/join?addresses=a%2Cb')
 })
 
+it('long options work with one dash', async () => {
+  await using peer = await FakePeer.start({
+    'GET /agent/members': stream([JSON.stringify(one)]),
+    'POST /agent/join': json('{"joined":1,"errors":[]}')
+  })
+  assertRun(await run(peer, ['members', '-wan', '-status=failed']), { code: 2 })
+  assertRun(await run(peer, ['join', '-wan', '--', '-wan']), {
+    out: 'Successfully joined cluster by contacting 1 nodes.\n'
+  })
+  assert.deepEqual(peer.requests, ['GET /agent/members?wan=true', 'POST /agent/join?addresses=-wan&wan=true'])
+})
+
 it('leave, force-leave and reload', async () => {
   await using peer = await FakePeer.start({
     'POST /agent/leave': nothing,
