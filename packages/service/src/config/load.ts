@@ -10,7 +10,7 @@ import { applyEnvironment, type Environment } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem, errorMessage } from './errors.ts'
 import { exists } from './exists.ts'
 import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
-import { configFilesIn, mergeDocuments } from './merge.ts'
+import { configFilesIn, mergeDocuments, withJoinKeysInPlace } from './merge.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
 import { takeRegistrations } from './registrations.ts'
 import { fetchSource } from './remote-source.ts'
@@ -95,7 +95,7 @@ export async function loadConfig(folder: string, env: Environment, options: Load
   for (const { document } of further) options.onFile?.(document)
   const read = (document: JsonObject, where: string): ServiceConfig => {
     const { documents, registrations } = takeRegistrations([{ where, document }, ...further])
-    const merged = documents.reduce(mergeDocuments)
+    const merged = documents.map(withJoinKeysInPlace).reduce(mergeDocuments)
     const config = readDocument(merged, folder, env, [where, ...files].join(', '), options)
     return { ...config, ...registrations, warnings: [...aboutText, ...config.warnings] }
   }

@@ -6,7 +6,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { ConfigFolderError, errorMessage } from './errors.ts'
 import type { JsonObject, JsonValue } from './field.ts'
-import { isObject } from './schema.ts'
+import { isObject, objectAt } from './schema.ts'
 
 /**
  * Lists the files of `--config-file` and `--config-dir` in the order in which they are merged: as on the command line, and the `.json` files of a
@@ -48,4 +48,25 @@ export function mergeDocuments(base: JsonObject, over: JsonObject): JsonObject {
     })
   }
   return merged
+}
+
+/** The places of the keys that Consul's files have at the top level. */
+const JOIN_KEYS = {
+  start_join: ['cluster', 'start_join'],
+  retry_join: ['cluster', 'retry_join'],
+  start_join_wan: ['cluster', 'wan', 'start_join'],
+  retry_join_wan: ['cluster', 'wan', 'retry_join']
+} as const
+
+/** Moves Consul's keys for joining to their places. If the document has a value there too, the key stays, and is later reported as unknown. */
+export function withJoinKeysInPlace(document: JsonObject): JsonObject {
+  let result = document
+  for (const [key, path] of Object.entries(JOIN_KEYS)) {
+    const { [key]: value, ...rest } = result
+    const isTaken = objectAt(result, path.slice(0, -1))?.[path.at(-1) ?? ''] !== undefined
+    if (value === undefined || isTaken) continue
+    const moved = path.reduceRight<JsonValue>((inner, name) => ({ [name]: inner }), value)
+    if (isObject(moved)) result = mergeDocuments(moved, rest)
+  }
+  return result
 }

@@ -434,6 +434,25 @@ describe('further configuration files', () => {
     assert.deepEqual((await loadConfig(folder, {})).cluster.retryJoin, ['10.0.0.1'])
   })
 
+  it('may name the nodes to join at the top level, as the files of Consul do', async (context) => {
+    const folder = await temporaryFolder(context)
+    await writeFile(join(folder, 'service.json'), JSON.stringify(changed(['cluster'], { start_join: ['earlier'] })))
+    const file = join(folder, 'more.json')
+    const joins = { start_join: ['a'], retry_join: ['b'], start_join_wan: ['c'], retry_join_wan: ['d'] }
+    await writeFile(file, JSON.stringify(joins))
+    const { cluster, warnings } = await loadConfig(folder, {}, { files: [file] })
+    assert.deepEqual(
+      [cluster.startJoin, cluster.retryJoin, cluster.wan.startJoin, cluster.wan.retryJoin],
+      Object.values(joins)
+    )
+    assert.doesNotMatch(warnings.join(), /_join/)
+
+    await writeFile(file, JSON.stringify({ retry_join: ['b'], cluster: { retry_join: ['own'] } }))
+    const both = await loadConfig(folder, {}, { files: [file] })
+    assert.deepEqual(both.cluster.retryJoin, ['own'])
+    assert.match(both.warnings.join(), /retry_join/)
+  })
+
   it('are named if one of them is missing or invalid', async (context) => {
     const folder = await temporaryFolder(context)
     await writeFile(join(folder, 'service.json'), JSON.stringify(changed(['cluster'], {})))
