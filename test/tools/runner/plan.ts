@@ -62,10 +62,10 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/service/test/pins/add/import-files.test.ts': ['long'],
   'packages/wire/test/rpc.test.ts': ['long'],
 
-  'test/e2e/content.e2e.ts': ['quick'],
   'test/e2e/damaged-folder.e2e.ts': ['quick', 'long', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
+  'test/e2e/layouts/lan.e2e.ts': ['quick'],
   'test/e2e/million-pins.e2e.ts': ['long', 'release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
