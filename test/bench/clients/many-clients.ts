@@ -9,6 +9,7 @@
 
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { Endpoints } from '../../../packages/service/src/agent/endpoints.ts'
 import { startClient } from '../../../packages/service/src/agent/start-client.ts'
 import { findServers } from '../../../packages/service/src/clients/find-servers.ts'
 import { defaultDocument } from '../../../packages/service/src/config/document.ts'
@@ -54,12 +55,14 @@ async function startOne(name: string): Promise<AsyncDisposable> {
   await pool.join([address])
   const repoStat = async () => ({ repoSizeBytes: 0, storageMaxBytes: 10_000_000_000 })
   const connector = Object.assign(new FakeIpfs(), { repoStat }) as IpfsConnector
+  const endpoints = parts.use(new Endpoints({ config, id: network.id, version, logger }))
+  await endpoints.serveNode(undefined)
   const client = parts.use(
     await startClient({
       config,
       network,
       pool,
-      agent: undefined,
+      endpoints,
       clusterId: found.clusterId,
       servers: found.peers,
       joined: false,

@@ -1,4 +1,4 @@
-/** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. Called by `run.ts`. */
+/** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. Called by `run-node.ts`. */
 
 import { errorMessage } from '@quorate/wire'
 import { answerNeighbours, ThroughServer } from '../datacenters/through-server.ts'

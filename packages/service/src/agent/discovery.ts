@@ -1,7 +1,4 @@
-/**
- * Runs the services of this node, and opens DNS and Consul's HTTP API, by which others find them. Called by `endpoints.ts`, and by `run.ts` for a server that
- * has no cluster yet.
- */
+/** Runs the services of this node, and opens DNS and Consul's HTTP API, by which others find them. Called by `endpoints.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
@@ -11,10 +8,11 @@ import type { ServiceRegistry } from '../catalog/registry.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { HttpApiSection } from '../config/sections/api.ts'
 import type { HttpListener } from '../endpoints/http-listener.ts'
+import type { Gated } from '../endpoints/start-gate.ts'
 import { createServicesReader } from '../monitor/informers/services.ts'
-import type { AccessTokens, Agent, Logger, Pins } from '../ports.ts'
+import type { AccessTokens, Agent, AnswerRequest, Logger, Pins } from '../ports.ts'
 
-export interface DiscoveryInit {
+export interface DiscoveryInit extends Gated {
   readonly config: Pick<ServiceConfig, 'api'>
   /** This node. */
   readonly id: PeerIdString
@@ -26,17 +24,22 @@ export interface DiscoveryInit {
   /** See `CatalogComponents`. */
   readonly refreshServices?: () => Promise<void> | undefined
   readonly pins: Pick<Pins, 'refresh'>
-  /** Undefined while the server has no cluster. */
-  readonly tokens?: AccessTokens
+  readonly tokens: AccessTokens
   readonly leader: () => PeerIdString | undefined
   readonly logger: (component: string) => Logger
 }
 
-/** DNS and the API are missing if their ports are in use, because several peers may run on one machine. */
-export async function openDiscovery(init: DiscoveryInit): Promise<AsyncDisposable> {
+/**
+ * DNS and the API are missing if their ports are in use, because several peers may run on one machine.
+ *
+ * @returns Consul's API for requests of other datacenters, if it is configured
+ */
+export async function openDiscovery(
+  init: DiscoveryInit,
+  parts: AsyncDisposableStack
+): Promise<AnswerRequest | undefined> {
   const { config, id, agent, registry, servicesOf, refreshServices, logger } = init
   const { dns, consul } = config.api
-  await using parts = new AsyncDisposableStack()
   await registry.start()
   parts.defer(() => registry.stop())
   const published = createServicesReader(servicesOf)
@@ -48,16 +51,14 @@ export async function openDiscovery(init: DiscoveryInit): Promise<AsyncDisposabl
     await server.start()
     parts.defer(() => server.stop())
   }
-  if (consul !== undefined && consul.httpListenMultiaddress.length > 0) {
-    const { createConsulApi } = await import('../endpoints/consul/consul-api.ts')
-    const log = logger('consul')
-    const api = createConsulApi({ ...init, catalog, logger: log }, consul)
-    await serveOptional(api, 'api.consul', log, parts)
-    const inside = createConsulApi({ ...init, catalog, logger: log }, forDatacenters(consul))
-    parts.defer(() => inside.stop())
-    agent.datacenters.answerWith('consul', inside.answer)
-  }
-  return parts.move()
+  if (consul === undefined || consul.httpListenMultiaddress.length === 0) return undefined
+  const { createConsulApi } = await import('../endpoints/consul/consul-api.ts')
+  const log = logger('consul')
+  const api = createConsulApi({ ...init, catalog, logger: log }, consul)
+  await serveOptional(api, 'api.consul', log, parts)
+  const inside = createConsulApi({ ...init, catalog, logger: log }, forDatacenters(consul))
+  parts.defer(() => inside.stop())
+  return inside.answer
 }
 
 /** For requests of other datacenters, which have no password. Their role is that of `cluster.wan`. */

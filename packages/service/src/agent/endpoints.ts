@@ -1,109 +1,109 @@
-/** Opens what clients talk to: the REST API, Consul's HTTP API, DNS and the metrics. Called by `start-peer.ts`. */
+/**
+ * What clients talk to: the REST API, Consul's HTTP API, DNS, the gateway, the IPFS proxy and the Pinning Service API. They open once for each process,
+ * before the peer has a cluster, so no connection is lost while it starts. Created by `run.ts`.
+ */
 
-import type { PeerIdString } from '@quorate/client/api'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { isLoopback } from '../catalog/catalog.ts'
-import type { ServiceRegistry } from '../catalog/registry.ts'
+import { ServiceRegistry } from '../catalog/registry.ts'
 import { listenOptions } from '../config/listen-options.ts'
+import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { createRestApi } from '../endpoints/rest/rest-api.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, IpfsConnector, Logger, Pins } from '../ports.ts'
-import type { MetricsServerComponents } from '../telemetry/metrics/server.ts'
+import type { Agent, AnswerRequest, Logger } from '../ports.ts'
+import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
+import { type OpenNode, type Role, StartProgress } from './start-progress.ts'
 
 export interface EndpointsInit {
   readonly config: ServiceConfig
-  readonly peer: ClusterPeer
-  readonly events: ClusterEvents
-  readonly registry: ServiceRegistry
-  /** What another node has published about its services, as `informers/services.ts` writes it. */
-  readonly servicesOf: (peer: PeerIdString) => string | undefined
-  /** See `CatalogComponents`. */
-  readonly refreshServices?: () => Promise<void> | undefined
-  readonly pins: Pick<Pins, 'get' | 'refresh'>
-  readonly tokens: AccessTokens
-  readonly connector: IpfsConnector
-  readonly leader: () => PeerIdString | undefined
-  /** Why the peer cannot answer requests about pins yet; undefined when it can. */
-  readonly notReady: () => string | undefined
-  /** Why the IPFS node does not answer; undefined if it does. */
-  readonly ipfsFailure: () => string | undefined
-  /** Serves metrics, even if the configuration does not enable them. */
-  readonly stats: boolean
-  /** What the metrics report. Without it none are served. */
-  readonly observed?: Omit<MetricsServerComponents, 'logger'>
-  /** Answers about the group of nodes. Without it, these routes, DNS and Consul's API are not served. */
-  readonly agent?: Agent
-  /** Called before the REST API listens. Frees its address. */
-  readonly beforeServing?: () => Promise<void>
+  readonly id: PeerIdString
+  readonly version: string
   readonly logger: (component: string) => Logger
 }
 
-export interface Endpoints extends AsyncDisposable {
+export class Endpoints implements AsyncDisposable {
+  /** The services of this node. */
+  readonly registry: ServiceRegistry
+  readonly #init: EndpointsInit
+  readonly #closing = new AbortController()
+  readonly #progress = new StartProgress(this.#closing.signal)
+  readonly #listeners = new AsyncDisposableStack()
+  /** The APIs for requests of other datacenters. */
+  readonly #inside = new Map<'rest' | 'consul', AnswerRequest>()
+  #isOpen = false
+  #apiAddresses: readonly string[] = []
+
+  constructor(init: EndpointsInit) {
+    const { config, logger } = init
+    this.#init = init
+    const file = folderLayout(config.folder).services
+    this.registry = new ServiceRegistry({ configured: config, file, logger: logger('services') })
+  }
+
   /** Multiaddrs of the REST API. */
-  readonly apiAddresses: readonly string[]
-}
-
-/** Why the peer cannot read and write pins now. */
-function obstacleOf({ notReady, leader, ipfsFailure }: EndpointsInit): string | undefined {
-  const reason = notReady()
-  if (reason !== undefined) return reason
-  if (leader() === undefined) return 'the cluster has no leader'
-  const failure = ipfsFailure()
-  return failure && `the IPFS node does not answer: ${failure}`
-}
-
-export async function openEndpoints(init: EndpointsInit): Promise<Endpoints> {
-  const { config, peer, events, notReady, stats, observed, agent, logger } = init
-  await using parts = new AsyncDisposableStack()
-  if (observed !== undefined && (stats || config.observations.metrics.enableStats)) {
-    const { MetricsServer } = await import('../telemetry/metrics/server.ts')
-    const metrics = new MetricsServer(
-      { ...observed, logger: logger('metrics') },
-      { id: peer.id, section: config.observations.metrics, diskMetric: config.informer.disk?.metricType }
-    )
-    await metrics.start()
-    parts.defer(() => metrics.stop())
-    logger('metrics').info({ url: metrics.url }, 'serving metrics')
+  get apiAddresses(): readonly string[] {
+    return this.#apiAddresses
   }
-  let apiAddresses: readonly string[] = []
-  let gatewayAddresses: readonly string[] = []
-  if (config.api.restapi !== undefined) {
-    const api = createRestApi(
-      {
-        peer,
-        agent,
-        events,
-        tokens: init.tokens,
-        logger: logger('restapi'),
-        notReady,
-        obstacle: () => obstacleOf(init),
-        gateway: () => gatewayUrl(config, gatewayAddresses[0])
-      },
-      config.api.restapi
-    )
-    await init.beforeServing?.()
-    await api.start()
-    parts.defer(() => api.stop())
-    apiAddresses = api.addresses()
-    if (agent !== undefined) {
-      const inside = createRestApi(
-        { peer, agent, events, tokens: init.tokens, logger: logger('restapi'), notReady },
-        { ...forDatacenters(config.api.restapi), ui: false }
-      )
-      parts.defer(() => inside.stop())
-      agent.datacenters.answerWith('rest', inside.answer)
+
+  /**
+   * Answers about this node. The first call opens the listeners.
+   *
+   * @param node - without it, the routes about the group of nodes, DNS and Consul's API are not served
+   * @returns to be disposed before the network of the node closes
+   * @throws {Error} if the REST API cannot listen
+   */
+  async serveNode(node: OpenNode | undefined): Promise<Disposable> {
+    this.#progress.setNode(node)
+    if (!this.#isOpen) await this.#open()
+    for (const [api, answer] of this.#inside) node?.agent.datacenters.answerWith(api, answer)
+    return { [Symbol.dispose]: () => this.#progress.setNode(undefined) }
+  }
+
+  /** Answers for this server or client. @returns to be disposed before the role stops. This ends its running requests */
+  serveRole(role: Role): Disposable {
+    this.#progress.setRole(role)
+    return { [Symbol.dispose]: () => this.#progress.setRole(undefined) }
+  }
+
+  /** Tells clients what the peer does while it has no role. @param step - such as `it is joining its cluster` */
+  setStep(step: string): void {
+    this.#progress.setStep(step)
+  }
+
+  /** Closes the listeners when the process ends. Running requests get a moment to finish. A second call does nothing. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort(new ApiError('shutting-down', 'the peer is shutting down'))
+    await this.#listeners.disposeAsync()
+  }
+
+  async #open(): Promise<void> {
+    this.#isOpen = true
+    const { config, id, logger } = this.#init
+    const { restapi } = config.api
+    const parts = currentParts(this.#progress, this.#init)
+    const { agent } = parts
+    let gatewayAddresses: readonly string[] = []
+    if (restapi !== undefined) {
+      const rest = { ...parts, logger: logger('restapi'), obstacle: () => this.#progress.obstacle() }
+      const api = createRestApi({ ...rest, gateway: () => gatewayUrl(config, gatewayAddresses[0]) }, restapi)
+      await api.start()
+      this.#listeners.defer(() => api.stop())
+      this.#apiAddresses = api.addresses()
+      const inside = createRestApi(rest, { ...forDatacenters(restapi), ui: false })
+      this.#listeners.defer(() => inside.stop())
+      this.#inside.set('rest', inside.answer)
     }
-  }
-  gatewayAddresses = await openForIpfsClients(init, parts)
-  if (agent !== undefined) {
-    parts.use(await openDiscovery({ ...init, id: peer.id, version: peer.version, agent }))
+    gatewayAddresses = await openForIpfsClients(this.#init, parts, this.#listeners)
+    if (agent === undefined) return
+    const { registry } = this
+    const consul = await openDiscovery({ ...this.#init, ...parts, agent, registry }, this.#listeners)
+    if (consul !== undefined) this.#inside.set('consul', consul)
     // Without a gateway, the REST API can also send files.
-    const services = { api: apiAddresses[0], gateway: gatewayAddresses[0] ?? apiAddresses[0] }
+    const services = { api: this.#apiAddresses[0], gateway: gatewayAddresses[0] ?? this.#apiAddresses[0] }
     for (const [name, address] of Object.entries(services))
-      if (address !== undefined) registerService(name, address, { ...init, agent })
+      if (address !== undefined) registerService(name, address, { ...parts, id, agent, registry })
   }
-  const running = parts.move()
-  return { apiAddresses, [Symbol.asyncDispose]: () => running.disposeAsync() }
 }
 
 function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string | undefined {
@@ -114,36 +114,40 @@ function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string
 }
 
 /** Opens the Pinning Service API, the IPFS proxy and the gateway. @returns the multiaddrs of the gateway */
-async function openForIpfsClients(init: EndpointsInit, parts: AsyncDisposableStack): Promise<readonly string[]> {
+async function openForIpfsClients(
+  init: EndpointsInit,
+  current: CurrentParts,
+  parts: AsyncDisposableStack
+): Promise<readonly string[]> {
   const { pinsvcapi, ipfsproxy, gateway } = init.config.api
   if (pinsvcapi !== undefined && pinsvcapi.httpListenMultiaddress.length > 0) {
     const { createPinningApi } = await import('../endpoints/pinning-service/pinning-api.ts')
     const logger = init.logger('pinsvcapi')
-    await serveOptional(createPinningApi({ ...init, logger }, pinsvcapi), 'api.pinsvcapi', logger, parts)
+    await serveOptional(createPinningApi({ ...current, logger }, pinsvcapi), 'api.pinsvcapi', logger, parts)
   }
   if (ipfsproxy !== undefined && ipfsproxy.listenMultiaddress.length > 0) {
     const { createIpfsProxy } = await import('../endpoints/ipfs-proxy/ipfs-proxy.ts')
     const logger = init.logger('ipfsproxy')
     const hasKubo = init.config.ipfsConnector.kind === 'ipfshttp'
-    await serveOptional(createIpfsProxy({ ...init, logger, hasKubo }, ipfsproxy), 'api.ipfsproxy', logger, parts)
+    await serveOptional(createIpfsProxy({ ...current, logger, hasKubo }, ipfsproxy), 'api.ipfsproxy', logger, parts)
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []
   const { createGateway } = await import('../endpoints/gateway/gateway.ts')
   const logger = init.logger('gateway')
-  return serveOptional(createGateway({ ...init, logger }, gateway), 'api.gateway', logger, parts)
+  return serveOptional(createGateway({ ...current, logger }, gateway), 'api.gateway', logger, parts)
 }
 
 /** Lets other nodes find an API of this node by a name such as `api.service.quorate`. */
 function registerService(
   name: string,
   listener: string,
-  { peer, agent, registry, notReady }: EndpointsInit & { readonly agent: Agent }
+  { id, agent, registry, notReady }: CurrentParts & { id: PeerIdString; agent: Agent; registry: ServiceRegistry }
 ): void {
   // Other nodes cannot use a Unix socket.
   if (listener.startsWith('/unix/')) return
   const { host, port } = listenOptions(listener)
   const address = host === '0.0.0.0' || host === '::' ? '' : host
-  const node = agent.members().find(({ id }) => id === peer.id)
+  const node = agent.members().find((member) => member.id === id)
   const isOnOtherMachines = node?.addresses.some((text) => !isLoopback(text.split('/')[2] ?? '')) === true
   registry.addOwn({
     service: { id: `quorate-${name}`, name, tags: [], meta: {}, address, port },

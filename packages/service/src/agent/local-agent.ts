@@ -1,4 +1,4 @@
-/** Implements what clients ask about this node and the nodes around it, for the whole life of the process. Created by `run.ts`. */
+/** Implements what clients ask about this node and the nodes around it, as long as its network is open. Created by `run-node.ts`. */
 
 import {
   type AgentInfo,
@@ -40,8 +40,6 @@ export class LocalAgent implements Agent {
   readonly #mode: StartMode
   /** Undefined while this node is in no cluster. */
   #server: ServerActions | undefined
-  /** The calls of `join` that are running. */
-  readonly #joins = new Set<Promise<JoinOutcome>>()
 
   constructor(components: LocalAgentComponents, mode: StartMode) {
     this.#parts = components
@@ -81,18 +79,7 @@ export class LocalAgent implements Agent {
 
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
     if (addresses.length === 0) throw new BadRequestError('parameter addresses invalid: it names no address')
-    const joining = this.#parts.pool.join(addresses, options)
-    this.#joins.add(joining)
-    try {
-      return await joining
-    } finally {
-      this.#joins.delete(joining)
-    }
-  }
-
-  /** Resolves when the running calls of `join` have ended. */
-  async joinsEnded(): Promise<void> {
-    await Promise.allSettled(this.#joins)
+    return await this.#parts.pool.join(addresses, options)
   }
 
   invite(validMs: number): Invitation {
@@ -108,6 +95,7 @@ export class LocalAgent implements Agent {
   async leave(options: AbortOptions = {}): Promise<void> {
     const { pool, stop } = this.#parts
     if (this.#server !== undefined) return await this.#server.leave(options)
+    this.#refuseWhileStarting()
     await pool.leave({ ...options, permanent: true })
     stop()
   }
@@ -119,6 +107,7 @@ export class LocalAgent implements Agent {
     if (member.status === 'alive') {
       throw new ApiError('bad-request', `node '${name}' is alive: stop it with \`quorate-ctl leave\` there`)
     }
+    this.#refuseWhileStarting()
     await this.#server?.remove(member.id, call)
     pool.gossip.forceLeave(member.name, options)
   }
@@ -129,5 +118,11 @@ export class LocalAgent implements Agent {
 
   reload(options: AbortOptions = {}): Promise<ReloadOutcome> {
     return this.#parts.reload(options)
+  }
+
+  /** A member that starts cannot change the voters yet. Only a node that waits for a cluster acts by gossip alone. */
+  #refuseWhileStarting(): void {
+    if (this.#server === undefined && this.#parts.pool.waitingFor() === '')
+      throw new ApiError('not-ready', 'this peer is not ready yet: it is starting')
   }
 }

@@ -5,10 +5,12 @@
  * - Only a peer that was never in a cluster forms a new one.
  * - A member that may have lost data that it acknowledged rejoins under a new name.
  * - A removed peer does not rejoin by itself.
+ * - A member restarts although it has `--bootstrap`, unless that names another cluster.
  * - Existing data stays unchanged until a join is confirmed.
  */
 
-import { clusterIdOfPeerset, type Group, type MembershipRecord } from '../members/group-file.ts'
+import { peerIdOf } from '../config/peer-address.ts'
+import { clusterIdOfPeerset, type Group, type MembershipRecord, nameIn } from '../members/group-file.ts'
 
 export interface Found {
   readonly self: string
@@ -52,8 +54,8 @@ export type Plan =
   | { readonly type: 'rejoin'; readonly clusterId: string; readonly why: string }
   /** Form a new cluster of these voters. `asks`: only after asking the other known peers (`first-members.ts`). */
   | { readonly type: 'form'; readonly voters: readonly string[]; readonly asks: boolean }
-  /** Wait for a cluster to join, or for other new servers. `isFormer`: it was in a cluster and lost its data, so it does not form a new one. */
-  | { readonly type: 'wait'; readonly isFormer: boolean }
+  /** Wait for a cluster to join, or for other new servers. `isFormer`: it was in a cluster and lost its data, or has left it (`hasLeft`), so it does not form a new one. */
+  | { readonly type: 'wait'; readonly isFormer: boolean; readonly hasLeft?: true }
   /** Stop, and say why. */
   | { readonly type: 'refuse'; readonly reason: string }
 
@@ -64,13 +66,14 @@ export function planStart(found: Found): Plan {
     return { type: 'join', addresses: bootstrap, current: lost === undefined ? group : undefined }
   }
   // Whether its data was lost or deleted by the operator: it may join any cluster, as a new learner.
-  if (membership !== undefined && group === undefined && found.waits) return { type: 'wait', isFormer: true }
+  if (membership !== undefined && group === undefined && found.waits)
+    return { type: 'wait', isFormer: true, ...(membership.state === 'removed' && { hasLeft: true }) }
   if (membership?.state === 'removed') {
     return {
       type: 'refuse',
       reason:
         `this peer was removed from cluster ${membership.clusterId} and starts no cluster of its own. ` +
-        'To join again, start it with --bootstrap <multiaddr of a member>.'
+        'To join again, start it with --bootstrap <multiaddr of a member>. To start a new cluster, delete membership.json first.'
     }
   }
   if (group !== undefined && lost !== undefined) return { type: 'rejoin', clusterId: group.clusterId, why: lost }
@@ -116,6 +119,40 @@ export function planStart(found: Found): Plan {
     type: 'refuse',
     reason: `--bootstrap-single starts a cluster of this peer alone, but init_peerset names ${voters.length} peers: remove one of the two settings`
   }
+}
+
+/** The cluster of which this peer is a member, as far as its folder says. */
+export function clusterOf({ group, membership, logIsEmpty }: Found): string | undefined {
+  if (membership === undefined) return logIsEmpty ? undefined : group?.clusterId
+  return membership.state === 'member' ? (group ?? membership).clusterId : undefined
+}
+
+/** What a peer of `--bootstrap` says about its cluster. `names`: those of this peer in it. `confirmed`: by a leader. */
+export interface NamedAnswer {
+  readonly clusterId: string
+  readonly confirmed: boolean
+  readonly names: readonly string[]
+}
+
+/**
+ * Whether a member starts as if it had no `--bootstrap`.
+ *
+ * @param answers - of those peers of `--bootstrap` that answer
+ * @param peerstorePeers - stand for the members if the log has none
+ */
+export function needsNoJoin(found: Found, answers: readonly NamedAnswer[], peerstorePeers: readonly string[]): boolean {
+  const { self, group, members } = found
+  const clusterId = clusterOf(found)
+  if (clusterId === undefined) return false
+  const own = answers.filter((answer) => answer.clusterId === clusterId)
+  if (own.length > 0) {
+    // A join needs a leader. With one, it lets a peer in again that was removed or has lost its data.
+    const name = group === undefined || (found.lost ?? group.quarantined) !== undefined ? '' : nameIn(group, self)
+    return own.every(({ confirmed, names }) => !confirmed || names.includes(name))
+  }
+  // The peer through which this one has joined may have left the cluster since.
+  const known = [self, ...(members.length > 0 ? members : peerstorePeers), ...(group?.joined?.peers ?? [])]
+  return answers.length === 0 && found.bootstrap.some((address) => known.includes(peerIdOf(address) ?? ''))
 }
 
 /** Whether `init_peerset` was changed after an earlier start that never had a leader. The new list is used then. */

@@ -1,6 +1,7 @@
 /**
  * Decides when a peer is READY: it is a voter, there is a leader with a majority, and the replicated state contains everything that was
- * committed before. `start-peer.ts` waits for this. Until then the API answers with the reason.
+ * committed before. `start-peer.ts` waits for this. Until then the API answers with the reason. A voter that is restarted and finds no
+ * leader answers from its own state instead, as it would if it had lost the majority while it ran.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -16,6 +17,9 @@ const CHECK_TIMEOUT_MS = 1_000
 const PAUSE_MS = 20
 /** Pause between two log lines while waiting. */
 const REPORT_INTERVAL_MS = 5_000
+
+/** How long a restarted voter looks for a leader before it answers from its own state. Its connections open within this time. */
+const STALE_AFTER_MS = 2_000
 
 const RESTORED =
   ' Other peers refuse the data of this one, because it is an older copy. It is replaced when they have a leader. If a majority of the peers was ' +
@@ -34,12 +38,16 @@ export interface ReadinessInit {
   readonly name: NodeId
   /** The start fails after this time without a leader; undefined: no limit. */
   readonly timeoutMs: number | undefined
+  /** Whether the replicated state is that of an earlier run. @default false */
+  readonly hasState?: boolean
 }
 
 export class Readiness {
   readonly #parts: ReadinessComponents
   readonly #init: ReadinessInit
   #done = false
+  /** Stays set when a leader appears, so that reads do not fail while the peer catches up. */
+  #answersStale = false
 
   constructor(components: ReadinessComponents, init: ReadinessInit) {
     this.#parts = components
@@ -49,6 +57,11 @@ export class Readiness {
   /** Why the peer is not ready; undefined once it was. */
   reason(): string | undefined {
     return this.#done ? undefined : `this peer is not ready yet: ${this.#waitingFor()}`
+  }
+
+  /** Why the peer answers no requests about pins; undefined if it does. Until it is ready, the answers may be stale, and writes need a leader. */
+  refusal(): string | undefined {
+    return this.#answersStale && !this.#parts.isOlderCopy() ? undefined : this.reason()
   }
 
   /** What keeps the peers from electing a leader, and what to do. Empty if this peer knows nothing of it. */
@@ -79,6 +92,9 @@ export class Readiness {
         await delay(PAUSE_MS, undefined, options).catch(() => options.signal?.throwIfAborted())
       }
       const now = performance.now()
+      const { leader, config } = raft.status()
+      if (now - startedMs >= STALE_AFTER_MS && leader === undefined && config.voters.includes(this.#init.name))
+        this.#answersStale = this.#init.hasState === true
       if (this.#init.timeoutMs !== undefined && now - startedMs > this.#init.timeoutMs) {
         throw new StartError(
           `no leader within ${Math.round(this.#init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout): ${this.#waitingFor()} ` +

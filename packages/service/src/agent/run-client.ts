@@ -1,5 +1,5 @@
 /**
- * Runs a daemon as a client, from its join to its end. `run.ts` opens the network before and closes it afterwards.
+ * Runs a daemon as a client, from its join to its end. `run-node.ts` opens the network before and closes it afterwards.
  */
 
 import { errorMessage } from '@quorate/wire'
@@ -11,9 +11,11 @@ import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
 import { readGroup } from '../members/group-file.ts'
 import { keepMeeting } from '../members/keep-joined.ts'
 import type { LocalAgent } from './local-agent.ts'
+import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 import { moveAside } from './set-aside.ts'
+import { aborted } from './signals.ts'
 import { type ClientInit, serversIn, startClient } from './start-client.ts'
-import type { Context } from './starting.ts'
+import { announceWaiting, type Context, type Outcome } from './starting.ts'
 
 /** Time limit for leaving the cluster when `leave_on_shutdown` is set. Other peers copy its pins first. */
 export const LEAVE_TIMEOUT_MS = 60_000
@@ -28,21 +30,14 @@ export async function isClient({ config, options }: Pick<Context, 'config' | 'op
   return (await readClientFile(config.folder)) !== undefined && (await readGroup(dataFolder)) === undefined
 }
 
-export interface RunClientInit {
-  readonly agent: LocalAgent
-  readonly version: string
-  /** Answers about this node and the nodes around it while there is no cluster. */
-  readonly openWaitingApi: () => Promise<AsyncDisposable | undefined>
-}
-
-/** @returns the exit code. @throws {StartError} when the client cannot join or go on */
-export async function runClient(context: Context, init: RunClientInit): Promise<number> {
-  const { config, options, network, pool, logger, stop } = context
+/** @throws {StartError} when the client cannot join or go on */
+export async function runClient(context: Context, agent: LocalAgent, version: string): Promise<Outcome> {
+  const { config, options, network, pool, endpoints, logger, stop } = context
   const { folder } = config
   const log = logger('cluster')
-  await using waiting = new AsyncDisposableStack()
-  const start = await prepare(context, async () => void waiting.use(await init.openWaitingApi()))
+  const start = await prepare(context)
   await pool.setCluster(start.clusterId)
+  endpoints.setStep(start.joined ? 'it is starting' : 'it is joining a cluster')
   const ended = new AbortController()
   const signal = AbortSignal.any([stop, ended.signal])
   let failure: Error | undefined
@@ -71,16 +66,17 @@ export async function runClient(context: Context, init: RunClientInit): Promise<
       config,
       network,
       pool,
-      agent: init.agent,
-      version: init.version,
+      endpoints,
+      version,
       stats: options.stats,
       logger,
       signal,
       onServers: save,
-      onRemoved: finish,
-      beforeServing: () => waiting.disposeAsync()
+      onRemoved: finish
     })
-    init.agent.setServer({
+    // Closed first, because running requests need the client until they have ended.
+    await using _listeners = endpoints
+    agent.setServer({
       leave: async (call) => {
         await client.remove(network.id, call)
         finish()
@@ -97,7 +93,7 @@ export async function runClient(context: Context, init: RunClientInit): Promise<
         logger: log
       })
     )
-    log.info({ api: client.apiAddresses, swarm: network.libp2p.getMultiaddrs().map(String) }, 'listening')
+    log.info({ api: endpoints.apiAddresses, swarm: network.libp2p.getMultiaddrs().map(String) }, 'listening')
     await Promise.race([client.connected(), aborted(signal)])
     if (!signal.aborted) {
       const reason = client.ipfsFailure()
@@ -118,7 +114,7 @@ export async function runClient(context: Context, init: RunClientInit): Promise<
     if (!signal.aborted) throw error
   } finally {
     duplicates.stop()
-    init.agent.setServer(undefined)
+    agent.setServer(undefined)
     await saving
   }
   if (failure !== undefined) throw failure
@@ -127,11 +123,11 @@ export async function runClient(context: Context, init: RunClientInit): Promise<
     await pool.leave({ permanent: true })
     log.info('this peer is no longer a client of the cluster and stops')
   } else log.info('the peer has stopped')
-  return 0
+  return { exitCode: 0 }
 }
 
 /** Finds the cluster, and decides whether this peer has to join it. */
-async function prepare(context: Context, openWaitingApi: () => Promise<void>): Promise<Found> {
+async function prepare(context: Context): Promise<Found> {
   const { config, options, network, logger, stop } = context
   const { cluster, consensus } = config
   const { dataFolder } = consensus.raft
@@ -142,8 +138,16 @@ async function prepare(context: Context, openWaitingApi: () => Promise<void>): P
     )
   }
   const stored = await readClientFile(config.folder)
-  if (options.bootstrap.length === 0 && stored?.removed === false) {
-    return { clusterId: stored.clusterId, servers: stored.servers, joined: true }
+  if (stored?.removed === false) {
+    const { clusterId } = stored
+    const answers = await askNamedPeers(context)
+    const own = answers.filter((answer) => answer.clusterId === clusterId)
+    const mustJoin = own.length === 0 ? answers.length > 0 : own.some(({ confirmed, client }) => confirmed && !client)
+    if (!mustJoin) {
+      await useNamedPeers(own, context)
+      const servers = new Map([...stored.servers, ...own.flatMap(({ peers }) => peers)].map((one) => [one.id, one]))
+      return { clusterId, servers: [...servers.values()], joined: true }
+    }
   }
   const isToldToJoin = options.bootstrap.length + cluster.startJoin.length + cluster.retryJoin.length > 0
   if (stored?.removed === true && !isToldToJoin) {
@@ -158,7 +162,7 @@ async function prepare(context: Context, openWaitingApi: () => Promise<void>): P
     const { clusterId, peers, client } = await findServers(network, init)
     found = { clusterId, servers: peers, joined: client === true }
   } else {
-    await openWaitingApi()
+    announceWaiting(context)
     found = await waitForServers(context)
   }
   // Of its old cluster, it still knows which pins it holds, and deletes those that are gone.
@@ -179,9 +183,3 @@ async function waitForServers({ pool, logger, stop }: Context): Promise<Found> {
     await pool.changed(LOOK_INTERVAL_MS, stop)
   }
 }
-
-const aborted = (signal: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    if (signal.aborted) resolve()
-    else signal.addEventListener('abort', () => resolve(), { once: true })
-  })

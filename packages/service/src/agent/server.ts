@@ -85,6 +85,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
   })
   parts.defer(() => state.close())
   changes = new ChangeFeed(state.appliedIndex())
+  const hasState = state.appliedIndex() > 0
   const node = parts.use(await openRaftNode(init, state))
   const { raft } = node
   raft.on('halt', ({ reason }) => init.onEnd({ type: 'halted', reason }))
@@ -123,7 +124,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
   )
   const readiness = new Readiness(
     { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
-    { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs }
+    { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
   const running = parts.move()
   return {
@@ -176,7 +177,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),
           admission: { isTrusted: network.isTrusted, datacenter: config.cluster.datacenter },
-          notReady: () => readiness.reason()
+          notReady: () => readiness.refusal()
         },
         id
       ),

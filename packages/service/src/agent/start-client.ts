@@ -19,13 +19,14 @@ import { WriteSession } from '../consensus/write-session.ts'
 import type { Pool } from '../members/pool.ts'
 import { createMetricStore } from '../monitor/metric-store.ts'
 import type { Network } from '../network/network.ts'
-import type { AbortOptions, Agent, Logger, Member, PinRecordReader, StoredToken } from '../ports.ts'
+import type { AbortOptions, Logger, Member, PinRecordReader, StoredToken } from '../ports.ts'
 import { retry } from '../retry.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { encodeTokenRecord } from '../state/access-token.ts'
 import { ChangeFeed } from '../state/change-feed.ts'
-import { openEndpoints } from './endpoints.ts'
+import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
+import { serveMetrics } from './metrics.ts'
 import { createNode } from './start-peer.ts'
 
 /** A write waits for a leader, and is then committed. */
@@ -40,7 +41,7 @@ export interface ClientInit {
   readonly network: Network
   /** The nodes that this one knows by gossip. */
   readonly pool: Pool
-  readonly agent: Agent | undefined
+  readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
   readonly clusterId: string
   /** The servers that the client knows from its join or its last run. */
   readonly servers: readonly KnownServer[]
@@ -56,16 +57,12 @@ export interface ClientInit {
   readonly onServers: (servers: readonly KnownServer[]) => void
   /** A leader has confirmed that this peer is not a client of the cluster any more. */
   readonly onRemoved: () => void
-  /** Called before the REST API listens. Frees its address. */
-  readonly beforeServing?: () => Promise<void>
   /** @default as the configuration says */
   readonly startIpfs?: () => Promise<IpfsNode>
 }
 
 /** A client that runs. */
 export interface Client extends AsyncDisposable {
-  /** Multiaddrs of the REST API. */
-  readonly apiAddresses: readonly string[]
   /** Removes a member, after its pins have moved to others if it is alive. */
   remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
   /** The servers that it knows. */
@@ -104,6 +101,7 @@ export async function startClient(init: ClientInit): Promise<Client> {
     holdsPins,
     ipfs,
     monitor,
+    registry: init.endpoints.registry,
     report: (metric, options = {}) =>
       link.ask('read the health of the cluster', options, (server, signal) =>
         rpc.call(server, rpcMethods.health.report, metric === undefined ? {} : { metric }, { signal })
@@ -120,12 +118,23 @@ export async function startClient(init: ClientInit): Promise<Client> {
     logger('services')
   )
   let tokens: ReadonlyMap<string, StoredToken> | undefined
-  const endpoints = parts.use(
-    await openEndpoints({
-      config,
+  parts.use(
+    await serveMetrics(init, {
+      raft: undefined,
+      pinset: pins,
+      tracker: node.tracker,
+      monitor,
+      ipfsCounts: ipfs.counts,
+      members: () => members.ids(),
+      connected: () => network.connected()
+    })
+  )
+  let hasStarted = false
+  const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
+  parts.use(
+    init.endpoints.serveRole({
       peer: node.peer,
       events: node.events,
-      registry: node.registry,
       servicesOf: services.valueOf,
       refreshServices: services.refresh,
       pins,
@@ -147,21 +156,9 @@ export async function startClient(init: ClientInit): Promise<Client> {
       }),
       connector: ipfs.connector,
       leader: () => seen.leader,
-      ...(init.agent === undefined ? {} : { agent: init.agent }),
-      ...(init.beforeServing === undefined ? {} : { beforeServing: init.beforeServing }),
-      notReady: () => undefined,
-      ipfsFailure: () => ipfs.swarm.failure(),
-      stats: init.stats,
-      observed: {
-        raft: undefined,
-        pinset: pins,
-        tracker: node.tracker,
-        monitor,
-        ipfsCounts: ipfs.counts,
-        members: () => members.ids(),
-        connected: () => network.connected()
-      },
-      logger
+      notReady,
+      refusal: notReady,
+      ipfsFailure: () => ipfs.swarm.failure()
     })
   )
   if (holdsPins) parts.defer(pins.follow((change) => node.tracker.onChange(change)))
@@ -184,12 +181,12 @@ export async function startClient(init: ClientInit): Promise<Client> {
   parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
   await ipfs.started
   parts.use(await node.start())
+  hasStarted = true
   await services.start()
   parts.defer(() => services.stop())
 
   const running = parts.move()
   return {
-    apiAddresses: endpoints.apiAddresses,
     remove: (peer, options) => node.peer.peerRemove(peer, options),
     servers,
     server: () => link.server(),

@@ -1,11 +1,11 @@
 /**
  * Starts a peer on an open network in four steps: the IPFS node, consensus and membership (`server.ts`), the pin tracker and monitoring, and
- * the endpoints for clients. `run.ts` calls this once the peer has joined or formed a cluster.
+ * the answers to clients. `run-server.ts` calls this once the peer has joined or formed a cluster.
  */
 
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
-import { ServiceRegistry } from '../catalog/registry.ts'
+import type { ServiceRegistry } from '../catalog/registry.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -47,8 +47,9 @@ import type {
 } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { createTracker, type LocalPinTracker } from '../tracker/tracker.ts'
-import { openEndpoints } from './endpoints.ts'
+import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
+import { serveMetrics } from './metrics.ts'
 import { type Server, type ServerInit, startServer } from './server.ts'
 
 /** Before the members are known. */
@@ -58,16 +59,13 @@ export interface PeerInit extends Omit<ServerInit, 'allocate'> {
   readonly version: string
   /** Serves metrics, even if the configuration does not enable them. */
   readonly stats: boolean
-  /** Called before the REST API listens. Frees its address. */
-  readonly beforeServing: () => Promise<void>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
 }
 
 /** A peer that runs. */
 export interface Peer extends AsyncDisposable {
   readonly raft: Server['raft']
   readonly consensus: RaftConsensus
-  /** Multiaddrs of the REST API. */
-  readonly apiAddresses: readonly string[]
   /** Removes a member, after its pins have moved to others if it is alive. */
   remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
   /** Why its IPFS node does not answer; undefined if it does. */
@@ -123,6 +121,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
     ],
     ipfs,
     monitor,
+    registry: init.endpoints.registry,
     report: async (metric) => ({
       alerts: alerts.list(),
       names: monitor.names(),
@@ -139,28 +138,29 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
     }
   })
   server.raft.on('config', () => ipfs.swarm.retain(server.members.ids()))
-  const endpoints = parts.use(
-    await openEndpoints({
-      ...init,
+  parts.use(
+    await serveMetrics(init, {
+      raft: server.raft,
+      pinset: server.pins,
+      tracker: node.tracker,
+      monitor,
+      ipfsCounts: ipfs.counts,
+      members: () => server.members.ids(),
+      connected: () => network.connected()
+    })
+  )
+  parts.use(
+    init.endpoints.serveRole({
       peer: node.peer,
       events: node.events,
-      registry: node.registry,
       servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
       pins: server.pins,
       tokens: server.tokens,
       connector: ipfs.connector,
       leader,
       notReady: () => server.readiness.reason(),
-      ipfsFailure: () => ipfs.swarm.failure(),
-      observed: {
-        raft: server.raft,
-        pinset: server.pins,
-        tracker: node.tracker,
-        monitor,
-        ipfsCounts: ipfs.counts,
-        members: () => server.members.ids(),
-        connected: () => network.connected()
-      }
+      refusal: () => server.readiness.refusal(),
+      ipfsFailure: () => ipfs.swarm.failure()
     })
   )
   const unfollow = server.pins.follow((change) => node.tracker.onChange(change))
@@ -183,7 +183,6 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
   return {
     raft: server.raft,
     consensus: server.consensus,
-    apiAddresses: endpoints.apiAddresses,
     remove: (peer, options) => node.peer.peerRemove(peer, options),
     ipfsFailure: () => ipfs.swarm.failure(),
     waitReady: async (signal) => {
@@ -246,6 +245,8 @@ export interface NodeInit {
   readonly pinset?: ReplicatedPinset | undefined
   readonly ipfs: IpfsNode
   readonly monitor: MetricStore
+  /** The services of this node. */
+  readonly registry: ServiceRegistry
   readonly report: ClusterHealth['report']
   /** Those that only a server has. */
   readonly informers?: readonly Informer[]
@@ -265,15 +266,13 @@ export interface Node {
   readonly peer: QuorateClusterPeer
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
-  /** The services of this node. */
-  readonly registry: ServiceRegistry
   /** Begins to pin, and to tell the members about this node. @returns stops it */
   start(): Promise<AsyncDisposable>
 }
 
 /** What a peer does whatever its role is: it holds its copies, measures itself, and answers clients and members. */
 export function createNode(init: NodeInit): Node {
-  const { config, network, members, pins, ipfs, monitor, logger, version } = init
+  const { config, network, members, pins, ipfs, monitor, registry, logger, version } = init
   const { id, libp2p, rpc } = network
   const { peername } = config.cluster
   const { connector, swarm } = ipfs
@@ -327,11 +326,6 @@ export function createNode(init: NodeInit): Node {
       unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
     }
   )
-  const registry = new ServiceRegistry({
-    configured: config,
-    file: folders.services,
-    logger: logger('services')
-  })
   const exchange = new MetricsExchange(
     {
       rpc,
@@ -396,7 +390,6 @@ export function createNode(init: NodeInit): Node {
     peer,
     events,
     tracker,
-    registry,
     async start() {
       await using parts = new AsyncDisposableStack()
       if (connector.setOwner !== undefined) {
@@ -408,8 +401,8 @@ export function createNode(init: NodeInit): Node {
       parts.defer(() => tracker.stop())
       await swarm.start(() => exchange.refresh('ping'))
       await exchange.start()
-      registry.follow(() => exchange.refresh('services'))
       parts.defer(() => exchange.stop())
+      registry.follow(() => exchange.refresh('services'))
       return parts.move()
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Prepares the data on which a peer runs: reads the folder, lets `plan.ts` decide, and then forms a cluster, joins one, rejoins one, or
- * continues with the existing data. `run.ts` calls this and then starts the peer.
+ * continues with the existing data. `run-server.ts` calls this and then starts the peer.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -34,8 +34,10 @@ import type { Pool } from '../members/pool.ts'
 import { rejoin } from '../members/rejoin.ts'
 import type { Network } from '../network/network.ts'
 import type { Logger } from '../ports.ts'
+import type { Endpoints } from './endpoints.ts'
 import { listOldPins } from './old-pins.ts'
-import { type Plan, planStart } from './plan.ts'
+import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
+import { clusterOf, type Found, needsNoJoin, type Plan, planStart } from './plan.ts'
 import { moveAside, moveStrayData, setImportAside, takeTrackerBack } from './set-aside.ts'
 import { waitForCluster } from './wait-for-cluster.ts'
 
@@ -59,12 +61,16 @@ export interface Context {
   /** The nodes that this one knows by gossip. */
   readonly pool: Pool
   readonly founding: Founding
+  readonly endpoints: Endpoints
   readonly logger: (component: string) => Logger
   /** Why the existing data must not be used, if this process has learned so. */
   readonly lost: string | undefined
   /** Aborts when the daemon is told to stop. */
   readonly stop: AbortSignal
 }
+
+/** The exit code, or the reason why the daemon has to start again without its current data. */
+export type Outcome = { readonly exitCode: number } | { readonly lost: string }
 
 /**
  * How a server without data gets into a cluster.
@@ -87,14 +93,11 @@ export function startMode(
   return server || joins ? 'wait' : 'auto'
 }
 
-/** Looks at what is there, and decides. */
-export async function makePlan({
-  config,
-  options,
-  network,
-  founding,
-  lost
-}: Context): Promise<{ plan: Plan; position: DiskPosition }> {
+/** Looks at what is there, and decides. @returns `namedMembers`: the other members, if a peer of `--bootstrap` has listed them */
+export async function makePlan(
+  context: Context
+): Promise<{ plan: Plan; position: DiskPosition; namedMembers: readonly string[] }> {
+  const { config, options, network, founding, lost } = context
   const raft = config.consensus.raft
   let damage: string | undefined
   const orDamaged = (error: unknown): undefined => {
@@ -112,7 +115,7 @@ export async function makePlan({
   const unreadable = typeof stored === 'string' ? stored : undefined
   const { position, members } =
     stored === undefined || typeof stored === 'string' ? { position: EMPTY_DISK, members: [] } : stored
-  const plan = planStart({
+  const found: Found = {
     self: network.id,
     group,
     lost: lost ?? unreadable ?? (group === undefined ? damage : undefined),
@@ -126,8 +129,21 @@ export async function makePlan({
     initPeerset: raft.initPeerset,
     waits: ['wait', 'expect'].includes(startMode(config, options)),
     hasPromised: founding.accepted() !== undefined
-  })
-  return { plan, position }
+  }
+  const clusterId = clusterOf(found)
+  const answers = clusterId === undefined ? [] : await askNamedPeers(context)
+  if (!needsNoJoin(found, answers, context.peerstorePeers))
+    return { plan: planStart(found), position, namedMembers: [] }
+  const own = answers.filter((answer) => answer.clusterId === clusterId)
+  await useNamedPeers(own, context)
+  const listed = new Set(own.flatMap(({ peers }) => peers.map(({ id }) => id)))
+  const namedMembers = [...listed].filter((id) => id !== network.id)
+  return { plan: planStart({ ...found, bootstrap: [] }), position, namedMembers }
+}
+
+/** Tells the operator where the API listens, if the node may wait long for its cluster. */
+export function announceWaiting({ endpoints, logger }: Context): void {
+  logger('cluster').info({ api: endpoints.apiAddresses }, 'listening, but not ready yet')
 }
 
 /** @returns how far the disk reaches, and who the members are; or, in words, why nobody can tell any more how this peer voted */
@@ -238,17 +254,26 @@ export async function carryOut(plan: Exclude<Plan, { type: 'refuse' }>, context:
     case 'rejoin':
       return await comeBack(plan, context)
     case 'wait':
-      return await waitAndStart(plan.isFormer, context)
+      return await waitAndStart(plan, context)
   }
 }
 
 /** Joins the first cluster that is found, or forms one with other new servers. There is no time limit. */
-async function waitAndStart(isFormer: boolean, context: Context): Promise<Start | 'removed'> {
+async function waitAndStart(
+  { isFormer, hasLeft }: Extract<Plan, { type: 'wait' }>,
+  context: Context
+): Promise<Start | 'removed'> {
   const { config, pool, founding, logger, stop } = context
   const log = logger('cluster')
   await pool.setCluster(undefined, { isFormer })
   for (;;) {
-    const found = await waitForCluster({ pool, founding, logger: logger('raft'), signal: stop })
+    const found = await waitForCluster({
+      pool,
+      founding,
+      hasLeft: hasLeft === true,
+      logger: logger('raft'),
+      signal: stop
+    })
     if (found.type === 'form') {
       const { clusterId, voters } = found.proposal
       const group = { ...foundingGroup(clusterId), founders: voters }

@@ -19,6 +19,8 @@ const REPORT_INTERVAL_MS = 10_000
 export interface WaitInit {
   readonly pool: Pool
   readonly founding: Founding
+  /** This server has left a cluster, or was removed from it. */
+  readonly hasLeft: boolean
   readonly logger: Logger
   readonly signal: AbortSignal
 }
@@ -29,9 +31,10 @@ export type Found =
   /** This server and the others form it. */
   | { readonly type: 'form'; readonly proposal: Proposal }
 
-export async function waitForCluster({ pool, founding, logger, signal }: WaitInit): Promise<Found> {
+export async function waitForCluster({ pool, founding, hasLeft, logger, signal }: WaitInit): Promise<Found> {
+  const look = (): NextStep => nextStep({ ...pool.ownServer(), hasLeft }, pool.otherServers())
   const report = reporter(logger)
-  founding.setOpinion((voters) => opinionOf(look(pool), voters))
+  founding.setOpinion((voters) => opinionOf(look(), voters))
   for (;;) {
     signal.throwIfAborted()
     const proposal = founding.accepted()
@@ -50,7 +53,7 @@ export async function waitForCluster({ pool, founding, logger, signal }: WaitIni
       await delay(ASK_INTERVAL_MS, undefined, { signal })
       continue
     }
-    const next = look(pool)
+    const next = look()
     if (next.type === 'join') return next
     if (next.type === 'form') {
       const [coordinator] = next.voters
@@ -67,8 +70,6 @@ export async function waitForCluster({ pool, founding, logger, signal }: WaitIni
     await pool.changed(LOOK_INTERVAL_MS, signal)
   }
 }
-
-const look = (pool: Pool): NextStep => nextStep(pool.ownServer(), pool.otherServers())
 
 /** Logs a reason when it is new, and then from time to time. */
 function reporter(logger: Logger): (wait: { readonly reason: string; readonly isBlocked: boolean }) => void {

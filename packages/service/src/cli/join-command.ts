@@ -1,23 +1,28 @@
 /** `quorate-service join <invitation>`: configures this machine as a member of the cluster that has invited it. The daemon then starts and joins. */
 
 import { acceptInvitation } from '../access/accept-invitation.ts'
+import { parseInvitation } from '../access/invitation-text.ts'
+import { readClientFile } from '../clients/client-file.ts'
 import { exists } from '../config/exists.ts'
 import { createIdentity, loadIdentity, saveIdentity } from '../config/identity.ts'
 import { initFolder } from '../config/init.ts'
+import { loadConfig } from '../config/load.ts'
 import { folderLayout, makePrivateFolder } from '../config/paths.ts'
+import { peerIdOf } from '../config/peer-address.ts'
+import { PeerstoreFile } from '../config/peerstore-file.ts'
 import { StartError } from '../errors.ts'
+import { readGroup, readMembership } from '../members/group-file.ts'
 import type { CommandIo } from './io.ts'
 
 /**
+ * The command may stay in a unit file: a machine that has used the invitation starts as `daemon` does.
+ *
  * @returns addresses of members, for `--bootstrap`
- * @throws {StartError} if the folder has a configuration already, or the cluster refuses. Then no configuration was written
+ * @throws {StartError} if the folder is configured for another cluster, or the cluster refuses. Then no configuration was written
  */
 export async function prepareJoin(folder: string, invitation: string, io: CommandIo): Promise<readonly string[]> {
   const layout = folderLayout(folder)
-  if (await exists(layout.config))
-    throw new StartError(
-      `${layout.config} exists, so this machine is configured already. Start it with \`quorate-service daemon\`, or join with another folder: --config`
-    )
+  if (await exists(layout.config)) return await joinAgain(folder, invitation, io)
   await makePrivateFolder(folder)
   // Saved first, because only this identity can use the invitation again if the answer is lost.
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)
@@ -30,9 +35,34 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })
+  // Lines of the operator stay in the peerstore, so a later start recognizes the inviting peer.
+  await new PeerstoreFile((await loadConfig(folder, io.env)).cluster.peerstoreFile).add(addresses.slice(0, 1))
   const [answered] = addresses
   io.err(
     `joining through ${answered}. If this fails, repeat it: quorate-service daemon --bootstrap ${addresses.join()}\n`
   )
   return addresses
+}
+
+/** For a folder with a configuration. The invitation is not sent, because it is used up or has expired. */
+async function joinAgain(folder: string, invitation: string, io: CommandIo): Promise<readonly string[]> {
+  const { addresses } = parseInvitation(invitation)
+  const { cluster, consensus } = await loadConfig(folder, io.env)
+  // The daemon reports damaged files.
+  const group = await readGroup(consensus.raft.dataFolder).catch(() => undefined)
+  const client = await readClientFile(folder).catch(() => undefined)
+  const known = [
+    ...(await new PeerstoreFile(cluster.peerstoreFile).read()).addresses.map(peerIdOf),
+    ...(group?.joined?.peers ?? []),
+    ...(client?.servers.map(({ id }) => id) ?? [])
+  ]
+  if (!addresses.some((address) => known.includes(peerIdOf(address)))) {
+    throw new StartError(
+      `${folderLayout(folder).config} exists, so this machine is configured already, and it does not know the inviting peer. Start it with \`quorate-service daemon\`, or join with another folder: --config`
+    )
+  }
+  const hasJoined = (group ?? client ?? (await readMembership(folder).catch(() => undefined))) !== undefined
+  if (!hasJoined) return addresses
+  io.err('this machine has joined already, so it starts without the invitation\n')
+  return []
 }

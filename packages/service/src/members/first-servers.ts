@@ -13,7 +13,7 @@ export interface KnownServer {
   readonly expect: number
   /** The cluster it is in; undefined if it has none. */
   readonly clusterId: string | undefined
-  /** It was in a cluster and lost its data, so it forms no new one. */
+  /** It was in a cluster, and has left it or lost its data, so it forms no new one. */
   readonly isFormer: boolean
 }
 
@@ -47,11 +47,17 @@ export type NextStep =
 
 const wait = (reason: string, isBlocked = false): NextStep => ({ type: 'wait', reason, isBlocked })
 
-/** @param self - this server. @param others - the other servers that are alive */
-export function nextStep(self: KnownServer, others: readonly KnownServer[]): NextStep {
+/** @param self - this server. `hasLeft`: it has left its cluster, or was removed. @param others - the other servers that are alive */
+export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, others: readonly KnownServer[]): NextStep {
   const through = others.filter(({ clusterId }) => clusterId !== undefined).map(({ id }) => id)
   if (through.length > 0) return { type: 'join', through: through.sort() }
   const names = (servers: readonly KnownServer[]): string => servers.map(({ name }) => name).join(', ')
+  if (self.hasLeft === true) {
+    return wait(
+      'this server has left its cluster, or was removed from it, so it forms no new one. To join again, run `quorate-ctl join <address of a member>`. ' +
+        'To start a new cluster, stop it and delete membership.json in its data folder'
+    )
+  }
   if (self.isFormer) {
     return wait(
       'this server was in a cluster and has lost its data, so it forms no new one. Join it with a member of the cluster'

@@ -1,6 +1,6 @@
 /**
  * Joins other nodes when a daemon starts, and again when it has lost them: `start_join` and `retry_join`, and the members of its cluster. Called by
- * `agent/run.ts`.
+ * `agent/run-node.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -15,6 +15,9 @@ const MEET_INTERVAL_MS = 2_000
 /** Pause before a member that could not be joined is tried again. */
 const MEET_PAUSE_MS = 60_000
 
+/** How a node refuses one of another cluster (`fence.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
+const REFUSAL = /Two clusters cannot be merged|part of wrong datacenter|cluster\.secret differs/
+
 type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'>
 
 export interface Joining {
@@ -25,7 +28,11 @@ export interface Joining {
   stop(): Promise<void>
 }
 
-/** Begins to join. Nothing waits for it. */
+/**
+ * Begins to join. Nothing waits for it.
+ *
+ * @param isMember - this node has a cluster from an earlier run, so it goes on if the named nodes do not answer
+ */
 export function keepJoined(
   pool: JoinPool,
   {
@@ -34,18 +41,22 @@ export function keepJoined(
     retryIntervalMs,
     retryMax
   }: Pick<ClusterSection, 'startJoin' | 'retryJoin' | 'retryIntervalMs' | 'retryMax'>,
-  logger: Logger
+  logger: Logger,
+  isMember = false
 ): Joining {
   const failed = new AbortController()
   const stopping = new AbortController()
   const { signal } = stopping
   let addresses = retryJoin
 
+  const mustStop = (outcome: JoinOutcome): boolean => !isMember || REFUSAL.test(reasons(outcome))
+
   const joinOnce = async (): Promise<void> => {
     if (startJoin.length === 0) return
     const outcome = await pool.join(startJoin, { signal })
-    if (outcome.joined === 0) throw new StartError(`cannot join any node: ${reasons(outcome)}`)
-    logger.info(`join completed, synced with ${outcome.joined} initial agents`)
+    if (outcome.joined > 0) logger.info(`join completed, synced with ${outcome.joined} initial agents`)
+    else if (mustStop(outcome)) throw new StartError(`cannot join any node: ${reasons(outcome)}`)
+    else logger.warn(`join failed, but this node is a member of a cluster already, and goes on: ${reasons(outcome)}`)
   }
   const joinAgain = async (): Promise<void> => {
     for (let attempts = 0; ; await delay(retryIntervalMs, undefined, { signal })) {
@@ -58,7 +69,7 @@ export function keepJoined(
         continue
       }
       attempts++
-      if (retryMax > 0 && attempts > retryMax) {
+      if (retryMax > 0 && attempts > retryMax && mustStop(outcome)) {
         throw new StartError(`max join retry exhausted, exiting: ${reasons(outcome)}`)
       }
       logger.warn(`join failed, retrying in ${Math.round(retryIntervalMs / 1_000)}s: ${reasons(outcome)}`)

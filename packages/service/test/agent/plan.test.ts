@@ -73,7 +73,7 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
     { waits: true, membership: member },
     { type: 'wait', isFormer: true }
   ],
-  ['and one that was removed', { waits: true, membership: removed }, { type: 'wait', isFormer: true }],
+  ['and one that was removed', { waits: true, membership: removed }, { type: 'wait', isFormer: true, hasLeft: true }],
   [
     'a promise to form a cluster binds a server that is started without options',
     { hasPromised: true },

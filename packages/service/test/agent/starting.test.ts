@@ -80,6 +80,7 @@ async function world(
     peerstorePeers: connected,
     pool: { setWaitingFor: () => undefined } as unknown as Pool,
     founding: { accepted: () => undefined } as Founding,
+    endpoints: {} as Context['endpoints'],
     logger: () => silent,
     lost: undefined,
     stop: new AbortController().signal,
@@ -114,7 +115,7 @@ describe('a look at the folder', () => {
   it('tells a server that is started as a client how to start it as a server', async (context) => {
     const here = await world(context)
     await writeData(here.raftFolder, newGroup('c', 'me'))
-    const start = runClient(here, { agent: {} as LocalAgent, version: '', openWaitingApi: async () => undefined })
+    const start = runClient(here, {} as LocalAgent, '')
     await assert.rejects(start, /this peer is a server: .* Start it as a server: with --server/)
   })
 

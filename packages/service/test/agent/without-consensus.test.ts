@@ -5,7 +5,7 @@ import { it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { defaultPinOptions, type Pin, type PinOptions } from '@quorate/client/api'
 import { ClusterTokens } from '../../src/access/cluster-tokens.ts'
-import { openEndpoints } from '../../src/agent/endpoints.ts'
+import { Endpoints } from '../../src/agent/endpoints.ts'
 import { createNode, type NodeInit } from '../../src/agent/start-peer.ts'
 import { defaultDocument } from '../../src/config/document.ts'
 import { readDocument } from '../../src/config/load.ts'
@@ -83,7 +83,10 @@ it('a node pins what a client asks for, in a process without consensus', async (
   const connector = new FakeIpfs()
   const rpc = Object.assign(new FakeRpc(), { handleStream: () => undefined })
   const monitor = createMetricStore({ members: () => members.ids() })
+  await using endpoints = new Endpoints({ config, id: 'a', version: '1', logger })
+  await endpoints.serveNode(undefined)
   const node = createNode({
+    registry: endpoints.registry,
     config,
     network: {
       id: 'a',
@@ -115,11 +118,9 @@ it('a node pins what a client asks for, in a process without consensus', async (
     logger
   })
   pins.follow((change) => node.tracker.onChange(change))
-  await using endpoints = await openEndpoints({
-    config,
+  endpoints.serveRole({
     peer: node.peer,
     events: node.events,
-    registry: node.registry,
     servicesOf: () => undefined,
     pins,
     tokens: new ClusterTokens({
@@ -131,8 +132,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
     leader: () => 'a',
     notReady: () => undefined,
     ipfsFailure: () => undefined,
-    stats: false,
-    logger
+    refusal: () => undefined
   })
   await using _running = await node.start()
 

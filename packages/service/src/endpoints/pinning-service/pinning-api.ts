@@ -25,10 +25,11 @@ import { cleanLocation } from '../clean-path.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../http-listener.ts'
 import { userToken } from '../json-web-token.ts'
+import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../start-gate.ts'
 import { listPins, readListQuery } from './listing.ts'
 import { createdOf, detailsOf, pinStatus, readPin, requestStatusOf } from './objects.ts'
 
-export interface PinningApiComponents {
+export interface PinningApiComponents extends Gated {
   readonly peer: ClusterPeer
   readonly tokens?: AccessTokens
   readonly logger: Logger
@@ -74,22 +75,22 @@ function errorResponse(error: unknown): ErrorResponse {
 function register(
   app: FastifyInstance,
   stopping: AbortSignal,
-  { peer, notReady }: PinningApiComponents,
+  parts: PinningApiComponents,
   { basicAuthCredentials }: HttpApiSection
 ): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
+  holdDuringStart(app, parts, (request) => (pathOf(request) === '/health' ? undefined : 'pinset'))
   const route = (method: string, url: string, run: (call: Call) => Promise<Answer>): void => {
     app.route({
       method,
       url,
       handler: async (request, reply) => {
         stopping.throwIfAborted()
-        const obstacle = notReady()
+        const obstacle = parts.notReady()
         if (obstacle !== undefined) throw new ApiError('not-ready', obstacle)
-        const gone = new AbortController()
-        reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
-        return send(reply, await run({ request, signal: AbortSignal.any([gone.signal, stopping]) }))
+        if (method === 'GET') markIfStale(reply, parts)
+        return send(reply, await run({ request, signal: requestSignal(reply, stopping, parts) }))
       }
     })
   }
@@ -97,7 +98,7 @@ function register(
     const location = cleanLocation(raw)
     return location === undefined ? undefined : reply.code(307).header('Location', location).send()
   })
-  const routes = new PinRoutes(peer)
+  const routes = new PinRoutes(parts.peer)
   route('GET', '/pins', (call) => routes.list(call))
   route('POST', '/pins', (call) => routes.add(call))
   route('GET', '/pins/:requestid', (call) => routes.get(call))

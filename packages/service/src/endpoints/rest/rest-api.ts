@@ -3,7 +3,7 @@
  * requests that this peer cannot answer yet. Created by `agent/endpoints.ts`.
  */
 
-import { ApiError, ndjsonType } from '@quorate/client/api'
+import { ApiError, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
@@ -12,6 +12,7 @@ import { cleanLocation } from '../clean-path.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { errorResponse } from '../error-response.ts'
 import { atOnce, type EndpointContext, HttpListener, pathOf } from '../http-listener.ts'
+import { type Gated, holdDuringStart, markIfStale, type Need } from '../start-gate.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
@@ -23,23 +24,30 @@ import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 
-/** Paths that are available before the peer is ready. */
-const ALWAYS_ANSWERED = new Set([
-  '/agent',
-  '/id',
-  '/version',
-  '/health',
-  '/health/ready',
-  '/openapi.json',
-  '/health/alerts',
-  '/health/bandwidth',
-  '/health/graph',
-  '/health/reachability',
-  '/peers',
-  '/peers/raft'
+/** The paths that need less than the pinset. Undefined: nothing. */
+const NEEDS = new Map<string, Need | undefined>([
+  ['/version', undefined],
+  ['/health', undefined],
+  ['/health/ready', undefined],
+  ['/openapi.json', undefined],
+  ['/agent/log', undefined],
+  ['/agent', 'network'],
+  ['/health/reachability', 'network'],
+  ['/id', 'identity'],
+  ['/peers', 'identity'],
+  ['/peers/raft', 'identity'],
+  ['/health/alerts', 'role'],
+  ['/health/bandwidth', 'role'],
+  ['/health/graph', 'role']
 ])
 
-export interface RestApiComponents {
+function needOf(path: string): Need | undefined {
+  if (NEEDS.has(path) || isDashboardPath(path)) return NEEDS.get(path)
+  if (path.startsWith('/agent/')) return /^\/agent\/(?:leave|force-leave|invit)/.test(path) ? 'catalog' : 'network'
+  return path.startsWith('/ipfs/') && path !== '/ipfs/gc' ? 'role' : 'pinset'
+}
+
+export interface RestApiComponents extends Gated {
   readonly peer: ClusterPeer
   /** Answers about the group of nodes. Without it, these routes are not served. */
   readonly agent?: Agent | undefined
@@ -88,6 +96,7 @@ function register(
     }
   })
 
+  holdDuringStart(app, parts, (request) => needOf(pathOf(request)))
   app.addHook(
     'onRequest',
     atOnce((request, reply) => {
@@ -97,9 +106,11 @@ function register(
       const location = path === '/ui/' ? undefined : cleanLocation(request.raw)
       if (location !== undefined) return reply.code(307).header('Location', location).send()
       stopping.throwIfAborted()
-      const isAnswered = ALWAYS_ANSWERED.has(path) || path.startsWith('/agent/') || isDashboardPath(path)
-      const reason = isAnswered ? undefined : parts.notReady()
+      if (needOf(path) !== 'pinset') return undefined
+      const reason = parts.notReady()
       if (reason !== undefined) throw new ApiError('not-ready', reason)
+      // The route for one pin of the pinset asks a majority, and sets the header itself.
+      if (request.method === 'GET' && !path.startsWith('/allocations/')) markIfStale(reply, parts)
       return undefined
     })
   )
@@ -113,8 +124,11 @@ function register(
     })
 
   if (config.ui) dashboardRoutes(app, parts.gateway ?? (() => undefined))
-  const server = new RouteServer(app, stopping, report)
-  if (parts.agent !== undefined) agentRoutes(server, parts.agent)
+  // The requests about the node, such as the stream of its log, outlast its role.
+  const nodeServer = new RouteServer(app, stopping, report)
+  if (parts.agent !== undefined) agentRoutes(nodeServer, parts.agent)
+  nodeServer.refuseOtherMethods()
+  const server = new RouteServer(app, stopping, report, parts.start)
   peerRoutes(server, parts.peer)
   pinRoutes(server, parts.peer)
   pinManyRoute(server, parts.peer)
@@ -133,6 +147,8 @@ async function askOther(datacenters: Datacenters, request: FastifyRequest, reply
   if (name === undefined) return undefined
   const send = await askDatacenter(datacenters, name, request.raw, reply.raw)
   reply.hijack()
+  // The other datacenter says whether its answer is stale.
+  reply.removeHeader(staleHeader)
   await send(headersOf(reply))
   return reply
 }

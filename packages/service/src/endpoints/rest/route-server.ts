@@ -19,6 +19,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { threadTurns } from '../../turns.ts'
 import { type Sender, senderOf } from '../authenticate.ts'
 import { errorResponse } from '../error-response.ts'
+import type { StartGate } from '../start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
 
 /** The request that a handler receives. */
@@ -53,6 +54,9 @@ export class RouteServer {
   readonly #stopping: AbortSignal
   /** Ends each of the running requests. One listener for all, because adding one for each takes longer. */
   readonly #running = new Set<AbortController>()
+  readonly #start: StartGate | undefined
+  /** The signal of the role that the running requests use. */
+  #role: AbortSignal | undefined
   readonly #emptyQueries = new Map<unknown, unknown>()
   readonly #onFailure: (request: FastifyRequest, error: unknown) => void
   readonly #methodsOf = new Map<string, Set<string>>()
@@ -60,17 +64,24 @@ export class RouteServer {
   /**
    * @param stopping - aborts when the server stops
    * @param onFailure - called for each failed request that was answered here and not by fastify's error handler
+   * @param start - if given, running requests end with the role of the node
    */
   constructor(
     app: FastifyInstance,
     stopping: AbortSignal,
-    onFailure: (request: FastifyRequest, error: unknown) => void
+    onFailure: (request: FastifyRequest, error: unknown) => void,
+    start?: StartGate
   ) {
     this.app = app
     this.#stopping = stopping
     this.#onFailure = onFailure
-    stopping.addEventListener('abort', () => {
-      for (const request of this.#running) request.abort(stopping.reason)
+    this.#start = start
+    this.#endRequestsWith(stopping)
+  }
+
+  #endRequestsWith(signal: AbortSignal): void {
+    signal.addEventListener('abort', () => {
+      for (const request of this.#running) request.abort(signal.reason)
     })
   }
 
@@ -223,6 +234,9 @@ export class RouteServer {
     const onClose = (): void => gone.abort(new DOMException('the client went away', 'AbortError'))
     response.on('close', onClose)
     this.#running.add(gone)
+    const role = this.#start?.interrupted()
+    if (role !== undefined && role !== this.#role) this.#endRequestsWith(role)
+    this.#role = role
     if (this.#stopping.aborted) gone.abort(this.#stopping.reason)
     const done = (): void => {
       response.off('close', onClose)

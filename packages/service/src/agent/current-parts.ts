@@ -1,0 +1,69 @@
+/** What the endpoints call. They are created once, so each part here passes every call on to the network or role that runs at that time. */
+
+import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
+import type { AbortOptions, Agent, ClusterPeer } from '../ports.ts'
+import type { StartProgress } from './start-progress.ts'
+
+/** @param own - the members that are not passed on */
+function forwardTo<T extends object>(current: () => T, own: Partial<T> = {}): T {
+  return new Proxy(own as T, {
+    get: (_own, key) => {
+      const target = Object.hasOwn(own, key) ? own : current()
+      const value: unknown = Reflect.get(target, key)
+      return typeof value === 'function' ? value.bind(target) : value
+    }
+  })
+}
+
+/** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
+export function currentParts(progress: StartProgress, { id, version }: { id: PeerIdString; version: string }) {
+  const role = () => progress.requireRole()
+  const info = async (options?: AbortOptions): Promise<PeerInfo> =>
+    progress.role === undefined && progress.node !== undefined ? progress.node.info() : await role().peer.info(options)
+  async function* alone<T>(describe: (info: PeerInfo) => T): AsyncGenerator<T> {
+    yield describe(await info())
+  }
+  const agent = (): Agent => progress.node!.agent
+  return {
+    peer: forwardTo<ClusterPeer>(() => role().peer, {
+      id,
+      version,
+      health: forwardTo(() => role().peer.health),
+      info,
+      peers: (options) => progress.role?.peer.peers(options) ?? alone((self) => self),
+      peersRaft: (options) => progress.role?.peer.peersRaft(options) ?? alone(withoutLog)
+    }),
+    agent: progress.node && forwardTo(agent, { datacenters: forwardTo(() => agent().datacenters) }),
+    events: forwardTo(() => role().events),
+    pins: forwardTo(() => role().pins),
+    tokens: forwardTo(() => role().tokens),
+    connector: forwardTo(() => role().connector),
+    leader: () => progress.role?.leader(),
+    servicesOf: (peer: PeerIdString) => progress.role?.servicesOf(peer),
+    refreshServices: () => progress.role?.refreshServices?.(),
+    notReady: () => progress.reason('pinset'),
+    start: progress
+  }
+}
+
+export type CurrentParts = ReturnType<typeof currentParts>
+
+const withoutLog = ({ id, peername }: PeerInfo): RaftPeer => ({
+  id,
+  peername,
+  error: '',
+  role: 'follower',
+  voice: '',
+  term: 0,
+  leader: undefined,
+  baseIndex: 0,
+  lastIndex: 0,
+  durableIndex: 0,
+  commitIndex: 0,
+  appliedIndex: 0,
+  voters: [],
+  learners: [],
+  outgoing: [],
+  followers: [],
+  notes: []
+})

@@ -1,0 +1,30 @@
+/** Serves the metrics of a server or client, as long as it runs. Called by `start-peer.ts` and `start-client.ts`. */
+
+import type { PeerIdString } from '@quorate/client/api'
+import type { ServiceConfig } from '../config/schema.ts'
+import type { Logger } from '../ports.ts'
+import type { MetricsServerComponents } from '../telemetry/metrics/server.ts'
+
+export interface MetricsInit {
+  readonly config: ServiceConfig
+  readonly network: { readonly id: PeerIdString }
+  /** Serves metrics, even if the configuration does not enable them. */
+  readonly stats: boolean
+  readonly logger: (component: string) => Logger
+}
+
+/** @returns undefined if they are not enabled */
+export async function serveMetrics(
+  { config, network, stats, logger }: MetricsInit,
+  observed: Omit<MetricsServerComponents, 'logger'>
+): Promise<AsyncDisposable | undefined> {
+  if (!stats && !config.observations.metrics.enableStats) return undefined
+  const { MetricsServer } = await import('../telemetry/metrics/server.ts')
+  const metrics = new MetricsServer(
+    { ...observed, logger: logger('metrics') },
+    { id: network.id, section: config.observations.metrics, diskMetric: config.informer.disk?.metricType }
+  )
+  await metrics.start()
+  logger('metrics').info({ url: metrics.url }, 'serving metrics')
+  return { [Symbol.asyncDispose]: () => metrics.stop() }
+}

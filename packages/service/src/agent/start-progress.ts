@@ -1,0 +1,154 @@
+/**
+ * How far the start of this process has come, as its listeners see it. The listeners open once. The network and the role behind them come later,
+ * and are replaced if the peer starts again without its data. Created by `endpoints.ts`.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
+import type { Need, StartGate } from '../endpoints/start-gate.ts'
+import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, IpfsConnector, Pins } from '../ports.ts'
+
+/** How long a request waits for the start. An election is much shorter. */
+const HOLD_MS = 5_000
+/** When a step has taken this long, it waits for something, and requests are refused at once. */
+const SLOW_STEP_MS = 10_000
+const LOOK_INTERVAL_MS = 20
+
+/** A node whose network is open. */
+export interface OpenNode {
+  readonly agent: Agent
+  /** Describes the node while it has no role. */
+  readonly info: () => PeerInfo
+}
+
+/** A server or a client that runs. */
+export interface Role {
+  readonly peer: ClusterPeer
+  readonly events: ClusterEvents
+  /** What another node has published about its services, as `informers/services.ts` writes it. */
+  readonly servicesOf: (peer: PeerIdString) => string | undefined
+  /** See `CatalogComponents`. */
+  readonly refreshServices?: () => Promise<void> | undefined
+  readonly pins: Pick<Pins, 'get' | 'refresh'>
+  readonly tokens: AccessTokens
+  readonly connector: IpfsConnector
+  readonly leader: () => PeerIdString | undefined
+  /** Why the peer is not READY; undefined once it was. */
+  readonly notReady: () => string | undefined
+  /** Why the peer cannot answer requests about pins, not even with stale ones; undefined when it can. */
+  readonly refusal: () => string | undefined
+  /** Why the IPFS node does not answer; undefined if it does. */
+  readonly ipfsFailure: () => string | undefined
+}
+
+export class StartProgress implements StartGate {
+  readonly #closing: AbortSignal
+  #node: OpenNode | undefined
+  #isNetworkOpen = true
+  #role: Role | undefined
+  #roleEnded = new AbortController()
+  #step = 'it is starting'
+  #stepSinceMs = performance.now()
+
+  /** @param closing - aborts when the listeners close */
+  constructor(closing: AbortSignal) {
+    this.#closing = closing
+  }
+
+  /** The latest one, also while the network is opened again. */
+  get node(): OpenNode | undefined {
+    return this.#node
+  }
+
+  get role(): Role | undefined {
+    return this.#role
+  }
+
+  /** @param step - what the peer does now, such as `it is joining its cluster` */
+  setStep(step: string): void {
+    this.#step = step
+    this.#stepSinceMs = performance.now()
+  }
+
+  /** @param node - undefined: the network closes */
+  setNode(node: OpenNode | undefined): void {
+    this.#node = node ?? this.#node
+    this.#isNetworkOpen = node !== undefined
+  }
+
+  /** @param role - undefined: the role ends, and its running requests with it */
+  setRole(role: Role | undefined): void {
+    this.#role = role
+    this.setStep(role === undefined ? 'it is starting again' : 'it is starting')
+    if (role !== undefined) return
+    // Not `not-ready`, which promises that nothing was changed.
+    const message = 'this peer is starting again, and has ended the request. A write may have been applied'
+    this.#roleEnded.abort(new ApiError('consensus-unavailable', message, { status: 503 }))
+    this.#roleEnded = new AbortController()
+  }
+
+  /** @throws {ApiError} `not-ready` if no role runs */
+  requireRole(): Role {
+    if (this.#role === undefined) throw new ApiError('not-ready', this.#notStarted())
+    return this.#role
+  }
+
+  /** Why a request with this need cannot be answered now; undefined if it can. */
+  reason(need: Need): string | undefined {
+    if (this.#role !== undefined) return need === 'pinset' ? this.#role.refusal() : undefined
+    const isMet = need === 'network' ? this.#isNetworkOpen : need !== 'role' && need !== 'pinset' && this.#waits()
+    return isMet ? undefined : this.#notStarted()
+  }
+
+  /** Why the peer cannot read and write pins now. */
+  obstacle(): string | undefined {
+    if (this.#role === undefined) return this.#notStarted()
+    const { notReady, leader, ipfsFailure } = this.#role
+    const reason = notReady()
+    if (reason !== undefined) return reason
+    if (leader() === undefined) return 'the cluster has no leader'
+    const failure = ipfsFailure()
+    return failure && `the IPFS node does not answer: ${failure}`
+  }
+
+  admit(need: Need, request: IncomingMessage): Promise<void> | undefined {
+    const awaited = need === 'catalog' ? 'pinset' : need
+    return this.reason(awaited) === undefined ? undefined : this.#hold(awaited, need, request)
+  }
+
+  interrupted(): AbortSignal {
+    return this.#roleEnded.signal
+  }
+
+  isStale(): boolean {
+    return this.#role?.leader() === undefined || this.#role.notReady() !== undefined
+  }
+
+  async #hold(awaited: Need, need: Need, { socket }: IncomingMessage): Promise<void> {
+    const endMs = performance.now() + HOLD_MS
+    const mayEndSoon = (): boolean =>
+      !this.#waits() && performance.now() < Math.min(endMs, this.#stepSinceMs + SLOW_STEP_MS)
+    while (this.reason(awaited) !== undefined && mayEndSoon()) {
+      await delay(LOOK_INTERVAL_MS)
+      this.#closing.throwIfAborted()
+      // A handler that begins after the client has gone would never learn of it.
+      if (socket.destroyed) throw new ApiError('not-ready', 'the client went away')
+    }
+    const reason = this.reason(need)
+    if (reason !== undefined) throw new ApiError('not-ready', reason)
+  }
+
+  /** Whether the node waits for other nodes, without a time limit. */
+  #waits(): boolean {
+    return this.#waitingFor() !== ''
+  }
+
+  #waitingFor(): string {
+    return (this.#isNetworkOpen && this.#node?.agent.info().waitingFor) || ''
+  }
+
+  #notStarted(): string {
+    return `this peer is not ready yet: ${this.#waitingFor() || this.#step}`
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * The listeners of a process open once, before the peer has joined its cluster. Each endpoint therefore says what a request needs, and the request
+ * waits here briefly for that part to start. `agent/start-progress.ts` implements the gate.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { staleHeader } from '@quorate/client/api'
+import type { FastifyInstance, FastifyReply } from 'fastify'
+
+/**
+ * What must have started before a request can be answered.
+ *
+ * - `network`: the node knows the nodes around it.
+ * - `identity`: the role runs, or the node knows what it waits for.
+ * - `catalog`: the same, but the request also waits briefly for the pinset, because the leader is known then.
+ * - `role`: the server or client runs, with its IPFS node.
+ * - `pinset`: the peer has the pins of its cluster. They may be stale.
+ */
+export type Need = 'network' | 'identity' | 'catalog' | 'role' | 'pinset'
+
+export interface StartGate {
+  /** @returns undefined if the request can be answered now. The promise rejects with `not-ready` and the reason if the need is not met soon */
+  admit(need: Need, request: IncomingMessage): Promise<void> | undefined
+  /** Aborts when the current role ends while the listeners stay open. */
+  interrupted(): AbortSignal
+  /** Whether the pinset may lack changes, because no leader confirms it. */
+  isStale(): boolean
+}
+
+export interface Gated {
+  /** Without it, all parts run as long as the listener does. */
+  readonly start?: StartGate | undefined
+}
+
+/** @param needOf - undefined: the request needs nothing */
+export function holdDuringStart(
+  app: FastifyInstance,
+  { start }: Gated,
+  needOf: (request: IncomingMessage) => Need | undefined
+): void {
+  if (start === undefined) return
+  app.addHook('onRequest', ({ raw }, _reply, done) => {
+    const need = needOf(raw)
+    const waiting = need === undefined ? undefined : start.admit(need, raw)
+    if (waiting === undefined) done()
+    else waiting.then(() => done(), done)
+  })
+}
+
+/** Aborts when the client disconnects, the listener stops, or the role ends. */
+export function requestSignal(reply: FastifyReply, stopping: AbortSignal, { start }: Gated): AbortSignal {
+  const gone = new AbortController()
+  reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
+  return AbortSignal.any([gone.signal, stopping, ...(start === undefined ? [] : [start.interrupted()])])
+}
+
+/** For an answer that is read from the pinset. */
+export function markIfStale(reply: FastifyReply, { start }: Gated): void {
+  if (start?.isStale() === true) reply.header(staleHeader, 'true')
+}
