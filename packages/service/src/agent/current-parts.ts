@@ -38,6 +38,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
     pins: forwardTo(() => role().pins),
     tokens: forwardTo(() => role().tokens),
     connector: forwardTo(() => role().connector),
+    asksServer: () => progress.role?.asksServer === true,
     leader: () => progress.role?.leader(),
     servicesOf: (peer: PeerIdString) => progress.role?.servicesOf(peer),
     refreshServices: () => progress.role?.refreshServices?.(),

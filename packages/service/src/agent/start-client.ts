@@ -138,6 +138,7 @@ export async function startClient(init: ClientInit): Promise<Client> {
       servicesOf: services.valueOf,
       refreshServices: services.refresh,
       pins,
+      asksServer: true,
       tokens: new ClusterTokens({
         records: () => tokens,
         create: async (record, options) => {

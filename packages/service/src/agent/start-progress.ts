@@ -31,6 +31,8 @@ export interface Role {
   /** See `CatalogComponents`. */
   readonly refreshServices?: () => Promise<void> | undefined
   readonly pins: Pick<Pins, 'get' | 'refresh'>
+  /** Whether `pins` asks a server, as on a client. @default false */
+  readonly asksServer?: boolean
   readonly tokens: AccessTokens
   readonly connector: IpfsConnector
   readonly leader: () => PeerIdString | undefined

@@ -7,7 +7,7 @@
  * @see https://developer.hashicorp.com/consul/api-docs
  */
 
-import type { OutgoingHttpHeaders } from 'node:http'
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import { ApiError, type ErrorCode } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -18,6 +18,7 @@ import type { Datacenters } from '../../ports.ts'
 import { checkStillAdmitted, senderOf } from '../authenticate.ts'
 import { codeOf, type ErrorResponse } from '../error-response.ts'
 import { type EndpointContext, HttpListener } from '../http-listener.ts'
+import { type Gated, holdDuringStart, type Need } from '../start-gate.ts'
 import { CatalogReads } from './catalog-reads.ts'
 import type { ConsulApiComponents, ConsulRoute, ConsulRoutes } from './context.ts'
 import { agentRoutes } from './routes/agent.ts'
@@ -29,7 +30,7 @@ import { statusRoutes } from './routes/status.ts'
 /** For each address. Each request that waits for a change takes one. */
 const MAX_CONNECTIONS = 512
 
-export function createConsulApi(parts: ConsulApiComponents, section: HttpApiSection): HttpListener {
+export function createConsulApi(parts: ConsulApiComponents & Gated, section: HttpApiSection): HttpListener {
   const revisions = new Revisions(parts.catalog)
   const context = { ...parts, revisions, reads: new CatalogReads({ ...parts, revisions }) }
   const routes: ConsulRoutes = {
@@ -47,12 +48,17 @@ export function createConsulApi(parts: ConsulApiComponents, section: HttpApiSect
     roleFor: ({ method }: FastifyRequest) => (method === 'GET' || method === 'HEAD' ? 'read' : 'admin'),
     errorResponse,
     register: (app: FastifyInstance, { stopping }: EndpointContext) => {
+      holdDuringStart(app, parts, needOf)
       app.addHook('onRequest', (request, reply) => askOther(parts.agent.datacenters, request, reply))
       register(app, stopping, routes)
     }
   }
   return new HttpListener(endpoint, section, parts.logger, MAX_CONNECTIONS)
 }
+
+/** The routes of the agent need no cluster, except those that change its voters. */
+const needOf = ({ url = '' }: IncomingMessage): Need =>
+  /^\/v1\/agent\/(?!leave|force-leave)/.test(url) ? 'network' : 'catalog'
 
 /** Errors are plain text, because clients show them as they are. */
 function errorResponse(error: unknown): ErrorResponse {

@@ -21,6 +21,7 @@ import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '
 import { type EndpointContext, HttpListener } from '../http-listener.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes } from '../rest/stream-answer.ts'
+import { type Gated, holdDuringStart, requestSignal } from '../start-gate.ts'
 import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
@@ -36,8 +37,10 @@ const ENTRIES_PER_TURN = 500
 /** After this time, a block that could not be found may have arrived. */
 const RETRY_SECONDS = '10'
 
-export interface GatewayComponents {
+export interface GatewayComponents extends Gated {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
+  /** Whether `pins` asks a server, which may be down. @default false */
+  readonly asksServer?: () => boolean
   readonly connector: Pick<IpfsConnector, 'getBlock'>
   readonly tokens?: AccessTokens
   readonly logger: Logger
@@ -71,6 +74,7 @@ function errorResponse(error: unknown): ErrorResponse {
 }
 
 function register(app: FastifyInstance, { stopping, report }: EndpointContext, parts: GatewayComponents): void {
+  holdDuringStart(app, parts, () => 'role')
   app.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -80,9 +84,7 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
       if (target !== undefined) return await reply.redirect(target, 301)
       const wanted = readContentRequest(request.raw)
       if (wanted === undefined) throw new RouteNotFoundError()
-      const gone = new AbortController()
-      reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
-      const answer = new Answer(parts, request, reply, wanted, AbortSignal.any([gone.signal, stopping]))
+      const answer = new Answer(parts, request, reply, wanted, requestSignal(reply, stopping, parts))
       try {
         return await answer.send()
       } catch (error) {
@@ -165,7 +167,10 @@ class Answer {
 
   /** Content is held if it is pinned in the cluster, or if its first block is on this node. @throws {ApiError} if it is not */
   async #assertHeld(): Promise<void> {
-    if ((await this.#isPinned()) || (await this.#isOnThisNode())) return
+    const isHeld = this.#parts.asksServer?.()
+      ? (await this.#isOnThisNode()) || (await this.#isPinned())
+      : (await this.#isPinned()) || (await this.#isOnThisNode())
+    if (isHeld) return
     // Another peer may have acknowledged the pin before this one has applied it.
     await this.#parts.pins.refresh('default', { signal: this.#signal })
     if (await this.#isPinned()) return

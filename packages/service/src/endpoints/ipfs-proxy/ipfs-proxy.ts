@@ -6,6 +6,7 @@
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
 
+import type { IncomingMessage } from 'node:http'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -15,6 +16,7 @@ import { type ErrorResponse, errorResponse as restErrorResponse } from '../error
 import { type EndpointContext, HttpListener, pathOf } from '../http-listener.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
+import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../start-gate.ts'
 import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, JsonAnswer } from './commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
@@ -24,7 +26,7 @@ import { nodeCommands } from './node-commands.ts'
 
 const PREFIX = '/api/v0/'
 
-export interface IpfsProxyComponents extends CommandParts {
+export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
@@ -95,7 +97,7 @@ const listenerSection = (config: IpfsProxySection): HttpApiSection => ({
 function errorResponse(error: unknown): ErrorResponse {
   const answer = restErrorResponse(error)
   // After a 404, Kubo's clients say "command not found" instead of the message.
-  const status = answer.status < 500 && answer.status !== 404 ? answer.status : 500
+  const status = (answer.status < 500 && answer.status !== 404) || answer.code === 'not-ready' ? answer.status : 500
   return { ...answer, status, body: JSON.stringify({ Message: errorMessage(error), Code: 0, Type: 'error' }) }
 }
 
@@ -107,24 +109,25 @@ function register(
     forwarder,
     extracted
   }: { readonly forwarder: KuboForwarder | undefined; readonly extracted: ExtractedHeaders | undefined },
-  { notReady }: IpfsProxyComponents
+  parts: IpfsProxyComponents
 ): void {
   // The commands read the body themselves, because it can be an upload.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
+  // Kubo answers the other commands, whatever this peer waits for.
+  holdDuringStart(app, parts, (request) => (findCommand(request, commands) === undefined ? undefined : 'pinset'))
   app.all('/*', async (request, reply) => {
     stopping.throwIfAborted()
-    const gone = new AbortController()
-    reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
-    const signal = AbortSignal.any([gone.signal, stopping])
-    const found = findCommand(request, commands)
+    const signal = requestSignal(reply, stopping, parts)
+    const found = findCommand(request.raw, commands)
     try {
       if (found !== undefined) {
         // As in Kubo, so that a link in a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
           throw new ApiError('method-not-allowed', `commands need the method POST, not ${request.method}`)
-        const obstacle = notReady()
+        const obstacle = parts.notReady()
         if (obstacle !== undefined) throw new ApiError('not-ready', obstacle)
+        if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
         if (extracted !== undefined) reply.headers(await extracted.read())
         await send(reply, await found.run({ ...found, request: request.raw, signal }), signal)
       } else if (forwarder !== undefined) {
@@ -172,10 +175,10 @@ function refusalOf(path: string, commands: Commands): string {
 }
 
 /** The command of a path such as `/api/v0/pin/add` or `/api/v0/pin/add/<argument>`. */
-function findCommand(request: FastifyRequest, commands: Commands) {
-  const path = pathOf(request.raw)
+function findCommand(request: IncomingMessage, commands: Commands) {
+  const path = pathOf(request)
   if (!path.startsWith(PREFIX)) return undefined
-  const query = new URL(request.raw.url ?? '/', 'http://localhost').searchParams
+  const query = new URL(request.url ?? '/', 'http://localhost').searchParams
   const name = path.slice(PREFIX.length).replace(/\/$/, '')
   const args = query.getAll('arg')
   if (Object.hasOwn(commands, name)) return { run: commands[name]!, args, query }

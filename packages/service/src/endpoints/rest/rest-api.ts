@@ -44,7 +44,7 @@ const NEEDS = new Map<string, Need | undefined>([
 function needOf(path: string): Need | undefined {
   if (NEEDS.has(path) || isDashboardPath(path)) return NEEDS.get(path)
   if (path.startsWith('/agent/')) return /^\/agent\/(?:leave|force-leave|invit)/.test(path) ? 'catalog' : 'network'
-  return path.startsWith('/ipfs/') && path !== '/ipfs/gc' ? 'role' : 'pinset'
+  return 'pinset'
 }
 
 export interface RestApiComponents extends Gated {
@@ -109,8 +109,9 @@ function register(
       if (needOf(path) !== 'pinset') return undefined
       const reason = parts.notReady()
       if (reason !== undefined) throw new ApiError('not-ready', reason)
-      // The route for one pin of the pinset asks a majority, and sets the header itself.
-      if (request.method === 'GET' && !path.startsWith('/allocations/')) markIfStale(reply, parts)
+      // Content is never stale. The route for one pin of the pinset asks a majority, and sets the header itself.
+      if (request.method === 'GET' && !path.startsWith('/ipfs/') && !path.startsWith('/allocations/'))
+        markIfStale(reply, parts)
       return undefined
     })
   )
