@@ -96,6 +96,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
       metrics: [{ name: 'ping', value: '{}', weight: 0, partitionable: false, valid: true, ttlMs: 1_000 }]
     },
     'Health.links': null,
+    'Health.check': { peers: [id], withDatacenters: true },
     'Health.report': { metric: 'ping' },
     'Ipfs.repoGc': null,
     'Ipfs.repoStat': null,

@@ -97,8 +97,8 @@ describe('doctor', () => {
       [
         'wan',
         { agent: { ...healthy.agent, joinErrors: [{ address: '10.0.0.9', error: 'refused', wan: true }] } },
-        /alpha cannot join 10\.0\.0\.9: refused/,
-        /9196/
+        /alpha cannot join 10\.0\.0\.9 on port 9196: refused/,
+        /wide-area port/
       ],
       [
         'members',

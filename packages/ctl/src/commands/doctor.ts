@@ -22,6 +22,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
   const noPeers = noCluster ?? failures.peers
   const silent = peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id))
   const silentServers = facts.raft.filter(({ peer }) => peer.error !== '').map(({ peer }) => nameOf(facts, peer.id))
+  const unasked = (facts.checks ?? []).filter(({ id, state }) => id !== undefined && state === 'silent')
   const unmeasured = peers
     .filter(({ id, error }) => error !== '' || !facts.free.some(({ peer }) => peer === id))
     .map(({ id }) => nameOf(facts, id))
@@ -57,7 +58,10 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge('quorum', quorum, quorumText(facts), undefined),
     ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
     ...judge('disk', disk, 'no disk is almost full', noCluster ?? failures.disks, unmeasured),
-    ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, silent)
+    ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, [
+      ...silent,
+      ...unasked.map(({ name }) => name)
+    ])
   ]
 }
 
@@ -197,8 +201,8 @@ function pins(facts: Facts): Finding[] {
   return [...alerts, ...stuck]
 }
 
-function layoutFinding({ check, ok, unknown: isUnknown, message, advice }: Finding): string {
-  const line = `${isUnknown ? 'unknown' : ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}`
+function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice }: Finding): string {
+  const line = `${warning ? 'warning' : isUnknown ? 'unknown' : ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}`
   return advice === '' ? line : `${line}\n${' '.repeat(17)}→ ${printable(advice)}`
 }
 

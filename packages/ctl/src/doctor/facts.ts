@@ -70,8 +70,9 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
       return await request({ signal: AbortSignal.any([signal, timeout]) })
     } catch (error) {
       if (signal.aborted || !(timeout.aborted || error instanceof ApiError)) throw error
-      if (subject !== undefined)
-        failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : errorMessage(error)
+      const reason =
+        error instanceof ApiError && error.status === 404 ? 'it runs an earlier release' : errorMessage(error)
+      if (subject !== undefined) failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : reason
       return []
     }
   }

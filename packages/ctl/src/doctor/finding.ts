@@ -6,6 +6,8 @@ export interface Finding {
   readonly ok: boolean
   /** Set if no problem was found, but not everything could be checked. */
   readonly unknown?: true
+  /** Set if the cluster works, but the operator should act. */
+  readonly warning?: true
   readonly message: string
   /** What to do next. Empty if all is well. */
   readonly advice: string

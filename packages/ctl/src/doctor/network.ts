@@ -52,19 +52,25 @@ function failedPorts(facts: Facts, check: string, network: PortCheck['network'])
     groups.set(key, [...(groups.get(key) ?? []), attempt])
   }
   return [...groups.values()].map((group) => {
-    const first = group[0]!
-    const { name, peer, state, addresses } = first
     const from = listNames(group.map((attempt) => attempt.from))
-    const port = `TCP port ${portsIn(addresses)}`
-    const reaching = attempts.filter((other) => other.peer === peer && other.state === 'open')
-    const advice =
-      state === 'unconnected'
-        ? `see the logs of both nodes. Check that this address leads to ${name}, and with Kubo, its swarm key and Swarm.AddrFilters`
-        : reaching.length > 0
-          ? `${listNames(reaching.map((other) => other.from))} can. Let ${from} connect to ${port} of ${name}: check the firewalls of both, and the route`
-          : `start ${name} if it is down. Otherwise open ${port} there, and let ${from} connect to it. If the address is wrong, set ${addressSettings[network]} on ${name}`
-    return problem(check, describePortCheck(from, first), advice)
+    return problem(check, describePortCheck(from, group[0]!), adviceFor(group[0]!, from, attempts, facts))
   })
+}
+
+/** @param attempts - all in the same network. They show on which side the fault is */
+function adviceFor(failed: Attempt, from: string, attempts: readonly Attempt[], { checks = [] }: Facts): string {
+  const { name, peer, network, state, addresses } = failed
+  if (state === 'unconnected')
+    return `see the logs of both nodes. Check that this address leads to ${name}, and with Kubo, its swarm key and Swarm.AddrFilters`
+  const port = `TCP port ${portsIn(addresses)}`
+  const reaching = attempts.filter((other) => other.peer === peer && other.state === 'open').map((other) => other.from)
+  if (reaching.length > 0)
+    return `${listNames(reaching)} can. Let ${from} connect to ${port} of ${name}: check the firewalls of both, and the route`
+  const own = attempts.filter((other) => other.from === from)
+  if (own.length > 1 && own.every(({ state }) => state !== 'open'))
+    return `${from} reaches no node on this port. If they run, let ${from} open connections to ${port}`
+  const runs = checks.some(({ id, state }) => id === peer && state !== 'silent')
+  return `${runs ? '' : `start ${name} if it is down, or `}open ${port} in the firewall of ${name}. If the address is wrong, set ${addressSettings[network]} there`
 }
 
 export function clusterPorts(facts: Facts): Finding[] {
@@ -100,13 +106,14 @@ export function clusterPorts(facts: Facts): Finding[] {
 const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =>
   (agent.joinErrors ?? [])
     .filter((failure) => failure.wan === wan)
-    .map(({ address, error }) =>
-      problem(
+    .map(({ address, error }) => {
+      const hasPort = /^\/|^(?:[^:]+|\[.+\]):\d+$/.test(address)
+      return problem(
         check,
-        `${agent.name} cannot join ${address}: ${error}`,
-        `start the node there, or open its ${wan ? 'wide-area port (9196' : 'cluster port (9096'} by default) in the firewall. Both nodes need the same secret`
+        `${agent.name} cannot join ${address}${hasPort ? '' : ` on port ${wan ? 9196 : 9096}`}: ${error}`,
+        `start the node there, or open its ${wan ? 'wide-area' : 'cluster'} port in the firewall. Both nodes need the same secret`
       )
-    )
+    })
 
 /** No finding if the cluster has nothing to do with other datacenters. */
 export function wideAreaPorts(facts: Facts): Finding[] {

@@ -2,24 +2,28 @@
 
 import type { JoinOutcome } from '@quorate/client/api'
 
+/** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
+const PATIENCE_MS = 3_000
+
 export class JoinErrors {
-  readonly #configured: readonly string[]
-  readonly #errors = new Map<string, string>()
+  /** By configured address. Undefined: it has answered. */
+  readonly #errors: Map<string, string | undefined>
+  readonly #beganMs = performance.now()
 
   /** @param configured - other addresses are ignored, because the caller of `join` gets their errors */
   constructor(configured: readonly string[]) {
-    this.#configured = configured
+    this.#errors = new Map(configured.map((address) => [address, 'no answer so far']))
   }
 
   /** @returns the same outcome */
   note(addresses: readonly string[], outcome: JoinOutcome): JoinOutcome {
-    for (const address of addresses) this.#errors.delete(address)
-    for (const { address, error } of outcome.errors)
-      if (this.#configured.includes(address)) this.#errors.set(address, error)
+    for (const address of addresses.filter((tried) => this.#errors.has(tried)))
+      this.#errors.set(address, outcome.errors.find((failure) => failure.address === address)?.error)
     return outcome
   }
 
   list(): JoinOutcome['errors'] {
-    return [...this.#errors].map(([address, error]) => ({ address, error }))
+    if (performance.now() - this.#beganMs < PATIENCE_MS) return []
+    return [...this.#errors].flatMap(([address, error]) => (error === undefined ? [] : [{ address, error }]))
   }
 }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Shortfall } from '@quorate/client/api'
 import { type AddedOutput, type AddOptions, defaultAddOptions, type Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { DAG_CBOR, DAG_PB, parseCid, RAW } from '../../../src/ipfs/cids.ts'
@@ -19,7 +20,7 @@ class Cluster {
   readonly pins = new Map<string, Pin>()
   readonly blocks = new Map<string, Uint8Array>()
   held = 0
-  waitForCopies = async (): Promise<void> => undefined
+  waitForCopies = async (): Promise<Shortfall | undefined> => undefined
   readonly uploads = new ShardedUploads(
     {
       connector: {
