@@ -4,9 +4,10 @@
  */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
-import { isPrivateIp } from '@libp2p/utils'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
+import { isLoopbackIp } from '../config/machine.ts'
 import type { Agent } from '../ports.ts'
+import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from './types.ts'
 
 /** How old a snapshot may be. */
@@ -22,6 +23,8 @@ export interface CatalogNode {
   readonly tags: Readonly<Record<string, string>>
   readonly ip4: string | undefined
   readonly ip6: string | undefined
+  /** Set if `ip6` is the best address of the node. */
+  readonly prefersIp6?: boolean
   /** The name of a node that announces a DNS name in place of addresses. */
   readonly hostname: string | undefined
   /** Of the cluster network; 0 while the address is unknown. */
@@ -41,7 +44,7 @@ export interface ServiceInstance {
 
 export interface CatalogSnapshot {
   readonly self: CatalogNode | undefined
-  /** Sorted by name. Nodes that have left are among them. */
+  /** Sorted by name. Nodes that have left are among them. Their services are as published: pass a node through `listed` before you list these. */
   readonly nodes: readonly CatalogNode[]
   /** By their name in lower case. */
   readonly named: ReadonlyMap<string, CatalogNode>
@@ -109,13 +112,16 @@ export const snapshotOf = (nodes: readonly CatalogNode[], self: PeerIdString): C
 
 /** The catalog as other datacenters get it: with the addresses at which they reach the nodes (`cluster.wan.advertise`). */
 export function seenFromOutside(catalog: CatalogSnapshot): CatalogSnapshot {
-  if (catalog.nodes.every(({ tags }) => tags.wan_address === undefined)) return catalog
-  const nodes = catalog.nodes.map((node) => {
+  const nodes = catalog.nodes.map((inside) => {
+    const node = withoutLocal(inside)
     const host = node.tags.wan_address
     if (host === undefined) return node
     const family = isIP(host)
     return {
       ...node,
+      services: node.services.map((service) =>
+        isBuiltIn(service) && service.address === node.ip4 && family !== 6 ? { ...service, address: '' } : service
+      ),
       ip4: family === 4 ? host : undefined,
       ip6: family === 6 ? host : undefined,
       hostname: family === 0 ? host : undefined
@@ -129,18 +135,24 @@ const leftFirst = (a: CatalogNode, b: CatalogNode): number =>
 
 function instancesOf(nodes: readonly CatalogNode[]): ReadonlyMap<string, readonly ServiceInstance[]> {
   const services = new Map<string, ServiceInstance[]>()
+  const builtIn = new Map<string, ServiceInstance[]>()
   for (const node of nodes) {
     if (node.status === 'left') continue
-    for (const service of node.services) {
-      const key = service.name.toLowerCase()
-      const checks = node.checks.filter(({ serviceId }) => serviceId === '' || serviceId === service.id)
-      const instance = { node, service, checks, status: worstStatus(checks) }
-      const others = services.get(key)
-      if (others === undefined) services.set(key, [instance])
-      else others.push(instance)
-    }
+    const shown = listed(node)
+    for (const service of shown.services) addInstance(services, shown, service)
+    for (const service of node.services) if (isBuiltIn(service)) addInstance(builtIn, node, service)
   }
-  return services
+  // `api` and `gateway` are those of the peers, unless a service of a user has that name.
+  return new Map([...builtIn, ...services])
+}
+
+function addInstance(services: Map<string, ServiceInstance[]>, node: CatalogNode, service: Service): void {
+  const key = service.name.toLowerCase()
+  const checks = node.checks.filter(({ serviceId }) => serviceId === '' || serviceId === service.id)
+  const instance = { node, service, checks, status: worstStatus(checks) }
+  const others = services.get(key)
+  if (others === undefined) services.set(key, [instance])
+  else others.push(instance)
 }
 
 export const worstStatus = (checks: readonly Check[]): CheckStatus =>
@@ -148,7 +160,10 @@ export const worstStatus = (checks: readonly Check[]): CheckStatus =>
 
 export function nodeOf(member: GroupMember, on: NodeServices = { services: [], checks: [] }): CatalogNode {
   const { id, name, datacenter, role, status, tags } = member
-  const addresses = member.addresses.map(hostAndPort)
+  const all = member.addresses.map(hostAndPort)
+  const forOthers = all.filter(({ host }) => !isOnlyLocal(host))
+  // The best one is first.
+  const addresses = forOthers.length > 0 ? forOthers : all
   const hosts = addresses.map(({ host }) => host)
   const port = addresses[0]?.port ?? 0
   return {
@@ -158,8 +173,9 @@ export function nodeOf(member: GroupMember, on: NodeServices = { services: [], c
     role,
     status,
     tags,
-    ip4: reachable(hosts.filter(isIPv4)),
-    ip6: reachable(hosts.filter(isIPv6)),
+    ip4: hosts.find(isIPv4),
+    ip6: hosts.find(isIPv6),
+    ...(isIPv6(hosts[0] ?? '') && { prefersIp6: true }),
     hostname: hosts.find((host) => !isIPv4(host) && !isIPv6(host)),
     port,
     services: [...(role === 'server' ? [{ ...SERVER, port }] : []), ...on.services],
@@ -187,10 +203,4 @@ function hostAndPort(address: string): { readonly host: string; readonly port: n
   return { host, port: Number(port) || 0 }
 }
 
-/** The first address that other machines can reach, a private one if possible; without one, the first. */
-function reachable(addresses: readonly string[]): string | undefined {
-  const others = addresses.filter((address) => !isLoopback(address) && !/^fe80:/i.test(address))
-  return others.find((address) => isPrivateIp(address)) ?? others[0] ?? addresses[0]
-}
-
-export const isLoopback = (address: string): boolean => address.startsWith('127.') || address === '::1'
+export const isLoopback = isLoopbackIp

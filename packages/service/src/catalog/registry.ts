@@ -5,6 +5,7 @@
  * What clients register is written to a file, so that it is there again after a restart.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '@quorate/wire'
 import { replaceFile } from '../config/atomic-file.ts'
 import type { Logger, Startable } from '../ports.ts'
@@ -41,7 +42,7 @@ export class RegistryError extends Error {
 export interface OwnService {
   readonly service: Service
   /** Why it does not work; undefined if it does. */
-  readonly failure: () => string | undefined
+  readonly failure: string | undefined
   /** Whether only this machine can reach it. The other nodes do not list it then. */
   readonly isLocal: boolean
 }
@@ -66,7 +67,7 @@ interface RunningCheck {
 export class ServiceRegistry implements Startable {
   readonly #init: RegistryInit
   #registered: Definitions = { services: [], checks: [] }
-  readonly #own: OwnService[] = []
+  #own: readonly OwnService[] = []
   readonly #running = new Map<string, RunningCheck>()
   readonly #listeners = new Set<() => void>()
   #current: NodeServices | undefined
@@ -117,15 +118,17 @@ export class ServiceRegistry implements Startable {
     this.#listeners.add(listener)
   }
 
-  addOwn(own: OwnService): void {
-    this.#own.push(own)
-    let before = own.failure()
-    this.#ownTimer ??= setInterval(() => {
-      const now = this.#own.map(({ failure }) => failure() ?? '').join('\n')
-      if (now !== before) this.#changed()
-      before = now
-    }, OWN_INTERVAL_MS).unref()
-    this.#changed()
+  /** @param describe - asked again each second, because the state and the addresses of the node change */
+  setOwn(describe: () => readonly OwnService[]): void {
+    const update = (): void => {
+      const own = describe()
+      if (isDeepStrictEqual(own, this.#own)) return
+      this.#own = own
+      this.#changed()
+    }
+    clearInterval(this.#ownTimer)
+    this.#ownTimer = setInterval(update, OWN_INTERVAL_MS).unref()
+    update()
   }
 
   /** Replaces the service with the same ID. Resolves when it is on disk. @throws {RegistryError} */
@@ -316,13 +319,12 @@ function checkOf({ definition, status, output }: RunningCheck): Check {
 }
 
 function ownCheck({ service, failure }: OwnService): Check {
-  const reason = failure()
   return {
     id: `service:${service.id}`,
     name: `Service '${service.name}' check`,
-    status: reason === undefined ? 'passing' : 'critical',
+    status: failure === undefined ? 'passing' : 'critical',
     notes: '',
-    output: reason ?? '',
+    output: failure ?? '',
     serviceId: service.id
   }
 }

@@ -63,7 +63,7 @@ it('more services than the other nodes accept are refused, and none is half regi
 it('the other nodes read what a node publishes, without what only its machine can reach', async (context) => {
   const registry = await open(context, join(await temporaryFolder(context), 'services.json'), [{ name: 'web' }])
   const service = { id: 'quorate-api', name: 'api', tags: [], meta: {}, address: '127.0.0.1', port: 9094 }
-  registry.addOwn({ service, failure: () => undefined, isLocal: true })
+  registry.setOwn(() => [{ service, failure: undefined, isLocal: true }])
   assert.deepEqual(names(registry), ['web', 'api'])
   const [metric] = await createServicesInformer(registry, 1000).measure()
   let value = metric!.value

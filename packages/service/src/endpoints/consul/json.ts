@@ -18,7 +18,8 @@ export function nodeId(node: CatalogNode): string {
   return hash.toString('hex', 0, 16).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-export const addressOf = ({ ip4, ip6, hostname }: CatalogNode): string => ip4 ?? ip6 ?? hostname ?? ''
+export const addressOf = ({ ip4, ip6, prefersIp6, hostname }: CatalogNode): string =>
+  (prefersIp6 === true ? ip6 : undefined) ?? ip4 ?? ip6 ?? hostname ?? ''
 
 /** Host and port of the cluster network; empty while unknown. */
 export function hostAndPort(node: CatalogNode): string {

@@ -3,7 +3,7 @@
  * larger than the queries. Beyond the limit a client gets a short answer that sends it to TCP, where the sender is known. Used by `dns-server.ts`.
  */
 
-import { isLoopback } from '../../catalog/catalog.ts'
+import { isLoopbackIp } from '../../config/machine.ts'
 
 const MAX_BYTES_PER_SECOND = 64 * 1024
 /** Limit of the memory for this. Further addresses get short answers. */
@@ -19,7 +19,7 @@ export class AnswerBudget {
    * @param nowMs - any clock that does not go back
    */
   take(address: string, bytes: number, nowMs: number): boolean {
-    if (isLoopback(address)) return true
+    if (isLoopbackIp(address)) return true
     if (nowMs >= this.#endMs) {
       this.#sent.clear()
       this.#endMs = nowMs + 1_000

@@ -201,7 +201,9 @@ function targetOf(
   node: CatalogNode,
   address: string
 ): { readonly name: string; readonly additionals: readonly DnsRecord[] } | undefined {
-  const isOwn = address === '' || address === node.ip4 || address === node.ip6
+  // The name of the node leads to all its addresses, and a service with one of them does not listen on the other.
+  const own = [node.ip4, node.ip6].filter((one) => one !== undefined)
+  const isOwn = address === '' || (own.length === 1 && own[0] === address)
   if (isOwn && isDnsName(node.name)) {
     const name = `${node.name}.node.${node.datacenter}.${domain}`
     return { name, additionals: [node.ip4, node.ip6].flatMap(addressRecords).map((record) => ({ ...record, name })) }

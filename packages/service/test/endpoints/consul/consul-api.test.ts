@@ -11,8 +11,10 @@ import { after, describe, it } from 'node:test'
 import { ApiError, type GroupMember } from '@quorate/client/api'
 import Consul from 'consul'
 import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
+import { registerBuiltIn } from '../../../src/catalog/register-built-in.ts'
 import { Catalog } from '../../../src/catalog/catalog.ts'
 import { ServiceRegistry } from '../../../src/catalog/registry.ts'
+import type { NodeServices } from '../../../src/catalog/types.ts'
 import { defaultDocument } from '../../../src/config/document.ts'
 import { readDocument } from '../../../src/config/load.ts'
 import { objectAt } from '../../../src/config/schema.ts'
@@ -38,6 +40,7 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
   after(() => registry.stop())
   const state = {
     members: initial,
+    published: new Map<string, NodeServices>(),
     /** How often the members were read. While a request waits, this happens again and again. */
     reads: 0,
     leader: 'a' as string | undefined,
@@ -73,7 +76,7 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
   })
   const api = createConsulApi(
     {
-      catalog: new Catalog({ agent, own: () => registry.current(), published: () => undefined }, 'a'),
+      catalog: new Catalog({ agent, own: () => registry.current(), published: (id) => state.published.get(id) }, 'a'),
       registry,
       agent,
       pins: { refresh: () => state.refresh() },
@@ -88,7 +91,7 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
   after(() => api.stop())
   const port = Number(api.addresses()[0]?.split('/').at(-1))
   const get = (path: string, init?: RequestInit) => fetch(`http://127.0.0.1:${port}/v1/${path}`, init)
-  return { state, port, get, api, consul: new Consul({ host: '127.0.0.1', port }) }
+  return { state, port, get, api, agent, registry, consul: new Consul({ host: '127.0.0.1', port }) }
 }
 
 describe('the npm package consul', async () => {
@@ -384,4 +387,43 @@ it('other datacenters get the address that a node has for them', async () => {
   const { port } = outside.address() as AddressInfo
   assert.deepEqual(await addresses(get('catalog/nodes')), ['172.20.20.10', '172.20.20.11'])
   assert.deepEqual(await addresses(fetch(`http://127.0.0.1:${port}/v1/catalog/nodes`)), ['172.20.20.10', '203.0.113.7'])
+})
+
+describe('the services that peers are themselves', async () => {
+  const { state, get, agent, registry, consul } = await serve([one, two])
+  const listeners = { api: ['/ip4/127.0.0.1/tcp/9094'], gateway: ['/ip4/0.0.0.0/tcp/8080'] }
+  registerBuiltIn({ registry, agent, id: 'a', failure: () => undefined }, listeners)
+  // As every release publishes it.
+  const check = { name: "Service 'api' check", status: 'passing', notes: '', output: '' } as const
+  state.published.set('b', {
+    services: [{ id: 'quorate-api', name: 'api', tags: [], meta: {}, address: '', port: 9094 }],
+    checks: [{ ...check, id: 'service:quorate-api', serviceId: 'quorate-api' }]
+  })
+  const instances = async (name: string): Promise<string[]> => {
+    const found: { Node: { Node: string }; Service: Record<string, string> }[] = await consul.health.service(name)
+    return found.map(({ Node, Service }) => `${Node.Node} ${Service.Service} ${Service.Address}:${Service.Port}`)
+  }
+
+  it('are listed under names of their own, hidden from Traefik, and only if other machines reach them', async () => {
+    const tags = ['traefik.enable=false']
+    assert.deepEqual(await consul.catalog.service.list(), { consul: [], 'quorate-api': tags, 'quorate-gateway': tags })
+    for (const route of ['agent/services', 'agent/checks', 'catalog/node/agent-one', 'health/node/agent-one']) {
+      const text = await (await get(route)).text()
+      assert.match(text, /"Service(Name)?":"quorate-gateway".*traefik\.enable=false/, route)
+      assert.doesNotMatch(text, /api|["']gateway/, route)
+    }
+    assert.doesNotMatch(await (await get('health/state/any')).text(), /["'](api|gateway)/)
+    assert.deepEqual(await instances('quorate-api'), ['agent-two quorate-api :9094'])
+  })
+
+  it('are found by their short names, until a service of a user has that name', async () => {
+    const own = ['agent-one api 127.0.0.1:9094', 'agent-two api :9094']
+    assert.deepEqual(await instances('api'), own)
+    await consul.agent.service.register({ name: 'API', port: 3000 })
+    assert.deepEqual(await instances('api'), ['agent-one API :3000'])
+    assert.deepEqual(await instances('gateway'), ['agent-one gateway :8080'])
+    assert.deepEqual(await instances('quorate-api'), ['agent-two quorate-api :9094'])
+    await consul.agent.service.deregister('API')
+    assert.deepEqual(await instances('api'), own)
+  })
 })

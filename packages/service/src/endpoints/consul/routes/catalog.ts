@@ -1,5 +1,6 @@
 /** `/v1/catalog/…`: nodes and services. Nodes that have failed are listed, and nodes that have left are not. */
 
+import { listed } from '../../../catalog/built-in.ts'
 import type { CatalogNode, CatalogSnapshot } from '../../../catalog/catalog.ts'
 import { SNAPSHOT_PATH } from '../../../catalog/other-catalogs.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
@@ -50,7 +51,9 @@ export function catalogRoutes({ agent, reads, revisions }: ConsulContext): Consu
   }
 }
 
-const present = ({ nodes }: CatalogSnapshot): readonly CatalogNode[] => nodes.filter(({ status }) => status !== 'left')
+/** The nodes as they are listed. */
+export const present = ({ nodes }: CatalogSnapshot): readonly CatalogNode[] =>
+  nodes.filter(({ status }) => status !== 'left').map(listed)
 
 export function findNode(catalog: CatalogSnapshot, name = ''): CatalogNode | undefined {
   return present(catalog).find((node) => node.name.toLowerCase() === name.toLowerCase())

@@ -6,7 +6,7 @@ import type { ConsulContext } from '../catalog-reads.ts'
 import { badRequest } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
 import { checkJson, nodeJson, serviceJson } from '../json.ts'
-import { findNode, nodeMetaFilter } from './catalog.ts'
+import { findNode, nodeMetaFilter, present } from './catalog.ts'
 
 export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes {
   const json = (node: CatalogNode, checks: readonly Check[]) =>
@@ -46,9 +46,8 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
       const { state = '' } = call.params
       if (state !== 'any' && !checkStatuses.some((status) => status === state))
         throw badRequest(`state ${JSON.stringify(state.slice(0, 80))} is none of any, ${checkStatuses.join(', ')}`)
-      return reads.read(call, ({ nodes }) =>
-        nodes
-          .filter(({ status }) => status !== 'left')
+      return reads.read(call, (catalog) =>
+        present(catalog)
           .flatMap((node) =>
             json(
               node,

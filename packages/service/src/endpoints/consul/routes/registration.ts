@@ -1,6 +1,7 @@
 /** `/v1/agent/service…` and `/v1/agent/check…`: the services and checks of this node. */
 
 import { ApiError } from '@quorate/client/api'
+import { listed } from '../../../catalog/built-in.ts'
 import { DefinitionError, isStatus, readCheck, readService } from '../../../catalog/read-definition.ts'
 import { RegistryError } from '../../../catalog/registry.ts'
 import type { CheckStatus, Service } from '../../../catalog/types.ts'
@@ -11,22 +12,24 @@ import { checkJson, serviceJson } from '../json.ts'
 
 export function registrationRoutes({ catalog, registry }: ConsulContext): ConsulRoutes {
   const json = (service: Service) => ({ ...serviceJson(service), Datacenter: catalog.read().self?.datacenter ?? '' })
+  const own = () => listed({ ...catalog.read().self, ...registry.current() })
   const report =
     (status: CheckStatus): ConsulRoute =>
     async ({ params, query }) =>
       registry.report(params.id ?? '', status, query.get('note') ?? '')
   const routes: ConsulRoutes = {
     'GET /v1/agent/services': async () =>
-      Object.fromEntries(registry.current().services.map((service) => [service.id, json(service)])),
+      Object.fromEntries(own().services.map((service) => [service.id, json(service)])),
     'GET /v1/agent/service/:id': async ({ params }) => {
-      const service = registry.current().services.find(({ id }) => id === params.id)
+      const service = [...own().services, ...registry.current().services].find(({ id }) => id === params.id)
       if (service === undefined) throw new RegistryError('unknown', `unknown service ID: ${params.id}`)
       return json(service)
     },
     'GET /v1/agent/checks': async () => {
       const { self } = catalog.read()
       if (self === undefined) return {}
-      return Object.fromEntries(registry.current().checks.map((check) => [check.id, checkJson(self, check, undefined)]))
+      const node = listed({ ...self, ...registry.current() })
+      return Object.fromEntries(node.checks.map((check) => [check.id, checkJson(node, check, undefined)]))
     },
     'PUT /v1/agent/service/register': async (call) => await registry.register(readService(bodyOf(call))),
     'PUT /v1/agent/service/deregister/:id': async ({ params }) => await registry.deregister(params.id ?? ''),
