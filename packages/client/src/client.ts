@@ -107,6 +107,8 @@ export interface QuorateClientInit {
   readonly datacenter?: string | undefined
   /** Time limit for a whole request, including streams. 0: no limit. */
   readonly timeoutMs: number
+  /** How long a request may wait and try again after status 429. @default 0 */
+  readonly rateLimitWaitMs?: number | undefined
   /** Called for each request and response. Used by `--debug` of the command line. */
   readonly log: ((line: string) => void) | undefined
 }
@@ -535,16 +537,19 @@ export class QuorateClient {
     options: AbortOptions,
     payload?: Payload
   ): Promise<Exchange> {
-    const { endpoints, transport, timeoutMs, log, datacenter } = this.#init
-    const target = withDatacenter(routeTarget(route, params, query), datacenter)
+    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, log, datacenter } = this.#init
+    const path = withDatacenter(routeTarget(route, params, query), datacenter)
     const headers: Record<string, string> = { ...this.#init.headers }
     if (payload !== undefined) headers['Content-Type'] = payload.contentType
-    const deadline = startDeadline(timeoutMs, `${route.method} ${target}`, options.signal)
+    const deadline = startDeadline(timeoutMs, `${route.method} ${path}`, options.signal)
     let bodyTouched = false
-    const body = payload === undefined ? undefined : noteStart(payload.stream, () => (bodyTouched = true))
+    let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
+    const isRepeatable = payload === undefined || payload.again !== undefined
+    let waitedMs = 0
     try {
-      for (let attempt = 1; ; attempt++) {
+      for (let attempt = 1; ; ) {
         const endpoint = endpoints[this.#current % endpoints.length] as Endpoint
+        const target = (endpoint.prefix ?? '') + path
         log?.(`${route.method} ${endpoint.origin}${target}`)
         try {
           const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
@@ -554,10 +559,19 @@ export class QuorateClient {
           return { response, close: deadline.close }
         } catch (error) {
           log?.(`${route.method} ${endpoint.origin}${target}: ${String(error)}`)
+          const waitMs = rateLimitPauseMs(error)
+          if (waitMs !== undefined && isRepeatable && waitedMs + waitMs <= rateLimitWaitMs) {
+            waitedMs += waitMs
+            await pause(waitMs, deadline.signal)
+            deadline.signal.throwIfAborted()
+            body = payload?.again?.()
+            continue
+          }
           // Try the next peer, unless a body that cannot be repeated was partly sent, or the time limit has passed.
           const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
           if (!another || bodyTouched) throw error
           this.#current = (this.#current + 1) % endpoints.length
+          attempt++
         }
       }
     } catch (error) {
@@ -565,6 +579,13 @@ export class QuorateClient {
       throw error
     }
   }
+}
+
+/** How long to wait after an answer with status 429. Undefined for other errors. */
+function rateLimitPauseMs(error: unknown): number | undefined {
+  if (!(error instanceof ApiError) || error.code !== 'rate-limited') return undefined
+  // Requests that were refused together do not return together.
+  return Math.max(error.retryAfterMs ?? 0, 1000) + Math.random() * 250
 }
 
 /** Adds the parameter `dc`, which every route takes. */
@@ -577,6 +598,8 @@ function withDatacenter(target: string, name: string | undefined): string {
 interface Payload {
   readonly contentType: string
   readonly stream: AsyncIterable<BodyPart>
+  /** Makes the stream again. Uploads cannot. */
+  readonly again?: () => AsyncIterable<BodyPart>
 }
 
 function jsonPayload<T>(codec: Codec<T>, body: T): Payload {
@@ -584,7 +607,7 @@ function jsonPayload<T>(codec: Codec<T>, body: T): Payload {
   async function* once(): AsyncGenerator<BodyPart> {
     yield new TextEncoder().encode(text)
   }
-  return { contentType: 'application/json', stream: once() }
+  return { contentType: 'application/json', stream: once(), again: once }
 }
 
 /** Characters of lines that are sent together. */
@@ -690,7 +713,9 @@ async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
   }
   const message = answered.message === '' ? `the peer answered with status ${status}` : answered.message
   const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
-  return createApiError(code, message, { status: answered.code })
+  const seconds = response.header('Retry-After') ?? ''
+  const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
+  return createApiError(code, message, { status: answered.code, retryAfterMs })
 }
 
 async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): Promise<T> {

@@ -8,7 +8,7 @@ import { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './end
 import { createFetchTransport } from './fetch-transport.ts'
 
 export interface ClientOptions {
-  /** The URL of the API of a peer, such as `http://127.0.0.1:9094`. Several URLs are tried in order if a peer cannot be reached. */
+  /** The URL of the API of a peer, such as `http://127.0.0.1:9094` or `https://example.org/quorate`. Several URLs are tried in order if a peer cannot be reached. */
   readonly baseUrl?: string | URL | readonly (string | URL)[]
   /** The address as a multiaddr, such as `/ip4/127.0.0.1/tcp/9094` or `/unix/<path>`, or several. Either this or `baseUrl` is required. */
   readonly multiaddr?: string | readonly string[]
@@ -20,6 +20,8 @@ export interface ClientOptions {
   readonly datacenter?: string
   /** Time limit for a whole request, including streams and uploads. @default 0, no limit */
   readonly timeoutMs?: number
+  /** How long a request may wait and try again after status 429. Uploads and `pinMany` cannot be repeated. @default 0, it fails at once */
+  readonly rateLimitWaitMs?: number
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
   readonly https?: boolean
   /** Verify the certificate. Node only. @default true */
@@ -62,6 +64,7 @@ export function createClient(options: ClientOptions): QuorateClient {
     headers,
     datacenter: options.datacenter,
     timeoutMs,
+    rateLimitWaitMs: options.rateLimitWaitMs,
     log: options.log
   })
 }

@@ -20,7 +20,7 @@ export interface EndpointOptions {
   readonly connectLibp2p?: (multiaddr: string) => Promise<unknown>
 }
 
-/** `http://host:9094`; a path is rejected, because the API is at the root. @throws {ClientConfigError} */
+/** `http://host:9094`, or `https://host/quorate` behind a reverse proxy. @throws {ClientConfigError} */
 export function endpointFromUrl(text: string | URL, options: EndpointOptions = {}): Endpoint {
   const url = URL.parse(text)
   if (url === null)
@@ -30,12 +30,16 @@ export function endpointFromUrl(text: string | URL, options: EndpointOptions = {
       `cannot use ${JSON.stringify(String(text))} as base URL: it is neither http: nor https:`
     )
   }
-  if (url.pathname !== '/' || url.search !== '' || url.hash !== '') {
-    throw new ClientConfigError(
-      `cannot use ${JSON.stringify(String(text))} as base URL: the API has no path before its own`
-    )
+  if (url.search !== '' || url.hash !== '') {
+    throw new ClientConfigError(`cannot use ${JSON.stringify(String(text))} as base URL: it has a query or a fragment`)
   }
-  return { origin: url.origin, socketPath: undefined, verifyCertificate: options.verifyCertificate ?? true }
+  const prefix = url.pathname.replace(/\/+$/, '')
+  return {
+    origin: url.origin,
+    ...(prefix === '' ? {} : { prefix }),
+    socketPath: undefined,
+    verifyCertificate: options.verifyCertificate ?? true
+  }
 }
 
 /**

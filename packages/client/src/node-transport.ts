@@ -19,7 +19,8 @@ import {
 function open(request: TransportRequest): ClientRequest {
   const { endpoint, method, target, headers } = request
   const { protocol, hostname, port } = new URL(endpoint.origin)
-  const options: RequestOptions = { method, path: target, headers }
+  // A proxy passes `TE` on only if it also passes on trailers. Without it, the peer reports a late error by breaking off.
+  const options: RequestOptions = { method, path: target, headers: { ...headers, TE: 'trailers' } }
   // An `import` of `node:http` would read all its exports. One of them, WebSocket, loads Node's `fetch`, which would add 40 ms to
   // each start of the command line.
   const { connect } = endpoint

@@ -35,6 +35,8 @@ export type Transport = (request: TransportRequest) => Promise<TransportResponse
 export interface Endpoint {
   /** Without a path; for a Unix socket the host is `unix`. */
   readonly origin: string
+  /** The path under which a reverse proxy serves the API, without a slash at the end. The `target` of a request begins with it. */
+  readonly prefix?: string
   readonly socketPath: string | undefined
   /** Opens the connection instead, and resolves with a `Duplex` of Node. Node only. */
   readonly connect?: () => Promise<unknown>

@@ -374,7 +374,7 @@ describe('the client in Node', () => {
 
   for (const [name, options] of [
     ['no address', {}],
-    ['a URL with a path', { baseUrl: 'http://localhost:1/api' }],
+    ['a URL with a query', { baseUrl: 'http://localhost:1/api?x=1' }],
     ['a URL of another kind', { baseUrl: 'ftp://localhost' }],
     ['text that is no URL', { baseUrl: 'localhost' }],
     ['a multiaddr without port', { multiaddr: '/ip4/127.0.0.1' }],

@@ -42,6 +42,9 @@ export function createContext(args: Arguments, io: Io, datacenter = args.text('d
   }
 }
 
+/** After this time, the command reports the answer 429. */
+const RATE_LIMIT_WAIT_MS = 30_000
+
 const isOnThisMachine = (host: string): boolean =>
   /^(?:\/unix\/|\/ip4\/127\.|\/ip6\/::1\/|\/dns[46]?\/localhost\/|https?:\/\/(?:127\.|localhost[:/]|\[::1\]))/.test(
     host
@@ -72,6 +75,7 @@ function connect(args: Arguments, io: Io, datacenter: string): QuorateClient {
       verifyCertificate: !args.flag('no-check-certificate'),
       connectLibp2p: async (address) => await (await import('./connect-libp2p.ts')).connectLibp2p(address),
       timeoutMs: seconds * 1000,
+      rateLimitWaitMs: RATE_LIMIT_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })
   } catch (error) {

@@ -2,12 +2,15 @@
 
 import { createClient, type QuorateClient } from '@quorate/client'
 
-export const client = createClient({ baseUrl: location.origin, fetch: (...request) => fetch(...request) })
+/** The page is at `ui/` of the API, which a reverse proxy may serve under a path. Without a slash at the end. */
+const baseUrl = location.origin + location.pathname.replace(/\/ui\/[^/]*$/, '')
+
+export const client = createClient({ baseUrl, rateLimitWaitMs: 30_000, fetch: (...request) => fetch(...request) })
 
 /** A client for one upload, which reports the progress. `fetch` cannot do that. */
 export function uploadClient(onProgress: (sentBytes: number, totalBytes: number) => void): QuorateClient {
   return createClient({
-    baseUrl: location.origin,
+    baseUrl,
     fetch: (url, init = {}) =>
       new Promise((resolve, reject) => {
         const request = new XMLHttpRequest()
@@ -43,5 +46,5 @@ export function contentUrl(cid: string): string {
     if (/^(0\.0\.0\.0|\[::\])$/.test(gateway.hostname)) gateway.hostname = location.hostname
     if (!isLocal.test(gateway.hostname) || isLocal.test(location.hostname)) return `${gateway.origin}/ipfs/${cid}`
   }
-  return `${location.origin}/ipfs/${cid}`
+  return `${baseUrl}/ipfs/${cid}`
 }

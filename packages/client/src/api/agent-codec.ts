@@ -81,6 +81,8 @@ export interface AgentInfo {
   readonly waitingFor: string
   /** Why the addresses of `retry_join` do not answer, while this node has found no other node, or with `wan` no other datacenter. */
   readonly joinErrors?: readonly { readonly address: string; readonly error: string; readonly wan: boolean }[]
+  /** Set if other machines can write through an API of this node without credentials: which APIs, and how to close them. */
+  readonly openApis?: { readonly message: string; readonly advice: string }
   /** The number of members by status, including this node. */
   readonly members: number
   readonly failed: number
@@ -164,6 +166,7 @@ export const agentInfoCodec: Codec<AgentInfo> = {
     bootstrap_mode: info.bootstrapMode,
     waiting_for: omitEmpty(info.waitingFor),
     ...(info.joinErrors && { join_errors: info.joinErrors }),
+    ...(info.openApis && { open_apis: info.openApis }),
     members: info.members,
     failed: info.failed,
     left: info.left
@@ -171,6 +174,7 @@ export const agentInfoCodec: Codec<AgentInfo> = {
   decode: (value) => {
     const at = 'agent'
     const json = readObject(value, at)
+    const open = json.open_apis === undefined ? undefined : readObject(json.open_apis, `${at}.open_apis`)
     return {
       id: readRequired(json, 'id', at, parsePeerId),
       name: readString(json, 'name', at),
@@ -189,6 +193,7 @@ export const agentInfoCodec: Codec<AgentInfo> = {
           }
         })
       }),
+      ...(open && { openApis: { message: readString(open, 'message', at), advice: readString(open, 'advice', at) } }),
       members: readInteger(json, 'members', at),
       failed: readInteger(json, 'failed', at),
       left: readInteger(json, 'left', at)

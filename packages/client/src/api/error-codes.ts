@@ -33,6 +33,7 @@ export type ErrorCode =
   | 'method-not-allowed'
   | 'request-timeout'
   | 'too-large'
+  | 'rate-limited'
   | 'invalid-pin'
   | 'pin-protected'
   | 'not-enough-allocations'
@@ -151,6 +152,13 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     retryable: false,
     meaning: 'The body of the request is too large.',
     message: 'request body too large'
+  },
+  'rate-limited': {
+    status: 429,
+    retryable: true,
+    meaning:
+      'The client has sent more requests than `rate_limit` allows. Nothing was changed. The header `Retry-After` says how long to wait.',
+    message: 'too many requests'
   },
   'invalid-pin': {
     status: 400,
@@ -309,6 +317,7 @@ const byStatus: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([
   [405, 'method-not-allowed'],
   [408, 'request-timeout'],
   [413, 'too-large'],
+  [429, 'rate-limited'],
   [503, 'shutting-down'],
   [504, 'ipfs-timeout']
 ])

@@ -8,6 +8,8 @@ import { type ErrorCode, errorCodes } from './error-codes.ts'
 export interface ApiErrorOptions extends ErrorOptions {
   /** The status of the response, if it differs from the table because it came from a different kind of peer. */
   readonly status?: number
+  /** How long to wait before the request is repeated. */
+  readonly retryAfterMs?: number | undefined
 }
 
 export class ApiError extends Error {
@@ -17,6 +19,8 @@ export class ApiError extends Error {
   /** The HTTP status, 400 to 599. Also the `code` in the JSON body. */
   readonly status: number
   readonly retryable: boolean
+  /** From the header `Retry-After`. Undefined if the answer has none. */
+  readonly retryAfterMs?: number | undefined
 
   constructor(code: ErrorCode, message: string, options: ApiErrorOptions = {}) {
     super(message, options)
@@ -24,6 +28,7 @@ export class ApiError extends Error {
     this.code = code
     this.status = options.status ?? errorCodes[code].status
     this.retryable = errorCodes[code].retryable
+    this.retryAfterMs = options.retryAfterMs
   }
 }
 
@@ -122,6 +127,7 @@ export function createApiError(code: ErrorCode, message: string, options?: ApiEr
     case 'method-not-allowed':
     case 'request-timeout':
     case 'too-large':
+    case 'rate-limited':
     case 'peer-needed':
     case 'pin-protected':
     case 'transfer-refused':

@@ -2,6 +2,7 @@
 
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
+import { openApis } from '../doctor/access.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
@@ -61,7 +62,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, [
       ...silent,
       ...unasked.map(({ name }) => name)
-    ])
+    ]),
+    ...openApis(agent)
   ]
 }
 

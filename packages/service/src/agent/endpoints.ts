@@ -4,13 +4,13 @@
  */
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { isLoopback } from '../catalog/catalog.ts'
+import { registerBuiltIn } from '../catalog/register-built-in.ts'
 import { ServiceRegistry } from '../catalog/registry.ts'
 import { listenOptions } from '../config/listen-options.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { createRestApi } from '../endpoints/rest/rest-api.ts'
-import type { Agent, AnswerRequest, Logger } from '../ports.ts'
+import type { AnswerRequest, Logger } from '../ports.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type OpenNode, type Role, StartProgress } from './start-progress.ts'
@@ -99,10 +99,10 @@ export class Endpoints implements AsyncDisposable {
     const { registry } = this
     const consul = await openDiscovery({ ...this.#init, ...parts, agent, registry }, this.#listeners)
     if (consul !== undefined) this.#inside.set('consul', consul)
-    // Without a gateway, the REST API can also send files.
-    const services = { api: this.#apiAddresses[0], gateway: gatewayAddresses[0] ?? this.#apiAddresses[0] }
-    for (const [name, address] of Object.entries(services))
-      if (address !== undefined) registerService(name, address, { ...parts, id, agent, registry })
+    registerBuiltIn(
+      { registry, agent, id, failure: parts.notReady },
+      { api: this.#apiAddresses, gateway: gatewayAddresses }
+    )
   }
 }
 
@@ -135,23 +135,4 @@ async function openForIpfsClients(
   const { createGateway } = await import('../endpoints/gateway/gateway.ts')
   const logger = init.logger('gateway')
   return serveOptional(createGateway({ ...current, logger }, gateway), 'api.gateway', logger, parts)
-}
-
-/** Lets other nodes find an API of this node by a name such as `api.service.quorate`. */
-function registerService(
-  name: string,
-  listener: string,
-  { id, agent, registry, notReady }: CurrentParts & { id: PeerIdString; agent: Agent; registry: ServiceRegistry }
-): void {
-  // Other nodes cannot use a Unix socket.
-  if (listener.startsWith('/unix/')) return
-  const { host, port } = listenOptions(listener)
-  const address = host === '0.0.0.0' || host === '::' ? '' : host
-  const node = agent.members().find((member) => member.id === id)
-  const isOnOtherMachines = node?.addresses.some((text) => !isLoopback(text.split('/')[2] ?? '')) === true
-  registry.addOwn({
-    service: { id: `quorate-${name}`, name, tags: [], meta: {}, address, port },
-    failure: notReady,
-    isLocal: isLoopback(address) && isOnOtherMachines
-  })
 }

@@ -23,6 +23,7 @@ export interface LocalAgentComponents {
   readonly log: LogFollowers
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
   readonly invite: (validMs: number) => Invitation
+  readonly openApis?: AgentInfo['openApis']
   /** Stops the process after it has left. */
   readonly stop: () => void
 }
@@ -67,6 +68,7 @@ export class LocalAgent implements Agent {
       clusterId: pool.clusterId() ?? '',
       bootstrapMode: this.#mode,
       waitingFor: pool.waitingFor(),
+      ...(this.#parts.openApis && { openApis: this.#parts.openApis }),
       members: members.length,
       failed: count('failed'),
       left: count('left')

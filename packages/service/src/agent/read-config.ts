@@ -3,6 +3,7 @@
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { loadConfig } from '../config/load.ts'
+import { withOwnHostNames } from '../config/own-host-names.ts'
 import { objectAt, type ServiceConfig, sections } from '../config/schema.ts'
 import { StartError } from '../errors.ts'
 
@@ -26,6 +27,6 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
   }
   return {
     ...chooseAddresses(config, { ...options, isIpfsAddressSet }),
-    api: listenForClients(config.api, options.clientAddress)
+    api: withOwnHostNames(listenForClients(config.api, options.clientAddress), config.cluster.datacenter)
   }
 }

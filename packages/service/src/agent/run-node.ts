@@ -3,6 +3,7 @@
 import type { PrivateKey } from '@libp2p/interface'
 import { BadRequestError, type PeerInfo, type ReloadOutcome } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
+import { openApiWarning } from '../access/open-apis.ts'
 import { changedKeys } from '../config/compare.ts'
 import { peerIdOf } from '../config/peer-address.ts'
 import { PeerstoreFile } from '../config/peerstore-file.ts'
@@ -108,6 +109,7 @@ export async function runNode(
       log: followers,
       invite: (validMs) => network.invitations.create(validMs),
       reload,
+      openApis: openApiWarning(config.api),
       stop: () => stopping.abort(new DOMException('this node has left the cluster', 'AbortError'))
     },
     mode

@@ -11,6 +11,7 @@
  */
 
 import { errorMessage } from '@quorate/wire'
+import { openApiWarning } from '../access/open-apis.ts'
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { prepareAgentFolder } from '../config/agent-folder.ts'
 import { ConfigError } from '../config/errors.ts'
@@ -56,6 +57,8 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
     lock = await lockDataFolder(options.folder)
     const config = await readConfig(options, stopping.signal)
     for (const warning of config.warnings) logger('config').warn(warning)
+    const open = openApiWarning(config.api)
+    if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)
     const identity = await loadIdentity(options.folder, process.env)
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if (await isCutShort(options.folder)) {

@@ -5,7 +5,6 @@
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
-import { isLoopbackIp } from '../config/machine.ts'
 import type { Agent } from '../ports.ts'
 import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from './types.ts'
@@ -202,5 +201,3 @@ function hostAndPort(address: string): { readonly host: string; readonly port: n
   const [, , host = '', , port] = address.split('/')
   return { host, port: Number(port) || 0 }
 }
-
-export const isLoopback = isLoopbackIp

@@ -3,6 +3,7 @@
 import { createWriteStream, type WriteStream } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from '../ports.ts'
+import { clientOf } from './forwarded.ts'
 
 export class AccessLog {
   readonly #stream: WriteStream
@@ -17,7 +18,7 @@ export class AccessLog {
   write(request: IncomingMessage, status: number, bytes: number | string = '-'): void {
     // `Sat, 21 Nov 2026 12:32:44 GMT`
     const [, day, month, year, time] = new Date().toUTCString().split(' ')
-    const client = request.socket.remoteAddress ?? '-'
+    const client = clientOf(request).address || '-'
     this.#stream.write(
       `${client} - - [${day}/${month}/${year}:${time} +0000] "${request.method} ${request.url} HTTP/${request.httpVersion}" ${status} ${bytes}\n`
     )

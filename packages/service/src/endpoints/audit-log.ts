@@ -10,6 +10,7 @@ import type { IncomingMessage } from 'node:http'
 import { errorMessage } from '@quorate/wire'
 import type { Logger } from '../ports.ts'
 import { senderOf } from './authenticate.ts'
+import { clientOf } from './forwarded.ts'
 
 /** Longer addresses are cut off. */
 const MAX_URL_CHARACTERS = 4096
@@ -35,7 +36,7 @@ export class AuditLog {
       time: new Date().toISOString(),
       user: sender?.name ?? '',
       role: sender?.role ?? '',
-      from: request.socket.remoteAddress ?? '',
+      from: clientOf(request).address,
       method: request.method,
       url: request.url?.slice(0, MAX_URL_CHARACTERS),
       status,

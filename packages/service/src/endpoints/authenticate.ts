@@ -22,6 +22,8 @@ export interface Sender {
   readonly role: AccessRole
   /** Set if the sender has proved to be this user of `basic_auth_credentials`. */
   readonly user?: string
+  /** Set if the sender has proved to have this access token. */
+  readonly tokenId?: string
   /** Set if the request comes from this other datacenter. */
   readonly datacenter?: string
   /** Set if the sender has an access token: whether it is valid now. */
@@ -73,7 +75,11 @@ const digest = (text: string): Buffer => createHash('sha256').update(text).diges
 /** Whether anybody may send requests, if only to read. */
 export const allowsAnybody = (config: HttpApiSection): boolean => anonymousRole(config) !== 'none'
 
-const anonymousRole = ({ anonymousRole, basicAuthCredentials }: HttpApiSection): AccessRole | 'none' =>
+/** The role of a sender without credentials. */
+export const anonymousRole = ({
+  anonymousRole,
+  basicAuthCredentials
+}: Pick<HttpApiSection, 'anonymousRole' | 'basicAuthCredentials'>): AccessRole | 'none' =>
   anonymousRole === 'default' ? (basicAuthCredentials === undefined ? 'admin' : 'none') : anonymousRole
 
 /**
@@ -127,6 +133,7 @@ function senderWithToken(text: string, id: string, tokens: Pick<AccessTokens, 'g
     return {
       name: `token ${token.name || token.id}`,
       role: token.role,
+      tokenId: token.id,
       hasValidToken: () => 'role' in senderWithToken(text, id, tokens)
     }
   return {

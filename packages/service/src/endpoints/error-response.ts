@@ -54,9 +54,16 @@ export function errorResponse(error: unknown): ErrorResponse {
   return {
     status,
     code,
-    headers: { 'Content-Type': 'application/json', [errorCodeHeader]: code },
+    headers: { 'Content-Type': 'application/json', [errorCodeHeader]: code, ...retryAfter(error, status) },
     body: `${JSON.stringify({ code: status, message })}\n`
   }
+}
+
+/** The header that says when to repeat a request, for the answers that have one. */
+export function retryAfter(error: unknown, status: number): Record<string, string> {
+  if (status !== 429 && status !== 503) return {}
+  const waitMs = (error instanceof ApiError ? error.retryAfterMs : undefined) ?? 1000
+  return { 'Retry-After': String(Math.ceil(waitMs / 1000)) }
 }
 
 /** Clients limit the total size of headers and trailers, Node to 16 KiB. */

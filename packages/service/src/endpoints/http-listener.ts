@@ -1,6 +1,6 @@
 /**
- * The HTTP listener that all endpoints of a peer use: fastify on one or more addresses. It checks the host, the origin and the credentials of each
- * request, sets the CORS headers, and writes the access log. `connections.ts` limits the connections. An endpoint such as `rest/rest-api.ts` adds its
+ * The HTTP listener that all endpoints of a peer use: fastify on one or more addresses. It checks the host, the origin, the credentials and the rate of
+ * the requests, sets the CORS headers, and writes the access log. `connections.ts` limits the connections. An endpoint such as `rest/rest-api.ts` adds its
  * routes.
  */
 
@@ -30,8 +30,10 @@ import { allowsAnybody, authenticate, checkRole, rememberSender, senderOf } from
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
 import { Connections } from './connections.ts'
 import { corsHeaders, preflightHeaders } from './cors.ts'
-import { codeOf, type ErrorResponse } from './error-response.ts'
+import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
+import { clientOf, rememberClient, TrustedProxies } from './forwarded.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
+import { RateLimit } from './rate-limit.ts'
 import { hostRefusal, originRefusal, type WebAccessPolicy } from './web-access.ts'
 
 /** How long running requests may continue when the listener stops. */
@@ -77,6 +79,10 @@ export class HttpListener implements Startable {
   readonly #config: HttpApiSection
   readonly #logger: Logger
   readonly #maxConnections: number
+  readonly #proxies: TrustedProxies
+  readonly #rateLimit: RateLimit
+  /** The IP addresses of clients over libp2p. Their peer IDs cost nothing, so these cannot be limited. */
+  readonly #ipOf = new WeakMap<Duplex, string>()
   readonly #stopping = new AbortController()
   readonly #apps: FastifyInstance[] = []
   #detached: Promise<FastifyInstance> | undefined
@@ -93,6 +99,8 @@ export class HttpListener implements Startable {
     this.#config = config
     this.#logger = logger
     this.#maxConnections = maxConnections
+    this.#proxies = new TrustedProxies(config.trustedProxies)
+    this.#rateLimit = new RateLimit(config)
   }
 
   /** The multiaddrs of the listener, with the actual ports. */
@@ -120,7 +128,7 @@ export class HttpListener implements Startable {
         const socketFile = /^\/unix(\/.*)$/s.exec(address)?.[1]
         if (socketFile !== undefined) await removeDeadSocket(socketFile)
         // Clients speak plain HTTP through a Unix socket, which does not leave this machine.
-        const app = await this.#createApp({ isSecure: socketFile === undefined })
+        const app = await this.#createApp({ isSecure: socketFile === undefined, isUnix: socketFile !== undefined })
         this.#apps.push(app)
         await app.listen(socketFile === undefined ? listenOptions(address) : { path: socketFile })
       } catch (error) {
@@ -156,7 +164,10 @@ export class HttpListener implements Startable {
       // libp2p encrypts the connection.
       const app = await this.#createApp({ isSecure: false })
       this.#apps.push(app)
-      const onSocket = (socket: Duplex): void => void app.server.emit('connection', socket)
+      const onSocket = (socket: Duplex, ip: string): void => {
+        this.#ipOf.set(socket, ip)
+        app.server.emit('connection', socket)
+      }
       this.#sockets = await listenOverLibp2p({ listen, privateKey: identity.privateKey, onSocket })
     } catch (error) {
       await this.stop()
@@ -193,7 +204,7 @@ export class HttpListener implements Startable {
     await this.#accessLog?.close()
   }
 
-  async #createApp(options = { isSecure: true }): Promise<FastifyInstance> {
+  async #createApp(options: { isSecure: boolean; isUnix?: boolean } = { isSecure: true }): Promise<FastifyInstance> {
     const config = this.#config
     const endpoint = this.#endpoint
     const { sslCertFile, sslKeyFile, readTimeoutMs, readHeaderTimeoutMs, idleTimeoutMs, writeTimeoutMs } = config
@@ -256,10 +267,12 @@ export class HttpListener implements Startable {
     app.addHook(
       'onRequest',
       atOnce((request, reply) => {
+        rememberClient(request.raw, this.#proxies.clientOf(request.raw, options.isUnix))
         for (const [name, values] of ownHeaders) reply.header(name, [...values])
         return this.#admit(policy, checkHost, request, reply)
       })
     )
+    if (config.trustedProxies.length > 0) app.addHook('onSend', addPrefix)
     app.addHook('onResponse', (request, reply, done) => {
       const bytes = reply.getHeader('content-length')
       if (this.#auditLog !== undefined && endpoint.roleFor(request) === 'admin') {
@@ -293,10 +306,17 @@ export class HttpListener implements Startable {
   ): FastifyReply | undefined {
     const { raw } = request
     const { method = 'GET' } = raw
-    const { host, origin } = raw.headers
-    if (host === undefined && raw.httpVersion === '1.1')
+    const client = clientOf(raw)
+    const { host: ownHost, origin } = raw.headers
+    if (ownHost === undefined && raw.httpVersion === '1.1')
       throw new ApiError('bad-request', 'the request has no Host header, which HTTP/1.1 needs')
-    if (host !== undefined) checkHost(host)
+    // Both names are checked, because a proxy may pass on an `X-Forwarded-Host` that a web page has set.
+    if (ownHost !== undefined) checkHost(ownHost)
+    if (client.host !== undefined) {
+      checkHost(client.host)
+      raw.headers.host = client.host
+    }
+    const { host } = raw.headers
 
     const cors = {
       origin,
@@ -308,13 +328,24 @@ export class HttpListener implements Startable {
       return reply.code(204).headers(preflightHeaders(this.#config, cors)).send()
 
     const [fetchSite, fetchDest] = [header(raw, 'sec-fetch-site'), header(raw, 'sec-fetch-dest')]
-    const originFault = originRefusal(policy, { method, host, origin, fetchSite, fetchDest })
+    const originFault = originRefusal(policy, { method, host, isHttps: client.isHttps, origin, fetchSite, fetchDest })
     if (originFault !== undefined) throw new ApiError('forbidden', originFault)
 
     const role = this.#endpoint.roleFor(request)
-    if (role !== 'none' && method !== 'OPTIONS') {
-      const { tokens, tokenHeader } = this.#endpoint
-      const sender = senderOf(raw) ?? authenticate(this.#config, tokens, raw, tokenHeader)
+    const { tokens, tokenHeader } = this.#endpoint
+    // Only a request of another datacenter has a sender by now. Its connection has proved that it comes from a peer.
+    const peer = senderOf(raw)
+    const isPublic = role === 'none' || method === 'OPTIONS'
+    const sender = isPublic ? undefined : (peer ?? authenticate(this.#config, tokens, raw, tokenHeader))
+    if (peer === undefined) {
+      const known = sender === undefined || 'challenge' in sender ? undefined : sender
+      const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address, known)
+      if (refusal !== undefined) {
+        reply.headers(corsHeaders(this.#config, cors))
+        throw refusal
+      }
+    }
+    if (sender !== undefined && role !== 'none') {
       if ('challenge' in sender) {
         reply.header('WWW-Authenticate', sender.challenge)
         throw new UnauthorizedError(sender.message)
@@ -329,7 +360,10 @@ export class HttpListener implements Startable {
   #answerError(reply: FastifyReply, error: unknown): FastifyReply {
     const { status, headers, body } = this.#endpoint.errorResponse(asApiError(error))
     // As bytes, because fastify adds a charset to text.
-    return reply.code(status).headers(headers).send(Buffer.from(body))
+    return reply
+      .code(status)
+      .headers({ ...retryAfter(error, status), ...headers })
+      .send(Buffer.from(body))
   }
 
   #reportRefusal(): void {
@@ -350,6 +384,17 @@ export class HttpListener implements Startable {
       'a request failed'
     )
   }
+}
+
+/** Puts the path that a proxy has removed before the paths in an answer. */
+function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unknown, done: () => void): void {
+  const { prefix } = clientOf(raw)
+  for (const name of ['location', 'content-location']) {
+    const target = reply.getHeader(name)
+    if (prefix !== undefined && typeof target === 'string' && /^\/(?!\/)/.test(target))
+      reply.header(name, prefix + target)
+  }
+  done()
 }
 
 /** Removes the file of a Unix socket that a killed process has left. The address of a running process stays in use. */

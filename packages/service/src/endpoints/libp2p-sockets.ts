@@ -21,7 +21,8 @@ const MAX_STREAMS_PER_CONNECTION = 64
 export interface Libp2pSocketsInit {
   readonly listen: readonly string[]
   readonly privateKey: PrivateKey
-  readonly onSocket: (socket: Duplex) => void
+  /** @param ip - of the client, whose socket has its peer ID as address */
+  readonly onSocket: (socket: Duplex, ip: string) => void
 }
 
 export interface Libp2pSockets {
@@ -47,7 +48,11 @@ export async function listenOverLibp2p({ listen, privateKey, onSocket }: Libp2pS
   })
   await libp2p.handle(
     HTTP_PROTOCOL,
-    (stream, connection) => onSocket(new StreamSocket(stream, connection.remotePeer.toString())),
+    (stream, connection) =>
+      onSocket(
+        new StreamSocket(stream, connection.remotePeer.toString()),
+        connection.remoteAddr.getComponents()[0]?.value ?? ''
+      ),
     { maxInboundStreams: MAX_STREAMS_PER_CONNECTION }
   )
   return { addresses: libp2p.getMultiaddrs().map(String), stop: async () => await libp2p.stop() }

@@ -11,7 +11,7 @@ import { type CorsPolicy, isNamed, matchesPattern } from './cors.ts'
 export interface WebAccessPolicy extends Pick<CorsPolicy, 'corsAllowedOrigins'> {
   /** The name of the configuration section, for messages. */
   readonly section: string
-  /** Additional host names of this endpoint. `*` allows every name. */
+  /** Additional host names of this endpoint. `*.example.org` allows the names in that domain, and `*` every name. */
   readonly allowedHosts: readonly string[]
   /** The host name of this machine. */
   readonly hostname: string
@@ -21,14 +21,19 @@ export interface WebAccessPolicy extends Pick<CorsPolicy, 'corsAllowedOrigins'> 
 export interface WebRequest {
   readonly method: string
   readonly host: string | undefined
+  /** Whether a trusted proxy reports that the client uses HTTPS. */
+  readonly isHttps?: boolean | undefined
   readonly origin: string | undefined
   /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`. Browsers also send them with requests without an `Origin`, for example for images. */
   readonly fetchSite: string | undefined
   readonly fetchDest: string | undefined
 }
 
-/** Domains without public names (RFC 6761, RFC 6762, RFC 8375, and `internal`, which ICANN has reserved for private use). */
-const LOCAL_DOMAINS = ['.localhost', '.local', '.internal', '.home.arpa']
+/**
+ * Domains without public names: those of RFC 6761, RFC 6762 and RFC 8375, `internal`, which ICANN has reserved for private use, those that routers and
+ * companies commonly use, and `svc` of Kubernetes. `NAME.NAMESPACE` of Kubernetes is missing, because a namespace may be called `dev` or `app`.
+ */
+const LOCAL_DOMAINS = '.localhost .local .internal .home.arpa .localdomain .lan .home .corp .svc'.split(' ')
 
 /**
  * Rejects host names that an attacker may own, to prevent DNS rebinding: `attacker.example` serves a page and then changes its DNS entry to 127.0.0.1, so
@@ -47,10 +52,13 @@ export function hostRefusal(policy: WebAccessPolicy, host: string): string | und
     !name.includes('.') ||
     name === policy.hostname.toLowerCase() ||
     LOCAL_DOMAINS.some((domain) => name.endsWith(domain)) ||
-    policy.allowedHosts.some((allowed) => allowed === '*' || allowed.toLowerCase() === name)
+    policy.allowedHosts.some((allowed) => isAllowedBy(allowed.toLowerCase(), name))
   if (isKnown) return undefined
   return `this peer does not know the host name ${shown(name)}: add it to ${policy.section}.allowed_hosts, or call the peer by its address`
 }
+
+const isAllowedBy = (entry: string, name: string): boolean =>
+  entry === '*' || entry === name || (entry.startsWith('*.') && name.endsWith(entry.slice(1)))
 
 /**
  * Rejects requests from web pages of other origins. Origins in `cors_allowed_origins` are allowed, but those that match only by a `*` may only read.
@@ -68,7 +76,15 @@ export function originRefusal(policy: WebAccessPolicy, request: WebRequest): str
     return `web pages of other origins may not use this API, see ${setting}`
   }
   // The page comes from this endpoint, possibly through a proxy.
-  if (host !== undefined && URL.parse(origin)?.host === host.toLowerCase()) return undefined
+  const page = URL.parse(origin)
+  const scheme = request.isHttps === true ? 'https:' : page?.protocol
+  if (
+    page !== null &&
+    page.host !== '' &&
+    page.protocol === scheme &&
+    page.host === URL.parse(`${scheme}//${host ?? ''}`)?.host
+  )
+    return undefined
   if (isNamed(policy, origin)) return undefined
   if (!matchesPattern(policy, origin))
     return `web pages of ${shown(origin)} may not use this API: the origin is not in ${setting}`

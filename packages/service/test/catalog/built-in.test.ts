@@ -14,12 +14,16 @@ const at = (port: number) => (host: string) =>
 /** @returns the addresses of `quorate-api` and `api`, and of `api` for another datacenter */
 function found(hosts: readonly string[], listeners: readonly string[], tags = {}): string {
   const member = groupMember('a', 'one', '', { addresses: hosts.map(at(9096)), tags })
-  let own: readonly OwnService[] = []
-  const registry = { setOwn: (describe: () => readonly OwnService[]) => void (own = describe()) }
+  const own: OwnService[] = []
+  const registry = { setOwn: (describe: () => readonly OwnService[]) => void own.push(...describe()) }
   const parts = { registry, agent: { members: () => [member] }, id: 'a', failure: () => undefined }
   registerBuiltIn(parts, { api: listeners.map(at(9094)), gateway: [] })
   const catalog = snapshotOf([nodeOf(member, { services: own.map(({ service }) => service), checks: [] })], 'a')
-  return [catalog.services.get('quorate-api'), catalog.services.get('api'), seenFromOutside(catalog).services.get('api')]
+  return [
+    catalog.services.get('quorate-api'),
+    catalog.services.get('api'),
+    seenFromOutside(catalog).services.get('api')
+  ]
     .map(([one] = []) => (one === undefined ? '-' : one.service.address || `node:${addressOf(one.node)}`))
     .join(' ')
 }

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { withOwnHostNames } from '../../src/config/own-host-names.ts'
+import type { ServiceConfig } from '../../src/config/schema.ts'
 import { hostRefusal, originRefusal, type WebAccessPolicy, type WebRequest } from '../../src/endpoints/web-access.ts'
 
 const policy: WebAccessPolicy = {
@@ -37,6 +39,25 @@ describe('a host name', () => {
       hostRefusal(policy, 'attacker.example:9094') ?? '',
       /"attacker\.example": add it to api\.restapi\.allowed_hosts/
     )
+  })
+
+  it('is known if it is a name of Kubernetes, of a home network, or in an allowed domain', () => {
+    hosts(true, ['quorate.default.svc:9094', 'q-0.quorate.ipfs.svc.', 'nas.lan', 'box.localdomain'])
+    hosts(false, ['a.svc.attacker.example', 'a.cluster.local.attacker.example', 'a.notsvc', 'quorate.dev'])
+    const given = { ...policy, allowedHosts: ['*.Example.org'] }
+    hosts(true, ['a.example.org', 'a.b.example.org:80'], given)
+    hosts(false, ['example.org', 'notexample.org', 'a.example.org.attacker.example'], given)
+  })
+
+  it('is known if the DNS of the cluster answers for it, but not in the rest of a public domain', () => {
+    const withDomains = (domains?: readonly string[]): WebAccessPolicy => {
+      const api = { restapi: { allowedHosts: [] }, dns: domains && { domains } } as unknown as ServiceConfig['api']
+      return { ...policy, allowedHosts: withOwnHostNames(api, 'dc1').restapi!.allowedHosts }
+    }
+    hosts(true, ['api.service.quorate:9094', 'one.node.dc2.consul.'], withDomains())
+    hosts(false, ['api.service.quorate.attacker.example', 'a.notquorate'], withDomains())
+    hosts(true, ['api.service.dev', 'one.node.dc1.dev', '_api._tcp.service.dc1.dc.dev'], withDomains(['Dev.']))
+    hosts(false, ['attacker.dev', 'api.service.attacker.dev', 'api.service.quorate'], withDomains(['Dev.']))
   })
 
   it('is always accepted if the list contains a star', () => {

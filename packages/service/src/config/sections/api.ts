@@ -1,7 +1,9 @@
 /** The `api.*` sections of `service.json`: the HTTP and DNS servers of a peer. Read by `schema.ts`. Most keys are those of IPFS Cluster. */
 
 import { accessRoles } from '@quorate/client/api'
-import type { Shape, Values } from '../field.ts'
+import * as z from 'zod'
+import { parseRange } from '../address-range.ts'
+import type { Field, Shape, Values } from '../field.ts'
 import {
   address,
   addresses,
@@ -28,6 +30,31 @@ const maxHeaderBytes = integer(
   'Maximum size of the header of a request, in bytes. There is additional room for the URL, which may contain the name of a pin.',
   { min: 4096 }
 )
+
+const trustedProxies: Field<readonly string[]> = {
+  ...texts([], 'The [reverse proxies](reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', { omit: true }),
+  schema: z.array(z.string().refine((entry) => entry === 'unix' || parseRange(entry) !== undefined)).readonly(),
+  allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
+}
+
+/** The keys with which every HTTP endpoint tells its clients apart and limits them. */
+export const clientsShape = {
+  trustedProxies,
+  rateLimit: integer(
+    0,
+    'How many requests each token, user or address may send in a second. Further ones get status 429. `0`: no limit.',
+    { min: 0, max: 1_000_000, omit: true }
+  ),
+  rateLimitBurst: integer(
+    0,
+    'How many requests a client may send at once after a pause. `0`: as many as `rate_limit`.',
+    {
+      min: 0,
+      max: 1_000_000,
+      omit: true
+    }
+  )
+} as const
 
 /** The keys that the REST API and the Pinning Services API have in common. Their ports differ. */
 function httpShape(listen: string) {
@@ -78,9 +105,10 @@ function httpShape(listen: string) {
     headers: textListMap('Headers that are added to each response.'),
     allowedHosts: texts(
       [],
-      'Host names that clients may use for this peer. IP addresses, names without a dot and the host name of this machine are always allowed. `*`: any name. Not checked with HTTPS or basic authentication.',
+      'Host names that clients may use for this peer, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. Not checked with HTTPS or basic authentication.',
       { omit: true }
     ),
+    ...clientsShape,
     corsAllowedOrigins: texts(
       [],
       'Origins of the web pages that may call the API, such as `https://app.example.org`. Pages that match an entry with a `*` may only read.'
@@ -116,9 +144,10 @@ export const ipfsproxyShape = {
   ),
   allowedHosts: texts(
     [],
-    'Host names that clients may use for the proxy. IP addresses, names without a dot and the host name of this machine are always allowed. `*`: any name.',
+    'Host names that clients may use for the proxy, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name.',
     { omit: true }
   ),
+  ...clientsShape,
   corsAllowedOrigins: texts(
     [],
     'Origins of the web pages that may use the proxy, such as `https://app.example.org`. Entries with a `*` have no effect. Kubo has its own list, in `API.HTTPHeaders`.',
@@ -157,12 +186,14 @@ export const gatewayShape = {
   })
 } as const
 
+export const defaultDomains = ['quorate', 'consul']
+
 export const dnsShape = {
   listenMultiaddress: addresses(
     ['/ip4/127.0.0.1/udp/8600'],
     'The addresses on which DNS queries are answered, over UDP and TCP. `[]`: none. An address that is in use is left out, with a warning.'
   ),
-  domains: texts(['quorate', 'consul'], 'The domains of the names. Reverse lookups answer with the first.', {
+  domains: texts(defaultDomains, 'The domains of the names. Reverse lookups answer with the first.', {
     nonEmpty: true,
     omit: true
   }),

@@ -5,6 +5,7 @@
 
 import type { Values } from '../field.ts'
 import { address, boolean, choice, duration, fraction, integer, text, textMap, texts } from '../field-types.ts'
+import { clientsShape } from './api.ts'
 
 export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
@@ -53,7 +54,8 @@ export const metricsShape = {
   reportingIntervalMs: duration(
     '30s',
     'How often this peer counts its pins by status. All other metrics are read at each request.'
-  )
+  ),
+  ...clientsShape
 } as const
 
 export const tracingShape = {

@@ -3,8 +3,10 @@
  * Registered by `rest-api.ts` and `waiting-api.ts`.
  */
 
+import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError } from '@quorate/client/api'
 import type { FastifyInstance } from 'fastify'
+import { mayBeForwarded } from '../forwarded.ts'
 import { dashboardFiles } from './files.ts'
 
 /** The page loads nothing from other origins, and no other page can show it in a frame. Content of users never becomes a script. */
@@ -21,9 +23,13 @@ const HEADERS = {
 
 export const isDashboardPath = (path: string): boolean => path === '/ui' || path.startsWith('/ui/')
 
+/** A browser behind a proxy may not reach the gateway. Its links lead to the API instead. */
+const gatewayFor = (request: IncomingMessage, url = ''): string => (mayBeForwarded(request) ? '' : url)
+
 /** @param gateway - the URL of the gateway of this peer; undefined if it has none */
 export function dashboardRoutes(app: FastifyInstance, gateway: () => string | undefined): void {
-  app.get('/ui', (_request, reply) => reply.code(307).header('Location', '/ui/').send())
+  // Relative, like every address in the page, so that it works under any path of a proxy.
+  app.get('/ui', (_request, reply) => reply.code(307).header('Location', 'ui/').send())
   app.get<{ Params: { '*': string } }>('/ui/*', async (request, reply) => {
     const name = request.params['*'] || 'index.html'
     const file = (await dashboardFiles()).get(name)
@@ -31,7 +37,9 @@ export function dashboardRoutes(app: FastifyInstance, gateway: () => string | un
     reply.headers(HEADERS).headers({ 'Content-Type': file.type, 'Cache-Control': 'no-cache', Vary: 'Accept-Encoding' })
     if (name === 'index.html')
       return reply.send(
-        Buffer.from(file.body.toString().replace('data-gateway=""', `data-gateway="${gateway() ?? ''}"`))
+        Buffer.from(
+          file.body.toString().replace('data-gateway=""', `data-gateway="${gatewayFor(request.raw, gateway())}"`)
+        )
       )
     reply.header('ETag', file.etag)
     if (request.headers['if-none-match'] === file.etag) return reply.code(304).send()

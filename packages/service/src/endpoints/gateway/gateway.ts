@@ -18,6 +18,7 @@ import { type ReadableBlocks, readableBlocks } from '../../ipfs/readable-blocks.
 import type { AccessTokens, IpfsConnector, Logger, Pins } from '../../ports.ts'
 import { threadTurns } from '../../turns.ts'
 import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '../error-response.ts'
+import { mayBeForwarded } from '../forwarded.ts'
 import { type EndpointContext, HttpListener } from '../http-listener.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes } from '../rest/stream-answer.ts'
@@ -127,7 +128,9 @@ class Answer {
     const { host = '', 'service-worker': worker, 'cache-control': cacheControl = '' } = this.#request.headers
     if (worker === 'script' && !isSubdomain && names.length === 0 && !isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
-    if (form === 'file' && !isSubdomain && /^localhost(?::\d+)?$/i.test(host)) return this.#redirectToSubdomain(host)
+    // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
+    const isLocal = /^localhost(?::\d+)?$/i.test(host) && !mayBeForwarded(this.#request.raw)
+    if (form === 'file' && !isSubdomain && isLocal) return this.#redirectToSubdomain(host)
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await this.#isOnThisNode())) return this.#reply.code(412).send()
     await this.#assertHeld()
     let path: readonly PathEntry[]

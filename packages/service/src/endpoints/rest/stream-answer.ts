@@ -4,15 +4,41 @@
  */
 
 import { once } from 'node:events'
-import type { ServerResponse } from 'node:http'
-import { type Codec, encodeLine, errorCodeHeader, streamErrorTrailer } from '@quorate/client/api'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer } from '@quorate/client/api'
 import { threadTurns } from '../../turns.ts'
 import { codeOf, failureTrailer } from '../error-response.ts'
+import { mayBeForwarded } from '../forwarded.ts'
 
 const CHUNK_BYTES = 32 * 1024
 
-/** HTTP/1.0 has no trailers. Its clients are mostly proxies. */
-const takesTrailers = (response: ServerResponse): boolean => response.useChunkedEncodingByDefault
+/** Limit of an answer that `heldBack` keeps in memory. */
+const MAX_HELD_CHARACTERS = 32 * 1024 * 1024
+
+/** HTTP/1.0 has no trailers, and proxies such as nginx drop them. A list that has failed would then look complete. */
+const takesTrailers = ({ useChunkedEncodingByDefault, req }: ServerResponse): boolean =>
+  useChunkedEncodingByDefault && (!mayBeForwarded(req) || /\btrailers\b/i.test(String(req.headers.te)))
+
+/** Whether the answer must wait for the end of the upload. Most proxies stop sending a request when its answer begins. */
+export const mustHoldBack = (request: IncomingMessage): boolean =>
+  (request.httpVersion === '1.0' || mayBeForwarded(request)) &&
+  (Number(request.headers['content-length']) > 0 || 'transfer-encoding' in request.headers)
+
+/** Yields the lines when the last one is known, so that an error also gets its own status. @throws {ApiError} if they are too many */
+export async function* heldBack(lines: AsyncIterable<string>): AsyncGenerator<string> {
+  const held: string[] = []
+  let characters = 0
+  for await (const line of lines) {
+    characters += line.length
+    if (characters > MAX_HELD_CHARACTERS) {
+      const reason =
+        'through a proxy, the answer to an upload may have 32 MiB. Send fewer files or pins at a time, or ask the peer directly'
+      throw new ApiError('too-large', reason)
+    }
+    held.push(line)
+  }
+  yield* held
+}
 
 /** The header that announces the trailer, if the client supports it. */
 export const trailerHeader = (response: ServerResponse): Record<string, string> =>
@@ -50,7 +76,10 @@ export class LineWriter {
       })
       this.#response.end()
     } else if (failed === undefined) this.#response.end()
-    else this.#response.destroy()
+    else {
+      if (!this.#response.chunkedEncoding) reset(this.#response)
+      this.#response.destroy()
+    }
   }
 
   #flush(): void {
@@ -132,7 +161,7 @@ export async function answerLines(
   texts: AsyncIterable<string>,
   signal: AbortSignal
 ): Promise<{ readonly error: unknown } | undefined> {
-  const iterator = texts[Symbol.asyncIterator]()
+  const iterator = (mustHoldBack(response.req) ? heldBack(texts) : texts)[Symbol.asyncIterator]()
   try {
     let step = await iterator.next()
     response.writeHead(200, { ...headers, 'Content-Type': 'application/json', ...trailerHeader(response) })

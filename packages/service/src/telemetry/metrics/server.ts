@@ -13,6 +13,9 @@ import type { Raft, RaftMetrics } from '@quorate/raft'
 import type { Registry } from 'prom-client'
 import { listenOptions } from '../../config/listen-options.ts'
 import type { MetricsSection } from '../../config/sections/components.ts'
+import { retryAfter } from '../../endpoints/error-response.ts'
+import { TrustedProxies } from '../../endpoints/forwarded.ts'
+import { RateLimit } from '../../endpoints/rate-limit.ts'
 import { StartError } from '../../errors.ts'
 import { MIRRORS_METRIC, mirrorsIn } from '../../mirrors/mirrors-metric.ts'
 import type { Logger, PeerMonitor, PinsetReader, PinTracker, Startable } from '../../ports.ts'
@@ -43,7 +46,7 @@ export interface MetricsServerComponents {
 export interface MetricsServerInit {
   /** The ID of this peer. */
   readonly id: string
-  readonly section: Pick<MetricsSection, 'prometheusEndpoint' | 'reportingIntervalMs'>
+  readonly section: Pick<MetricsSection, 'prometheusEndpoint' | 'reportingIntervalMs'> & Partial<MetricsSection>
   /** The name of the disk informer's metric, if there is one. */
   readonly diskMetric: string | undefined
   /** Include metrics of the process. @default true */
@@ -57,6 +60,8 @@ export class MetricsServer implements Startable {
   readonly #init: MetricsServerInit
   readonly #registry: Registry
   readonly #server: Server
+  readonly #proxies: TrustedProxies
+  readonly #rateLimit: RateLimit
   readonly #stopping = new AbortController()
   #pinStates: PinStates = { queued: 0, pinning: 0, error: 0 }
   #timer: NodeJS.Timeout | undefined
@@ -67,6 +72,8 @@ export class MetricsServer implements Startable {
   constructor(components: MetricsServerComponents, init: MetricsServerInit) {
     this.#parts = components
     this.#init = init
+    this.#proxies = new TrustedProxies(init.section.trustedProxies ?? [])
+    this.#rateLimit = new RateLimit({ rateLimit: 0, rateLimitBurst: 0, ...init.section })
     this.#registry = createRegistry(() => (this.#observed ??= this.#observe()), components.raft !== undefined)
     this.#server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS })
     this.#server.maxConnections = MAX_CONNECTIONS
@@ -154,6 +161,11 @@ export class MetricsServer implements Startable {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume()
+    const refusal = this.#rateLimit.take(this.#proxies.clientOf(request).address)
+    if (refusal !== undefined) {
+      response.setHeaders(new Map(Object.entries(retryAfter(refusal, refusal.status))))
+      return plain(response, refusal.status, `${refusal.message}\n`)
+    }
     const path = request.url?.split('?', 1)[0]
     if (path !== '/metrics') return plain(response, 404, 'The metrics are at /metrics.\n')
     if (request.method !== 'GET' && request.method !== 'HEAD') {

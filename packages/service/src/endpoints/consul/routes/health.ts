@@ -47,13 +47,12 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
       if (state !== 'any' && !checkStatuses.some((status) => status === state))
         throw badRequest(`state ${JSON.stringify(state.slice(0, 80))} is none of any, ${checkStatuses.join(', ')}`)
       return reads.read(call, (catalog) =>
-        present(catalog)
-          .flatMap((node) =>
-            json(
-              node,
-              node.checks.filter(({ status }) => state === 'any' || status === state)
-            )
+        present(catalog).flatMap((node) =>
+          json(
+            node,
+            node.checks.filter(({ status }) => state === 'any' || status === state)
           )
+        )
       )
     }
   }

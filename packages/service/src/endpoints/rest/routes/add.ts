@@ -9,7 +9,7 @@
 import { type AddedOutput, BadRequestError, encodeJson, encodeLine, routes } from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
-import { LineWriter, trailerHeader } from '../stream-answer.ts'
+import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'
 import { isMultipart, readUpload } from '../upload.ts'
 
 /** An error within this time is sent with its own status. After that the answer starts, because a client may wait for it. */
@@ -30,7 +30,14 @@ export function addRoute(server: RouteServer, peer: ClusterPeer): void {
     reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
     const outputs = peer.add(readUpload(request.raw, signal), query, { signal })
     try {
-      if (query.streamChannels) {
+      if (query.streamChannels && mustHoldBack(request.raw)) {
+        await answerLines(
+          response,
+          { ...headersOf(reply), 'X-Chunked-Output': '1' },
+          linesOfItems(codec, outputs),
+          signal
+        )
+      } else if (query.streamChannels) {
         const steps = outputs[Symbol.asyncIterator]()
         let step = steps.next()
         await withinDelay(step)

@@ -1,0 +1,27 @@
+/** Lets the HTTP endpoints accept the names under which DNS finds them, such as `api.service.quorate`. Called by `agent/read-config.ts`. */
+
+import type { ServiceConfig } from './schema.ts'
+import { defaultDomains } from './sections/api.ts'
+
+/** Adds these names to `allowed_hosts` of each endpoint. */
+export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string): ServiceConfig['api'] {
+  // Without DNS on this node, other nodes still answer for it.
+  const names = (api.dns?.domains ?? defaultDomains).flatMap((text) => {
+    const domain = text.toLowerCase().replace(/\.$/, '')
+    if (defaultDomains.includes(domain)) return [`*.${domain}`]
+    // A domain such as `dev` or `example.org` has public names too, and these may belong to an attacker.
+    return ['service', 'node', 'addr'].flatMap((kind) =>
+      ['', `.${datacenter}`, `.${datacenter}.dc`].map((place) => `*.${kind}${place}.${domain}`)
+    )
+  })
+  const allow = <T extends { readonly allowedHosts: readonly string[] }>(section: T | undefined) =>
+    section && { ...section, allowedHosts: [...section.allowedHosts, ...names] }
+  return {
+    ...api,
+    restapi: allow(api.restapi),
+    pinsvcapi: allow(api.pinsvcapi),
+    ipfsproxy: allow(api.ipfsproxy),
+    gateway: allow(api.gateway),
+    consul: allow(api.consul)
+  }
+}

@@ -1,0 +1,140 @@
+/** A peer behind nginx, with the configurations of docs/reverse-proxy.md. Only ports and files are replaced. */
+
+import assert from 'node:assert/strict'
+import { type ChildProcess, spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import type { IncomingMessage } from 'node:http'
+import { type RequestOptions, request } from 'node:https'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { after, before, describe, it } from 'node:test'
+import { createClient } from '@quorate/client'
+import { findChromium, openBrowser, openPage } from './support/browser.ts'
+import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
+import { outsideProgram } from './support/outside-programs.ts'
+
+const [nginx, openssl] = [outsideProgram('nginx'), outsideProgram('openssl')]
+const chromium = findChromium()
+const page = await readFile(new URL('../../docs/reverse-proxy.md', import.meta.url), 'utf8')
+const example = (language: string): string => new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(page)![1]!
+
+describe('a peer behind nginx', { skip: nginx.skip || openssl.skip }, () => {
+  let peer: Daemon
+  let proxy: ChildProcess | undefined
+  let [token, base] = ['', '']
+  const file = (name: string): string => join(peer.folder, name)
+  const ctl = (...words: string[]) =>
+    run(defaultPrograms.ctl, ['--host', base, '--no-check-certificate', '--token', token, ...words])
+
+  async function ask(path: string, options: RequestOptions = { auth: `:${token}` }) {
+    const sent = request(base + path, { rejectUnauthorized: false, agent: false, ...options }).end()
+    const [answer] = (await once(sent, 'response')) as [IncomingMessage]
+    return { status: answer.statusCode, headers: answer.headers, body: await buffer(answer) }
+  }
+
+  async function startNginx(port: number): Promise<void> {
+    const certificate = ['-keyout', file('key.pem'), '-out', file('cert.pem'), '-subj', '/CN=example.org']
+    await run(openssl.command, ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...certificate])
+    const server = example('nginx')
+      .replace('listen 443', `listen 127.0.0.1:${port}`)
+      .replace(':9094', `:${peer.apiPort}`)
+      .replaceAll('/etc/ssl/example.org', peer.folder)
+    const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
+    await writeFile(
+      file('nginx.conf'),
+      `daemon off; master_process off; pid nginx.pid; events {} http { access_log off; ${folders.join(' ')} ${server} }`
+    )
+    const words = ['-p', peer.folder, '-c', file('nginx.conf'), '-e', file('nginx.log')]
+    proxy = spawn(nginx.command[0]!, words, { stdio: ['ignore', 'ignore', 'inherit'] })
+    await until('nginx answers', async () => (await ask('/health')).status === 204)
+  }
+
+  before(async () => {
+    peer = await Daemon.init({ name: 'one', env: { CLUSTER_RESTAPI_HTTPLOGFILE: 'access.log' } })
+    await peer.start().ready()
+    token = (await peer.ctl('token', 'create', '--role', 'admin')).stdout.trim()
+    await peer.stop()
+    const config = JSON.parse(await readFile(file('service.json'), 'utf8'))
+    Object.assign(config.api.restapi, JSON.parse(example('json')))
+    await writeFile(file('service.json'), JSON.stringify(config))
+    await peer.start().ready()
+    const port = await freePort()
+    base = `https://127.0.0.1:${port}/quorate`
+    await startNginx(port)
+  })
+  after(async () => {
+    if (proxy?.kill('SIGKILL')) await once(proxy, 'exit')
+    await peer.remove()
+  })
+
+  it('takes a folder from quorate-ctl, whose first files are added long before the last is sent', async () => {
+    const content = randomBytes(6_000_000)
+    await mkdir(file('upload'))
+    for (const name of ['a', 'b', 'c', 'd']) await writeFile(file(`upload/${name}`), content)
+    const { code, stdout, stderr } = await ctl('--timeout', '40', 'add', '-r', '--quieter', file('upload'))
+    assert.equal(code, 0, stdout + stderr)
+    assert.ok((await ask(`/ipfs/${stdout.trim()}/d`)).body.equals(content))
+    assert.match((await ctl('status')).stdout, new RegExp(stdout.trim()))
+  })
+
+  it('answers each line of a long list of pins, and sends events', async () => {
+    const client = createClient({ baseUrl: `${base}/`, token, verifyCertificate: false, timeoutMs: 40_000 })
+    let answers = 0
+    for await (const _ of client.pinMany(Array(5000).fill(JSON.stringify({ cid: 'x'.repeat(4000) })))) answers++
+    assert.equal(answers, 5000)
+    for await (const { event } of client.events({ signal: AbortSignal.timeout(40_000) }))
+      if (event.type === 'stats') break
+  })
+
+  it('keeps the prefix in redirects', async () => {
+    assert.equal((await ask('/pins/?local=true')).headers.location, '/quorate/pins?local=true')
+  })
+
+  it('logs and limits each client by its own address, whatever it claims', async () => {
+    let claimed = 0
+    const guess = () =>
+      ask('/id', {
+        localAddress: '127.0.0.2',
+        auth: 'a:b',
+        headers: { 'X-Forwarded-For': `10.0.0.${claimed++ % 250}` }
+      })
+    const refused = await until('a guess is refused', async () =>
+      (await Promise.all(Array.from({ length: 60 }, guess))).find(({ status }) => status === 429)
+    )
+    assert.equal(refused.headers['retry-after'], '1')
+    assert.match(String(refused.body), /too many requests from address 127\.0\.0\.2/)
+    assert.equal((await ask('/id', { localAddress: '127.0.0.3' })).status, 401)
+    assert.equal((await ask('/id', { localAddress: '127.0.0.2', auth: `:${token}` })).status, 200)
+    await until('the log has it', async () => /^127\.0\.0\.2 .* 429/m.test(await readFile(file('access.log'), 'utf8')))
+  })
+
+  it('shows the web page, which adds and links a file', {
+    skip: !chromium && 'Chromium is not installed'
+  }, async () => {
+    await using browser = await openBrowser(chromium!)
+    const errors: string[] = []
+    const tab = await openPage(
+      browser,
+      `${base}/ui`,
+      { width: 1440, credentials: { username: '', password: token } },
+      errors
+    )
+    tab.on('response', (answer) => {
+      if (answer.status() >= 400 || !answer.url().startsWith(`${base}/`))
+        errors.push(`${answer.status()} ${answer.url()}`)
+    })
+    await tab.reload()
+    await tab.getByText('Healthy').first().waitFor()
+    await tab.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Pins' }).click()
+    await tab
+      .getByLabel('Files')
+      .setInputFiles({ name: 'note.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') })
+    await tab.getByRole('region', { name: 'Added' }).getByRole('link', { name: 'note.txt' }).click()
+    const link = await tab.getByRole('complementary').locator('a.primary').getAttribute('href')
+    assert.ok(link?.startsWith(`${base}/ipfs/`), String(link))
+    assert.equal(String((await ask(link!.slice(base.length))).body), 'hello')
+    assert.deepEqual(errors, [])
+  })
+})
