@@ -61,6 +61,19 @@ describe('a list', () => {
     }
   })
 
+  it('that fails breaks off for a proxy, unless the proxy passes on trailers', async () => {
+    await using server = await ApiServer.start({
+      statusAll: async function* () {
+        yield [exampleStatus]
+        throw new Error('late')
+      }
+    })
+    const headers = { 'X-Forwarded-For': '203.0.113.1' }
+    await assert.rejects(server.ask('GET', '/pins', { headers }), { code: 'ECONNRESET' })
+    const { trailers } = await server.ask('GET', '/pins', { headers: { ...headers, TE: 'trailers' } })
+    assert.equal(trailers['x-stream-error'], 'late')
+  })
+
   it('has no trailer for HTTP/1.0, and closes the connection after an error', async () => {
     let fail = false
     await using server = await ApiServer.start({
