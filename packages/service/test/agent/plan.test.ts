@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Found, planStart } from '../../src/agent/plan.ts'
+import { type Found, type NamedAnswer, needsNoJoin, planStart } from '../../src/agent/plan.ts'
 import { clusterIdOfPeerset, type Group, type MembershipRecord } from '../../src/members/group-file.ts'
 
 const group: Group = { clusterId: 'c', incarnation: '0'.repeat(32) }
@@ -199,4 +199,32 @@ describe('the start of a daemon', () => {
       } else assert.deepEqual(plan, expected)
     })
   }
+})
+
+describe('a peer that has data and --bootstrap', () => {
+  const id = '12D3KooWJb7EpamPJ4kyLNBqfsQTZ4Xy2gAmoiypRJwgykqtoEFs'
+  const bootstrap = [`/ip4/127.0.0.1/tcp/1/p2p/${id}`]
+  const found: Found = { ...empty, bootstrap, group, logIsEmpty: false, membership: member, members: ['me', id] }
+  const own: NamedAnswer = { clusterId: 'c', confirmed: true, names: ['me'] }
+  const joined = { index: 1, peers: [id], proof: '' }
+  const cases: [fact: string, found: Partial<Found>, answers: NamedAnswer[], restarts: boolean][] = [
+    ['restarts if the named peer confirms that it is a member', {}, [own], true],
+    ['restarts if the named peer has no leader', {}, [{ ...own, confirmed: false, names: [] }], true],
+    ['restarts if the named member is down', {}, [], true],
+    [
+      'restarts if the peer through which it joined has left',
+      { members: ['me'], group: { ...group, joined } },
+      [],
+      true
+    ],
+    ['restarts if a new member answers', { members: ['me'] }, [own], true],
+    ['waits for any member if it has lost its data and the named one is down', { lost: 'it is old' }, [], true],
+    ['joins if it has lost its data and there is a leader', { lost: 'it is old' }, [own], false],
+    ['joins if it was removed while it was away', {}, [{ ...own, names: [] }], false],
+    ['joins if it knows that it was removed', { membership: removed }, [], false],
+    ['joins a member that is in another cluster since a recovery', {}, [{ ...own, clusterId: 'new' }], false],
+    ['tries to join a stranger that is down', { members: ['me'] }, [], false]
+  ]
+  for (const [fact, more, answers, restarts] of cases)
+    it(fact, () => assert.equal(needsNoJoin({ ...found, ...more }, answers, []), restarts))
 })

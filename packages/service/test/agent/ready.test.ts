@@ -63,6 +63,30 @@ describe('a peer that starts', () => {
     )
   })
 
+  it('answers from its own state after two seconds without a leader, if it is a voter with a usable state', async (context) => {
+    let nowMs = 0
+    context.mock.method(performance, 'now', () => nowMs)
+    const refusalAfter = async (ms: number, { hasState = true, isOlderCopy = false, voters = ['a', 'b', 'c'] }) => {
+      const raft = new FakeRaft('a', { voters })
+      const stopping = new AbortController()
+      let checks = 0
+      raft.onBarrier = async () => {
+        if (checks++ === 0) nowMs += ms
+        else stopping.abort()
+        throw named('ReadUnavailableError')
+      }
+      const parts = { raft, connected: () => new Set(['a']), isOlderCopy: () => isOlderCopy, logger: silent }
+      const readiness = new Readiness(parts, { name: 'a', timeoutMs: undefined, hasState })
+      await assert.rejects(readiness.wait({ signal: stopping.signal }))
+      assert.notEqual(readiness.reason(), undefined)
+      return readiness.refusal()
+    }
+    assert.equal(await refusalAfter(2_000, {}), undefined)
+    assert.match((await refusalAfter(1_000, {})) ?? '', /there is no leader/)
+    for (const unusable of [{ hasState: false }, { isOlderCopy: true }, { voters: ['b', 'c'] }])
+      assert.match((await refusalAfter(2_000, unusable)) ?? '', /there is no leader/)
+  })
+
   it('leaves the process time for other things when its checks fail at once', async () => {
     const { raft, readiness } = setUp()
     let triedCount = 0

@@ -70,6 +70,12 @@ describe('a server without a cluster', () => {
       [server('b'), server('c')],
       /has lost its data/
     ],
+    [
+      'says that it has left, and how to join again',
+      { ...server('a', { isFormer: true }), hasLeft: true } as KnownServer,
+      [],
+      /has left its cluster.*quorate-ctl join/
+    ],
     ['forms none without a number', server('a', none), [server('b', none)], /node-b has no cluster either/],
     ['forms none alone', server('a', none), [], /no other server is known/]
   ]
