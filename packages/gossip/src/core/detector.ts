@@ -131,6 +131,18 @@ export class Detector {
       (other) => other.up && other !== link && other.silentSinceMs === undefined
     )
     link.asked = new Set()
+    link.isIndirect = !link.up
+    // A client behind a router can be reached only by the servers, to which it has connected itself.
+    const servers = candidates.filter(({ peerId }) => {
+      const entry = this.#table.get(peerId)
+      return !link.up && entry?.record.role === 'server' && entry.status === 'alive'
+    })
+    if (servers.length > 0) {
+      const server = servers[this.#actions.random() % servers.length]!
+      candidates.splice(candidates.indexOf(server), 1)
+      link.asked.add(server.peerId)
+      this.#links.send(server, { type: 'probe-request', target: link.peerId })
+    }
     while (link.asked.size < this.#options.indirectProbes && candidates.length > 0) {
       const [helper] = candidates.splice(this.#actions.random() % candidates.length, 1)
       link.asked.add(helper!.peerId)
@@ -144,7 +156,8 @@ export class Detector {
     this.#requests.push({ from: from.peerId, target, sinceMs: nowMs })
     const link = this.#links.get(target)
     if (link?.up === true) this.#links.ping(link)
-    else this.#actions.contact(target)
+    // This also extends the time of a link that an earlier request has opened.
+    this.#actions.contact(target)
   }
 
   /** A peer that others asked about has answered. */
@@ -168,5 +181,6 @@ export class Detector {
     // The peer lives, and only this link is slow or broken. TCP or libp2p close a broken one.
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
+    link.patience = 1
   }
 }

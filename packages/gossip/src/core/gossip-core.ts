@@ -28,6 +28,8 @@ const FORGET_INTERVAL_MS = 60_000
 const ALONE_CONTACTS = 3
 /** and waits so long before it contacts others. */
 const ALONE_INTERVAL_MS = 1000
+/** How often a client with an unreachable neighbour checks its link to a server. */
+const SERVER_LINK_INTERVAL_MS = 500
 /** Another process that contradicts this one so often must be running now. */
 const TWIN_RECORDS = 3
 /** Most processes with the identity of this node that are remembered. */
@@ -75,6 +77,7 @@ export class GossipCore {
   #highestSeen = 0
   #random: number
   #reconnectMs: number
+  #serverLinkMs = 0
   #forgetMs: number
   /** Sequence number of the last ping before this node published its current record. */
   #publishedAfter = 0
@@ -89,7 +92,11 @@ export class GossipCore {
     this.#comparison = new Comparison(this.#table, this.#links, self.peerId, options, this.#step)
     this.#detector = new Detector(this.#table, this.#links, options, this.#step, {
       accuse: (link, closed) => this.#accuse(link.peerId, closed, false),
-      contact: (peerId) => this.#contact(peerId, options.probeContactMs),
+      // A server is asked about a client behind a router again and again, and opening a link takes too long for a probe.
+      contact: (peerId) => {
+        const isOwnClient = self.role === 'server' && this.#table.get(peerId)?.record.role === 'client'
+        this.#contact(peerId, isOwnClient ? options.contactMs : options.probeContactMs)
+      },
       random: () => this.#draw()
     })
     this.#random = seed
@@ -197,6 +204,7 @@ export class GossipCore {
       this.#linksChanged = true
     }
     if (nowMs >= this.#reconnectMs) this.#reconnect()
+    if (nowMs >= this.#serverLinkMs) this.#keepServerLink()
     if (nowMs >= this.#forgetMs) this.#forgetOld()
   }
 
@@ -255,6 +263,24 @@ export class GossipCore {
     }
   }
 
+  /**
+   * A client that cannot connect to a neighbour keeps a link to a server, because both may be behind routers. The server probes the neighbour for it, and
+   * carries its news if it reaches no neighbour at all.
+   */
+  #keepServerLink(): void {
+    this.#serverLinkMs = this.#step.nowMs + SERVER_LINK_INTERVAL_MS
+    const { role, departure } = this.#self.record
+    if (role !== 'client' || departure !== 'none') return
+    if (![...this.#neighbours].some((peerId) => this.#links.get(peerId)?.isIndirect)) return
+    const isLiveServer = (entry: Entry | undefined): boolean => entry?.record.role === 'server' && isLive(entry)
+    const linked = [...this.#links.values()].find(({ peerId, up }) => up && isLiveServer(this.#table.get(peerId)))
+    // A client without a link takes the servers for failed too.
+    const isServer = ({ record, status }: Entry): boolean => record.role === 'server' && status !== 'left'
+    const servers = linked === undefined ? [...this.#table.values()].filter(isServer) : []
+    const server = linked?.peerId ?? servers[this.#draw() % servers.length]?.record.peerId
+    if (server !== undefined) this.#contact(server)
+  }
+
   #forgetOld(): void {
     const { nowMs } = this.#step
     this.#forgetMs = nowMs + FORGET_INTERVAL_MS
@@ -274,6 +300,7 @@ export class GossipCore {
     const link = this.#links.open(peerId)
     link.up = true
     link.lost = false
+    link.isIndirect = false
     link.patience = 1
     link.heardMs = this.#step.nowMs
     link.silentSinceMs = undefined
@@ -300,8 +327,8 @@ export class GossipCore {
 
   #contact(peerId: string, forMs = this.#options.contactMs): void {
     if (peerId === this.#self.record.peerId) return
+    if (!this.#contacts.has(peerId) || this.#links.get(peerId)?.up !== true) this.#linksChanged = true
     this.#contacts.set(peerId, Math.max(this.#contacts.get(peerId) ?? 0, this.#step.nowMs + forMs))
-    this.#linksChanged = true
   }
 
   #isWanted(peerId: string): boolean {

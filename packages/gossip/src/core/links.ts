@@ -38,6 +38,8 @@ export interface Link {
   pingedMs: number
   /** The members that were asked to probe the peer, and did not respond yet. Undefined if none was asked in this silence. */
   asked: Set<string> | undefined
+  /** The link did not come up in time, so other members were asked to probe the peer. Reset when it comes up. */
+  isIndirect: boolean
   /** Grows while this node alone cannot reach the peer: it accuses it less often then. */
   patience: number
   readonly news: Map<string, Lacks>
@@ -88,6 +90,7 @@ export class Links {
         silentSinceMs: nowMs,
         pingedMs: nowMs,
         asked: undefined,
+        isIndirect: false,
         patience: 1,
         news: new Map(),
         newsSentMs: Number.NEGATIVE_INFINITY,

@@ -24,6 +24,8 @@ export interface GossipGroupInit {
   readonly options?: Partial<GossipOptions>
   /** Divides the nodes into datacenters of this size. Messages between two of them take `delayMs` longer. */
   readonly datacenters?: { readonly size: number; readonly delayMs: number } | undefined
+  /** True for the clients that cannot be dialled, as behind a router. All other nodes are servers. */
+  readonly onlyDialsOut?: (index: number) => boolean
   /** Says why a node refuses another one, besides the rules of gossip. */
   readonly refusalOf?: (observer: number, member: Member) => string | undefined
 }
@@ -96,6 +98,7 @@ export class GossipGroup {
   readonly #dialling = new Set<number>()
   #loss: number
   readonly #refusalOf: GossipGroupInit['refusalOf']
+  readonly #onlyDialsOut: (index: number) => boolean
   readonly #datacenters: { readonly size: number; readonly delayMs: number }
   /** Nodes in different parts cannot reach each other. */
   #partOf: (index: number) => number = () => 0
@@ -104,6 +107,7 @@ export class GossipGroup {
     this.#prng = new Prng(init.seed)
     this.#loss = init.loss ?? 0
     this.#refusalOf = init.refusalOf
+    this.#onlyDialsOut = init.onlyDialsOut ?? (() => false)
     this.#datacenters = init.datacenters ?? { size: Number.POSITIVE_INFINITY, delayMs: 0 }
     this.#options = { ...DEFAULT_OPTIONS, ...init.options }
     for (let i = 0; i < init.size; i++) this.#addNode({})
@@ -315,7 +319,7 @@ export class GossipGroup {
       incarnation: 1_000_000 + Math.floor(this.nowMs),
       processId: this.#prng.u32(),
       name: node.name,
-      role: 'server',
+      role: this.#onlyDialsOut(node.index) ? 'client' : 'server',
       datacenter: 'dc1',
       addresses: [node.address],
       tags: {},
@@ -444,7 +448,9 @@ export class GossipGroup {
         return
       }
       if (!from.wanted.has(peerId) && !to.wanted.has(from.peerId)) return
-      const isCut = this.#partOf(from.index) !== this.#partOf(to.index)
+      // Such a client keeps a connection to every server, on which a server can open a link.
+      const isBehindRouters = this.#onlyDialsOut(from.index) && this.#onlyDialsOut(to.index)
+      const isCut = isBehindRouters || this.#partOf(from.index) !== this.#partOf(to.index)
       if (from.state === 'running' && to.state === 'running' && !isCut && this.#connect(from, to)) return
       // A paused process and a partition do not answer at all.
       if (to.state === 'ended' && !isCut) this.#input(from, { type: 'unreachable', peerId })

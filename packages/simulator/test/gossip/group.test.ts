@@ -57,6 +57,28 @@ describe('gossip', () => {
     }
   })
 
+  it('keeps clients alive that cannot reach each other, and notices when one of them ends', () => {
+    for (const [size, servers, delayMs] of [
+      [3, 1, 20],
+      [30, 1, 20],
+      [30, 3, 100]
+    ] as const) {
+      const datacenters = { size: 1, delayMs }
+      const group = new GossipGroup({ seed: 1, size, datacenters, onlyDialsOut: (index) => index >= servers })
+      group.run(30_000)
+      assert.equal(group.traffic.failures, 0, `${size} nodes`)
+      for (const node of [size - 1, size - 2]) {
+        group.kill(node)
+        assert.ok(group.runUntil(() => group.allSee(node, 'failed'), 10_000) !== undefined, `${size} nodes`)
+        group.restart(node)
+        // A client joins its servers when it starts.
+        group.contact(node, 0)
+        assert.ok(group.runUntil(() => group.allSee(node, 'alive'), 5_000) !== undefined, `${size} nodes`)
+      }
+      assert.equal(group.traffic.falseFailures, 0, `${size} nodes`)
+    }
+  })
+
   it('lets all nodes agree again after any faults', () => {
     for (let seed = 1; seed <= 150; seed++) {
       const prng = new Prng(seed)
