@@ -245,6 +245,8 @@ const joined = z.object({
 
 /** A pin as `state/pin-codec.ts` writes it. */
 const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
+/** A request or an answer of another method. */
+const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 /** An access token as `state/access-token.ts` writes it. */
 const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
@@ -286,7 +288,10 @@ const memberState = member.extend({
   tags: z.record(z.string(), z.string()),
   draining: z.boolean(),
   holdsPins: z.boolean(),
-  ipfsAddresses: multiaddrs
+  ipfsAddresses: multiaddrs,
+  /** Those of `ipfsAddresses` that belong to other datacenters, and the IPFS nodes there that may read here. Missing in older releases. */
+  farAddresses: multiaddrs.optional(),
+  farReaders: z.array(peerId).max(4096).optional()
 })
 
 /** What happened since the previous row. */
@@ -381,6 +386,13 @@ export const rpcMethods = {
   peer: {
     /** Describes the called peer. */
     info: unary('Peer.info', 'open', nothing, peerInfo),
+    /** Makes a call to a client that the caller is not connected to, and returns the items of its answer (`pass-on.ts`). */
+    passOn: stream(
+      'Peer.passOn',
+      'member',
+      z.object({ to: peerId, method: z.string().max(64), payload: encoded, timeoutMs: count.max(2 ** 31 - 1) }),
+      z.array(encoded)
+    ),
     /** Lists connections to other processes with the identity of the caller (`network/sessions.ts`). */
     duplicates: unary(
       'Peer.duplicates',

@@ -16,6 +16,7 @@ import {
   type TrustLevel,
   type UnaryMethod
 } from './methods.ts'
+import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
 
 export const RPC_PROTOCOL = '/quorate/rpc/1'
@@ -47,6 +48,7 @@ export interface PeerRpcInit {
 
 export class PeerRpc {
   readonly #endpoint: RpcEndpoint
+  readonly #passOn: PassOn
 
   constructor(init: PeerRpcInit) {
     const { isMember, isServer = isMember } = init
@@ -63,6 +65,7 @@ export class PeerRpc {
         return method !== undefined && mayCall[method.trust](peer)
       }
     })
+    this.#passOn = new PassOn({ libp2p: init.libp2p, endpoint: this.#endpoint, isMember, isServer })
   }
 
   async start(): Promise<void> {
@@ -125,7 +128,7 @@ export class PeerRpc {
     options: CallOptions = {}
   ): Promise<RpcResponse<M>> {
     try {
-      const answer = await this.#endpoint.call(peer, method.name, writePayload(request), options)
+      const answer = await this.#routeTo(peer, method).call(peer, method.name, writePayload(request), options)
       return readPayload(method, 'response', answer, peer)
     } catch (error) {
       throw withPeerName(error, peer)
@@ -140,11 +143,15 @@ export class PeerRpc {
     options: CallOptions = {}
   ): AsyncIterable<RpcResponse<M>[number]> {
     try {
-      for await (const frame of this.#endpoint.stream(peer, method.name, writePayload(request), options)) {
+      for await (const frame of this.#routeTo(peer, method).stream(peer, method.name, writePayload(request), options)) {
         yield* readPayload(method, 'response', frame, peer) as RpcResponse<M>[number][]
       }
     } catch (error) {
       throw withPeerName(error, peer)
     }
+  }
+
+  #routeTo(peer: string, method: UnaryMethod | StreamMethod): PassOn | RpcEndpoint {
+    return this.#passOn.isNeeded(peer, method.name) ? this.#passOn : this.#endpoint
   }
 }

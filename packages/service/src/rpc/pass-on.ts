@@ -1,0 +1,150 @@
+/**
+ * Lets a client call another one through a server, because two clients behind routers cannot connect to each other. The server makes the call in its own
+ * name, so the called client may run any release. Used by `peer-rpc.ts`.
+ *
+ * @see docs/decisions/0044-servers-pass-on.md
+ */
+
+import { peerIdFromString } from '@libp2p/peer-id'
+import {
+  type RpcEndpoint,
+  type RpcRefusedCode,
+  RpcRefusedError,
+  RpcRemoteError,
+  RpcTimeoutError,
+  RpcUnreachableError
+} from '@quorate/wire'
+import type { ClusterHost } from '../network/host.ts'
+import { rpcMethods } from './methods.ts'
+import { readPayload, writePayload } from './payloads.ts'
+import type { CallOptions } from './peer-rpc.ts'
+
+const { peer, tracker, ipfs, health } = rpcMethods
+
+/** Every member may call these, and their answer does not depend on the caller. `Peer.passOn` is not among them, so there are no loops. */
+const PASSED_ON: ReadonlySet<string> = new Set(
+  [peer.info, health.links, health.check, ...Object.values(tracker), ...Object.values(ipfs)].map(({ name }) => name)
+)
+
+/** The calls that a server passes on at a time: to one client, which accepts 256 from it, and in all. */
+const MAX_CALLS_OF_CLIENT = 32
+const MAX_CALLS = 256
+/** As for a direct call. */
+const DEFAULT_TIMEOUT_MS = 10_000
+/** How often a client tries to connect to one that it calls through a server. */
+const DIAL_INTERVAL_MS = 30_000
+/** The code of the error of a server that has not made the call. */
+const NOT_PASSED_ON = 'not-passed-on'
+
+export interface PassOnComponents {
+  readonly libp2p: ClusterHost
+  readonly endpoint: RpcEndpoint
+  readonly isMember: (peer: string) => boolean
+  readonly isServer: (peer: string) => boolean
+}
+
+export class PassOn {
+  readonly #parts: PassOnComponents
+  /** The calls that this server is passing on, by client. Clients without any have no entry. */
+  readonly #calls = new Map<string, number>()
+  #allCalls = 0
+  /** The clients that were dialled within `DIAL_INTERVAL_MS`. */
+  readonly #dialled = new Set<string>()
+  /** The server of the last call that timed out. It is asked last. */
+  #slowServer: string | undefined
+
+  constructor(components: PassOnComponents) {
+    this.#parts = components
+    components.endpoint.handle(peer.passOn.name, (bytes, context) => this.#answer(bytes, context.peer, context.signal))
+  }
+
+  /** Whether a call should go through a server. */
+  isNeeded(to: string, method: string): boolean {
+    const { libp2p, isMember, isServer } = this.#parts
+    if (!PASSED_ON.has(method) || isServer(to) || !isMember(to) || isServer(libp2p.peerId.toString())) return false
+    return !this.#isConnected(to)
+  }
+
+  /** The same as `stream`, for a method with one answer. */
+  async call(to: string, method: string, payload: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    for await (const item of this.stream(to, method, payload, options)) return item
+    return new Uint8Array(0)
+  }
+
+  /** Yields the items of the answer. Calls directly if no server passes the call on. Throws as a direct call does. */
+  async *stream(to: string, method: string, payload: Uint8Array, options: CallOptions): AsyncGenerator<Uint8Array> {
+    const { libp2p, endpoint, isServer } = this.#parts
+    this.#dial(to)
+    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const request = writePayload({ to, method, payload, timeoutMs: Math.ceil(timeoutMs) })
+    const servers = libp2p.getPeers().map(String).filter(isServer)
+    for (const server of servers.sort((a, b) => Number(a === this.#slowServer) - Number(b === this.#slowServer))) {
+      try {
+        for await (const frame of endpoint.stream(server, peer.passOn.name, request, options)) {
+          yield* readPayload(peer.passOn, 'response', frame, server)
+        }
+        return
+      } catch (error) {
+        if (error instanceof RpcTimeoutError) this.#slowServer = server
+        if (!isNotPassedOn(error)) throw asErrorOf(to, method, timeoutMs, error)
+      }
+    }
+    yield* endpoint.stream(to, method, payload, options)
+  }
+
+  #isConnected(id: string): boolean {
+    return this.#parts.libp2p.getConnections(peerIdFromString(id)).length > 0
+  }
+
+  /** Later calls are direct if this succeeds. */
+  #dial(id: string): void {
+    if (this.#dialled.has(id)) return
+    this.#dialled.add(id)
+    setTimeout(() => this.#dialled.delete(id), DIAL_INTERVAL_MS).unref()
+    this.#parts.libp2p.dial(peerIdFromString(id)).catch(() => undefined)
+  }
+
+  async *#answer(bytes: Uint8Array, from: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { endpoint, isMember } = this.#parts
+    const { to, method, payload, timeoutMs } = readPayload(peer.passOn, 'request', bytes, from)
+    const calls = this.#calls.get(to) ?? 0
+    if (!PASSED_ON.has(method)) throw refusal(`${method} is not passed on`)
+    if (!isMember(to) || !this.#isConnected(to)) throw refusal(`this server is not connected to a member ${to}`)
+    if (calls >= MAX_CALLS_OF_CLIENT || this.#allCalls >= MAX_CALLS) throw refusal('too many calls are being passed on')
+    this.#count(to, 1)
+    try {
+      for await (const item of endpoint.stream(to, method, payload, { signal, timeoutMs })) yield writePayload([item])
+    } catch (error) {
+      if (!(error instanceof RpcRemoteError)) throw error
+      throw Object.assign(new Error(error.message), { name: error.remoteName, code: error.code })
+    } finally {
+      this.#count(to, -1)
+    }
+  }
+
+  #count(to: string, change: number): void {
+    const calls = (this.#calls.get(to) ?? 0) + change
+    if (calls === 0) this.#calls.delete(to)
+    else this.#calls.set(to, calls)
+    this.#allCalls += change
+  }
+}
+
+const refusal = (message: string): Error => Object.assign(new Error(message), { code: NOT_PASSED_ON })
+
+/** A server of an older release refuses the method. */
+const isNotPassedOn = (error: unknown): boolean =>
+  error instanceof RpcRefusedError ||
+  (error instanceof RpcUnreachableError && error.code === 'dial-failed') ||
+  (error instanceof RpcRemoteError && error.code === NOT_PASSED_ON)
+
+/** The error that a direct call would have thrown. */
+function asErrorOf(to: string, method: string, timeoutMs: number, error: unknown): unknown {
+  if (error instanceof RpcTimeoutError) return new RpcTimeoutError(to, method, timeoutMs)
+  if (!(error instanceof RpcRemoteError)) return error
+  const { remoteName, code, message } = error
+  if (remoteName === 'RpcTimeoutError') return new RpcTimeoutError(to, method, timeoutMs)
+  if (remoteName === 'RpcRefusedError') return new RpcRefusedError(code as RpcRefusedCode, to, message)
+  if (remoteName === 'RpcUnreachableError') return new RpcUnreachableError('connection-lost', to, message)
+  return new RpcRemoteError(to, remoteName, code, message)
+}
