@@ -17,6 +17,7 @@
 
 import type { CidString, StalledPin } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
+import { MIRRORED_FROM } from '../mirrors/plan.ts'
 import type { IpfsConnector, Logger, PinProgress } from '../ports.ts'
 import type { TrackerClock } from './clock.ts'
 import type { Attempt } from './next-step.ts'
@@ -523,6 +524,7 @@ export class Runner {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
+      isMirrored: MIRRORED_FROM in pin.metadata,
       updateFrom: pin.pinUpdate,
       onProgress: (progress) => this.#progressed(run, progress)
     })
