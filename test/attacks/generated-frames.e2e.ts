@@ -46,6 +46,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
   const stamp = { session: 1, sequence: 1, answeredThrough: 0 }
   return {
     'Peer.info': null,
+    'Peer.passOn': { to: 'no peer', method: 'Tracker.count', payload: Uint8Array.of(0xf6), timeoutMs: 1000 },
     'Peer.duplicates': { session: joiner.session },
     'Cluster.membership': { name: id, life: { boot: 1, bootId: '3'.repeat(16), term: 1, lastIndex: 1 } },
     'Cluster.firstMembers': { voters: ['x'] },

@@ -39,7 +39,7 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
       logger.error({ error: errorMessage(error) }, 'the IPFS node did not start, will try again')
     }),
     [Symbol.asyncDispose]: async () => {
-      swarm.stop()
+      await swarm.stop()
       await connector.stop()
     }
   }

@@ -16,6 +16,7 @@ import { type KnownServer, ServerConnections } from '../clients/server-connectio
 import { ServerLink } from '../clients/server-link.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { WriteSession } from '../consensus/write-session.ts'
+import { noteMembers } from '../ipfs/swarm-news.ts'
 import type { Pool } from '../members/pool.ts'
 import { createMetricStore } from '../monitor/metric-store.ts'
 import type { Network } from '../network/network.ts'
@@ -231,9 +232,8 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
     members.set(list)
     for (const member of list) {
       if (before.get(member.id) !== member.addresses.join()) void addressBook.learn(member)
-      if (member.id !== id) ipfs.swarm.setPeer(member.id, member.ipfsAddresses)
     }
-    ipfs.swarm.retain(members.ids())
+    noteMembers(ipfs.swarm, list)
     connections.update(list.filter(({ role }) => role === 'server'))
     network.setLeader(link.server())
   }

@@ -9,8 +9,10 @@ import type { ServiceRegistry } from '../catalog/registry.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import { FAR_NODES_METRIC, FarNodes, readFarNodes } from '../datacenters/far-nodes.ts'
+import { FarNodes } from '../datacenters/far-nodes.ts'
+import { roleOfDatacenter } from '../datacenters/policy.ts'
 import { EventHub, type EventHubComponents } from '../events/event-hub.ts'
+import { noteMetric } from '../ipfs/swarm-news.ts'
 import { PeerDirectory } from '../members/peer-directory.ts'
 import type { RaftMembers } from '../members/raft-members.ts'
 import { Mirrors } from '../mirrors/mirrors.ts'
@@ -19,7 +21,7 @@ import { MetricsExchange } from '../monitor/exchange.ts'
 import { PeerHealth } from '../monitor/health.ts'
 import { createDiskInformer } from '../monitor/informers/disk.ts'
 import { createLostWritesInformer } from '../monitor/informers/lost-writes.ts'
-import { createPingInformer, parsePing } from '../monitor/informers/ping.ts'
+import { createPingInformer } from '../monitor/informers/ping.ts'
 import { createPinqueueInformer } from '../monitor/informers/pinqueue.ts'
 import { createPinProblemsInformer } from '../monitor/informers/pins.ts'
 import { createServicesInformer, SERVICES_METRIC } from '../monitor/informers/services.ts'
@@ -108,7 +110,9 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
   )
   const farNodes = new FarNodes({
     datacenters: init.agent.datacenters,
-    isLeader: () => server.raft.status().role === 'leader'
+    isLeader: () => server.raft.status().role === 'leader',
+    mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
+    known: ipfs.swarm
   })
   const node = createNode({
     ...init,
@@ -137,7 +141,6 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
           .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
     }
   })
-  server.raft.on('config', () => ipfs.swarm.retain(server.members.ids()))
   parts.use(
     await serveMetrics(init, {
       raft: server.raft,
@@ -276,6 +279,7 @@ export function createNode(init: NodeInit): Node {
   const { id, libp2p, rpc } = network
   const { peername } = config.cluster
   const { connector, swarm } = ipfs
+  void swarm.follow({ id, members, leader: init.leader, folder: config.folder })
   let isCaughtUp = false
   const caughtUp = async (options: AbortOptions): Promise<void> => {
     if (!isCaughtUp) await pins.refresh('linearizable', options)
@@ -338,11 +342,7 @@ export function createNode(init: NodeInit): Node {
       connected: () => network.connected(),
       put: (peer, { ttlMs, ...metric }) => {
         const isStored = monitor.put(peer, metric, ttlMs)
-        if (metric.name === FAR_NODES_METRIC) swarm.setFar(readFarNodes(metric.value))
-        if (metric.name !== 'ping') return isStored
-        // Clients come and go without a change of the Raft configuration.
-        if (peer === id) swarm.retain(members.ids())
-        else swarm.setPeer(peer, parsePing(metric.value)?.ipfsAddresses ?? [])
+        noteMetric(swarm, peer, metric)
         return isStored
       }
     },

@@ -9,6 +9,10 @@ import type { Member, Members } from '../ports.ts'
 /** A member, and the addresses of its IPFS node. */
 export interface FollowedMember extends Member {
   readonly ipfsAddresses: readonly MultiaddrString[]
+  /** Those of the addresses that belong to other datacenters. */
+  readonly farAddresses?: readonly MultiaddrString[] | undefined
+  /** The IPFS nodes of the datacenters that may read here. At most one member has them. */
+  readonly farReaders?: readonly PeerIdString[] | undefined
 }
 
 export class ClientMembers implements Members {

@@ -7,8 +7,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import { FAR_NODES_METRIC, readFarNodes } from '../datacenters/far-nodes.ts'
-import { parsePing } from '../monitor/informers/ping.ts'
+import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../datacenters/far-nodes.ts'
+import { ipfsAddressesIn } from '../ipfs/swarm-news.ts'
 import type { Members, PeerMonitor, Pins, PinsetChange } from '../ports.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { CallContext } from '../rpc/peer-rpc.ts'
@@ -28,6 +28,8 @@ const MAX_WAITING_CHANGES = 10_000
 const MAX_WAITING_BYTES = 16 * 1024 * 1024
 /** Approximate size of the pins in one row. */
 const ROW_BYTES = 64 * 1024
+/** A client accepts 256 addresses for a member, and a member has up to 64 itself. */
+const MAX_FAR_ADDRESSES = 192
 
 type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
 type RowMembers = NonNullable<Row['members']>
@@ -195,16 +197,26 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
   return () => {
     if (performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
     checkedMs = performance.now()
-    const next = members.list().map((member) => ({
-      ...member,
-      tags: { ...member.tags },
-      addresses: [...member.addresses],
-      ipfsAddresses: [
-        ...(parsePing(monitor.lastOf('ping', member.id)?.value ?? '')?.ipfsAddresses ?? []),
-        // From the leader, because clients get no metrics.
-        ...readFarNodes(monitor.lastOf(FAR_NODES_METRIC, member.id)?.value)
-      ]
-    }))
+    // From the latest leader, because clients get no metrics.
+    const [far, readers] = [FAR_NODES_METRIC, FAR_READERS_METRIC].map((name) =>
+      members
+        .ids()
+        .flatMap((id) => monitor.lastOf(name, id) ?? [])
+        .sort((a, b) => a.receivedAtMs - b.receivedAtMs)
+        .at(-1)
+    )
+    const next = members.list().map((member) => {
+      const farAddresses = far?.peer === member.id ? readFarNodes(far.value).slice(0, MAX_FAR_ADDRESSES) : []
+      return {
+        ...member,
+        tags: { ...member.tags },
+        addresses: [...member.addresses],
+        // Clients of older releases know only this list.
+        ipfsAddresses: [...ipfsAddressesIn(monitor.lastOf('ping', member.id)?.value ?? ''), ...farAddresses],
+        ...(farAddresses.length > 0 && { farAddresses }),
+        ...(readers?.peer === member.id && { farReaders: [...readFarNodes(readers.value)] })
+      }
+    })
     const nextText = JSON.stringify(next)
     if (nextText !== text) current = next
     text = nextText

@@ -33,8 +33,9 @@ import { BandwidthMeter } from '../network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../network/host.ts'
 import { createReporter } from '../network/reporter.ts'
 import { knowNames } from '../peer-names.ts'
-import type { AbortOptions, AnswerRequest, DatacenterRequest, Datacenters, Logger } from '../ports.ts'
+import type { AbortOptions, AnswerRequest, DatacenterApi, DatacenterRequest, Datacenters, Logger } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
+import { IPFS_NODES_PATH } from './far-nodes.ts'
 import { otherDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
 import { roleOfDatacenter } from './policy.ts'
@@ -71,7 +72,7 @@ export class WideArea implements Datacenters {
   readonly #joinErrors: JoinErrors
   readonly #forgetNames: () => void
   #reaching: Promise<readonly ServerReach[]> | undefined
-  readonly #answers = new Map<'rest' | 'consul', AnswerRequest>()
+  readonly #answers = new Map<DatacenterApi, AnswerRequest>()
 
   private constructor(init: WideAreaInit, host: OpenedClusterHost, gossip: Gossip, fence: Fence) {
     this.local = init.config.cluster.datacenter
@@ -289,7 +290,7 @@ export class WideArea implements Datacenters {
     throw new ApiError('datacenter-unreachable', `no server of datacenter '${name}' answers: ${failure}`)
   }
 
-  answerWith(api: 'rest' | 'consul', answer: AnswerRequest): void {
+  answerWith(api: DatacenterApi, answer: AnswerRequest): void {
     this.#answers.set(api, answer)
   }
 
@@ -357,6 +358,11 @@ export class WideArea implements Datacenters {
     const datacenter = this.#member(peer)?.datacenter ?? ''
     const name = `datacenter '${datacenter}'`
     const role = roleOfDatacenter(this.#init.config.cluster.wan, datacenter)
+    const tellNodes = url === IPFS_NODES_PATH ? this.#answers.get('ipfs-nodes') : undefined
+    if (tellNodes !== undefined) {
+      tellNodes(request, response)
+      return
+    }
     const answer = this.#answers.get(url.startsWith('/v1/') ? 'consul' : 'rest')
     response.on('finish', () => {
       if (response.statusCode !== 403) return

@@ -1,11 +1,14 @@
 /**
  * Keeps the IPFS nodes of all members connected, so that they fetch content from each other without a public network. The `ping` metric of
  * each member contains the addresses of its node (`monitor/exchange.ts`). The nodes of other datacenters are connected too.
+ *
+ * A private node serves only the nodes that this class names. So they are stored (`known-nodes.ts`), and do not depend on a leader.
  */
 
 import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
-import type { IpfsConnector, Logger } from '../ports.ts'
+import type { IpfsConnector, Logger, Members, SwarmRoles } from '../ports.ts'
+import { KnownNodesFile } from './known-nodes.ts'
 
 /** Waits for more address changes, because several come together when a cluster starts. */
 const SETTLE_MS = 50
@@ -17,6 +20,21 @@ const ASK_TIMEOUT_MS = 10_000
 const REPORT_INTERVAL_MS = 10_000
 /** How long the start of the peer waits for the ID of its node. */
 const FIRST_ANSWER_MS = 1_000
+/** How often the nodes are compared with the members. */
+const MEMBERS_INTERVAL_MS = 500
+
+/** The ID at the end of an address. */
+export const nodeIn = (address: MultiaddrString): PeerIdString => address.slice(address.lastIndexOf('/') + 1)
+
+export interface Membership {
+  /** The ID of this peer. */
+  readonly id: PeerIdString
+  readonly members: Members
+  /** Without a leader, some members may be missing, because the peer may not have applied its log since its start. */
+  readonly leader: () => PeerIdString | undefined
+  /** The data folder. */
+  readonly folder: string
+}
 
 export interface SwarmKeeperComponents {
   readonly connector: IpfsConnector
@@ -28,6 +46,18 @@ export class SwarmKeeper {
   readonly #firstDelayMs: number
   readonly #addresses = new Map<PeerIdString, readonly MultiaddrString[]>()
   #far: readonly MultiaddrString[] = []
+  /** Undefined while no leader has told them. A leader of an older release never does. */
+  #readers: readonly PeerIdString[] | undefined
+  /** The members that only the file has named so far. */
+  readonly #remembered = new Set<PeerIdString>()
+  #membership: Membership | undefined
+  /** The members at the last comparison, and the servers among them. */
+  #ids: readonly PeerIdString[] = []
+  #servers: readonly PeerIdString[] = []
+  #isComplete = false
+  /** Undefined until it was read. */
+  #file: KnownNodesFile | undefined
+  #comparing: NodeJS.Timeout | undefined
   readonly #stopping = new AbortController()
   #lastId: IpfsId | undefined
   #lastFailure: string | undefined
@@ -65,19 +95,62 @@ export class SwarmKeeper {
     this.#onId = onId
   }
 
-  stop(): void {
+  /** Reads the nodes of the last run, and from then on keeps only the nodes of members. Never rejects. */
+  async follow(membership: Membership): Promise<void> {
+    this.#membership = membership
+    this.#addresses.delete(membership.id)
+    const file = new KnownNodesFile(membership.folder, this.#parts.logger)
+    const known = await file.read()
+    if (this.#stopping.signal.aborted) return
+    this.#file = file
+    for (const [peer, addresses] of Object.entries(known?.members ?? {})) {
+      if (this.#addresses.has(peer)) continue
+      this.#addresses.set(peer, addresses)
+      this.#remembered.add(peer)
+    }
+    this.#readers ??= known?.readers
+    this.#comparing = setInterval(() => this.#compare(membership), MEMBERS_INTERVAL_MS).unref()
+    this.#compare(membership)
+    this.#connectSoon()
+  }
+
+  /** Resolves when the file is written. */
+  async stop(): Promise<void> {
     this.#stopping.abort()
+    clearInterval(this.#comparing)
     clearTimeout(this.#connecting)
     clearTimeout(this.#asking)
+    await this.#file?.settled()
   }
 
   /** The ID of a member's IPFS node; undefined if it is not known. */
   nodeOf(peer: PeerIdString): PeerIdString | undefined {
-    return this.#addresses.get(peer)?.[0]?.split('/p2p/').at(-1)
+    return this.addressesOf(peer).map(nodeIn)[0]
   }
 
-  /** Sets the addresses of a member's IPFS node. */
+  /** The addresses of a member's IPFS node; empty if they are not known. */
+  addressesOf(peer: PeerIdString): readonly MultiaddrString[] {
+    return this.#addresses.get(peer) ?? []
+  }
+
+  /** The IDs of the IPFS nodes of all members, this one included. */
+  memberNodes(): readonly PeerIdString[] {
+    return [this.#lastId?.id ?? [], ...[...this.#addresses.keys()].map((peer) => this.nodeOf(peer) ?? [])].flat()
+  }
+
+  /** The IDs of the IPFS nodes in the datacenters that may read here. */
+  readers(): readonly PeerIdString[] {
+    return this.#readers ?? this.#farNodes()
+  }
+
+  /** Tries at once to connect to the nodes that are not connected. Never rejects. */
+  connectNow(): Promise<void> {
+    return this.#connect()
+  }
+
+  /** Sets the addresses of a member's IPFS node. The known ones stay while the member, or the server that tells of it, knows none. */
   setPeer(peer: PeerIdString, addresses: readonly MultiaddrString[]): void {
+    if (peer === this.#membership?.id || addresses.length === 0) return
     if (this.#stopping.signal.aborted || this.#addresses.get(peer)?.join() === addresses.join()) return
     this.#addresses.set(peer, addresses)
     this.#connectSoon()
@@ -90,11 +163,39 @@ export class SwarmKeeper {
     this.#connectSoon()
   }
 
+  /** Sets the IDs of the IPFS nodes in the datacenters that may read here. */
+  setReaders(nodes: readonly PeerIdString[]): void {
+    if (this.#readers?.join() === nodes.join()) return
+    this.#readers = nodes
+    this.#connectSoon()
+  }
+
   /** Removes the nodes of former members. The own node no longer treats them as nodes of the cluster. */
-  retain(members: readonly PeerIdString[]): void {
-    const removed = [...this.#addresses.keys()].filter((peer) => !members.includes(peer))
+  #compare({ id, members, leader }: Membership): void {
+    const ids = members.ids()
+    const hasLeader = leader() !== undefined
+    const servers =
+      ids === this.#ids ? this.#servers : members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : []))
+    const current = new Set(ids)
+    for (const peer of this.#remembered) if (hasLeader || current.has(peer)) this.#remembered.delete(peer)
+    const removed = [...this.#addresses.keys()].filter((peer) => !current.has(peer) && !this.#remembered.has(peer))
     for (const peer of removed) this.#addresses.delete(peer)
-    if (removed.length > 0) this.#connectSoon()
+    const isComplete = hasLeader && ids.every((peer) => peer === id || this.#addresses.has(peer))
+    const isChanged = removed.length > 0 || isComplete !== this.#isComplete || servers.join() !== this.#servers.join()
+    this.#ids = ids
+    this.#servers = servers
+    this.#isComplete = isComplete
+    if (isChanged) this.#connectSoon()
+  }
+
+  #farNodes(): readonly PeerIdString[] {
+    const members = new Set(this.memberNodes())
+    return [...new Set(this.#far.map(nodeIn)).difference(members)]
+  }
+
+  #roles(): SwarmRoles {
+    const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
+    return { servers, far: this.#farNodes(), readers: this.readers(), isComplete: this.#isComplete }
   }
 
   #connectSoon(): void {
@@ -106,9 +207,11 @@ export class SwarmKeeper {
   }
 
   async #connect(): Promise<void> {
+    if (this.#stopping.signal.aborted) return
+    void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers })
     try {
       const addresses = [...[...this.#addresses.values()].flat(), ...this.#far]
-      await this.#parts.connector.connectSwarm(addresses, { signal: this.#stopping.signal })
+      await this.#parts.connector.connectSwarm(addresses, { signal: this.#stopping.signal, roles: this.#roles() })
     } catch (error) {
       if (!this.#stopping.signal.aborted) {
         this.#parts.logger.debug({ error: String(error) }, 'cannot connect the IPFS nodes of the members yet')
@@ -126,7 +229,7 @@ export class SwarmKeeper {
       const before = this.#lastId
       this.#lastId = await this.#parts.connector.id({ signal })
       // An attempt to connect has failed if the node was still starting.
-      if (before?.id !== this.#lastId.id && this.#addresses.size > 0) this.#connectSoon()
+      if (before?.id !== this.#lastId.id && (this.#addresses.size > 0 || this.#file !== undefined)) this.#connectSoon()
       if (before?.id !== this.#lastId.id || before?.addresses.join() !== this.#lastId.addresses.join()) this.#onId()
       this.#report(this.#lastId.id === undefined ? this.#lastId.error || 'it is starting' : undefined)
     } catch (error) {

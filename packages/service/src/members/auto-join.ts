@@ -37,6 +37,18 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
   const { signal } = stopping
   const joining = new Map<string, Promise<void>>()
 
+  const { ipfsConnector } = config
+  const isPrivate = ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private'
+  if (isPrivate && secret !== undefined) {
+    const dht =
+      autoJoinBootstrap.length === 0
+        ? 'the public DHT of IPFS'
+        : 'the DHT of cluster.auto_join_bootstrap, which may be the public DHT of IPFS'
+    logger.warn(
+      `the IPFS node is private, but --auto-join uses ${dht}. It publishes the addresses of this node there, and nothing about its content. To avoid that, use --retry-join <address> instead`
+    )
+  }
+
   const join = async (addresses: readonly string[], how: string): Promise<void> => {
     const { joined, errors } = await pool.join(addresses, { signal })
     if (joined > 0) logger.info({ joined }, `joined nodes that were found ${how}`)

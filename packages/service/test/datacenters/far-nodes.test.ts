@@ -2,30 +2,47 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { FarNodes, type FarNodesComponents } from '../../src/datacenters/far-nodes.ts'
+import { streamOf } from '../ipfs/blocks.ts'
 
-it('the leader tells the IPFS nodes of the other datacenters, also if one of them does not let it read', async () => {
+it('the leader tells the IPFS nodes of the datacenters in which it may read, and of those that may read here', async () => {
   const asked: string[] = []
   const datacenters = {
     local: 'dc1',
-    list: async () => ['dc1', 'dc2', 'dc3', 'dc4'].map((name) => ({ name, reachable: name !== 'dc4' })),
+    list: async () =>
+      ['dc1', 'mirror', 'old', 'barred', 'down', 'flood'].map((name) => ({ name, reachable: name !== 'down' })),
     client: (name: string) => ({
       async *peers() {
         asked.push(name)
-        if (name === 'dc2') throw new Error('it may not read')
-        yield { ipfs: { addresses: [`/dns4/${name}/tcp/4001`] } }
+        if (name === 'mirror' || name === 'flood') throw new Error('it may not read')
+        yield { ipfs: { addresses: [`/dns4/${name}/tcp/4001/p2p/${name}1`] } }
         yield { ipfs: { addresses: [] } }
       }
-    })
+    }),
+    request: async (name: string) => {
+      if (name !== 'flood') return streamOf([name === 'old' ? '{"code":404}' : `["${name}1","${name}2"]`])
+      return (async function* () {
+        for (;;) yield ' '.repeat(100_000)
+      })()
+    },
+    answerWith: () => undefined
   } as unknown as FarNodesComponents['datacenters']
-  const values = async (isLeader: boolean): Promise<string[]> => {
-    const nodes = new FarNodes({ datacenters, isLeader: () => isLeader })
+  const values = async (isLeader: boolean): Promise<unknown[]> => {
+    const nodes = new FarNodes({
+      datacenters,
+      isLeader: () => isLeader,
+      mayRead: (name) => name !== 'barred',
+      known: { memberNodes: () => [], readers: () => [] }
+    })
     void nodes.start()
     await delay(0)
     nodes.stop()
-    return (await nodes.informer().measure()).map(({ value }) => value)
+    return (await nodes.informer().measure()).map(({ value }) => JSON.parse(value))
   }
   assert.deepEqual(await values(false), [])
   assert.deepEqual(asked, [])
-  assert.deepEqual(await values(true), ['["/dns4/dc3/tcp/4001"]'])
-  assert.deepEqual(asked, ['dc2', 'dc3'])
+  assert.deepEqual(await values(true), [
+    ['/dns4/old/tcp/4001/p2p/old1', '/dns4/barred/tcp/4001/p2p/barred1'],
+    ['mirror1', 'mirror2', 'old1']
+  ])
+  assert.deepEqual(asked, ['mirror', 'old', 'barred', 'flood'])
 })

@@ -1,25 +1,32 @@
 /** Tests that the IPFS nodes of the members are connected when they become known and when they return. */
 
 import assert from 'node:assert/strict'
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { IpfsId } from '@quorate/client/api'
+import type { FollowedMember } from '../../src/clients/client-members.ts'
 import { SwarmKeeper } from '../../src/ipfs/swarm-keeper.ts'
-import type { IpfsConnector } from '../../src/ports.ts'
+import { noteMembers, noteMetric } from '../../src/ipfs/swarm-news.ts'
+import type { IpfsConnector, Members, SwarmOptions } from '../../src/ports.ts'
 import { silent, turn, until } from '../consensus/fakes.ts'
+import { temporaryFolder } from './embedded-node.ts'
 
 function setUp(context: TestContext, id: () => Promise<IpfsId>) {
   const connected: (readonly string[])[] = []
   let failing = false
+  let roles: SwarmOptions['roles']
   const connector = {
     id,
-    connectSwarm: async (addresses: readonly string[]) => {
+    connectSwarm: async (addresses: readonly string[], options: SwarmOptions) => {
+      roles = options.roles
       connected.push(addresses)
       if (failing) throw new Error('not yet')
     }
   } as unknown as IpfsConnector
   const keeper = new SwarmKeeper({ connector, logger: silent }, 0)
   context.after(() => keeper.stop())
-  return { keeper, connected, fail: (how: boolean) => (failing = how) }
+  return { keeper, connected, roles: () => roles, fail: (how: boolean) => (failing = how) }
 }
 
 const idOf = (id: string | undefined, ...addresses: string[]): IpfsId => ({ id, addresses, error: '' })
@@ -87,6 +94,58 @@ describe('the IPFS nodes of the members', () => {
     context.mock.timers.tick(60_000)
     await turn()
     assert.deepEqual(connected, [])
+  })
+})
+
+describe('the IPFS nodes that may read', () => {
+  /** Starts peer `a` of a cluster whose servers are `a` and `b`. */
+  async function run(context: TestContext, folder: string, state: { ids: string[]; leader?: string }) {
+    const parts = setUp(context, async () => idOf('A'))
+    const list = () => state.ids.map((id) => ({ id, role: id < 'c' ? 'server' : 'client' }))
+    const members = { ids: () => state.ids, list } as unknown as Members
+    await parts.keeper.follow({ id: 'a', members, leader: () => state.leader, folder })
+    const untilConnected = (addresses: string) => until(() => parts.connected.at(-1)?.join(' ') === addresses)
+    return { ...parts, untilConnected }
+  }
+
+  it('are known after a restart without a leader, and until a leader shows that a member was removed', async (context) => {
+    const folder = await temporaryFolder()
+    context.after(() => rm(folder, { recursive: true, force: true }))
+    const first = await run(context, folder, { ids: ['a', 'b', 'c'], leader: 'a' })
+    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_id":"B","ipfs_addresses":["/b/p2p/B"]}' })
+    noteMetric(first.keeper, 'c', { name: 'ping', value: '{"ipfs_id":"C","ipfs_addresses":[]}' })
+    // The node of this member is starting.
+    noteMetric(first.keeper, 'b', { name: 'ping', value: '{"ipfs_addresses":[]}' })
+    noteMetric(first.keeper, 'b', { name: 'far_readers', value: '["R"]' })
+    await first.untilConnected('/b/p2p/B /p2p/C')
+    await first.keeper.stop()
+
+    // The client is not among the members, because the log is not applied yet.
+    const state: { ids: string[]; leader?: string } = { ids: ['a', 'b'] }
+    const second = await run(context, folder, state)
+    await second.untilConnected('/b/p2p/B /p2p/C')
+    assert.deepEqual(second.roles(), { servers: ['B'], far: [], readers: ['R'], isComplete: false })
+    state.leader = 'b'
+    await second.untilConnected('/b/p2p/B')
+    assert.equal(second.roles()?.isComplete, true)
+    await second.keeper.stop()
+
+    await writeFile(join(folder, 'ipfs-nodes.json'), '{"members"')
+    const third = await run(context, folder, state)
+    await third.untilConnected('')
+    assert.equal(third.roles()?.isComplete, false)
+    await third.keeper.stop()
+  })
+
+  it('include the nodes of other datacenters on a client, until a leader names the permitted ones', async (context) => {
+    const { keeper, roles } = setUp(context, async () => idOf('A'))
+    const server = { id: 'b', ipfsAddresses: ['/p2p/B', '/p2p/F'], farAddresses: ['/p2p/F'] }
+    noteMembers(keeper, [server as unknown as FollowedMember])
+    await keeper.connectNow()
+    assert.deepEqual([roles()?.far, roles()?.readers], [['F'], ['F']])
+    noteMembers(keeper, [{ ...server, farReaders: [] } as unknown as FollowedMember])
+    await keeper.connectNow()
+    assert.deepEqual([roles()?.far, roles()?.readers], [['F'], []])
   })
 })
 

@@ -30,7 +30,7 @@ export const embeddedShape = {
   network: choice(
     ['public', 'private'],
     'public',
-    '`public`: the node is part of the public IPFS network and finds content there. `private`: the node connects only to the IPFS nodes of this cluster.'
+    '`public`: the node is part of the public IPFS network and finds content there. `private`: the node connects only to the IPFS nodes of this cluster, and gives content only to them and to permitted datacenters.'
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],

@@ -36,6 +36,28 @@ export function decodeCids(bytes: Uint8Array): CID[] {
   return cids
 }
 
+/** The maximum number of nodes in a request that a server passes on. */
+export const MAX_RELAYED_NODES = 1024
+
+/** The length of the IDs (4 bytes, little endian), the IDs of the nodes with spaces between them, a list of CIDs. */
+export function encodeRelayed(nodes: readonly string[], cids: readonly CID[]): Uint8Array {
+  const ids = Buffer.from(nodes.join(' '), 'latin1')
+  const head = Buffer.allocUnsafe(4)
+  head.writeUInt32LE(ids.length)
+  return Buffer.concat([head, ids, encodeCids(cids)])
+}
+
+/** @throws {IpfsRequestError} `bad-request` if the message is malformed, names a node twice, or has too many nodes or CIDs */
+export function decodeRelayed(bytes: Uint8Array): { readonly nodes: string[]; readonly cids: CID[] } {
+  const message = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const end = message.length < 4 ? Number.POSITIVE_INFINITY : 4 + message.readUInt32LE()
+  if (end > message.length) throw malformed('a list of nodes that is longer than its message')
+  const nodes = message.toString('latin1', 4, end).split(' ', MAX_RELAYED_NODES + 1)
+  if (nodes.length > MAX_RELAYED_NODES) throw malformed(`more than ${MAX_RELAYED_NODES} nodes`)
+  if (new Set(nodes).size < nodes.length) throw malformed('a list that has a node twice')
+  return { nodes, cids: decodeCids(message.subarray(end)) }
+}
+
 export function encodeRecord({ cid, bytes }: BlockRecord): Uint8Array[] {
   const head = Buffer.allocUnsafe(1 + cid.bytes.length + 4)
   head[0] = cid.bytes.length

@@ -1,7 +1,7 @@
 /**
  * Requests blocks from the IPFS nodes of the other members, over the cluster's own protocol. Each pair of nodes shares one long-lived
  * stream, and one message requests or returns many blocks. `exchange.ts` calls this first and then asks all other peers by bitswap.
- * `block-server.ts` answers the requests.
+ * `block-server.ts` answers the requests. Members that are not connected are asked through a server (`block-relay.ts`).
  *
  * Why not bitswap: it opens and negotiates new streams for each block, and every node that has a block sends it.
  *
@@ -13,18 +13,22 @@ import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import type { Logger } from '../../ports.ts'
 import { blockKey, matchesCid } from '../cids.ts'
-import { decodeRecords, encodeCids, MAX_CIDS } from './block-frames.ts'
+import { inBatches, type Question } from './batches.ts'
+import { decodeRecords, encodeCids, encodeRelayed, MAX_CIDS } from './block-frames.ts'
+import { type Found, findThroughServers } from './block-relay.ts'
 
 /** The maximum number of concurrent requests to one member. Further blocks wait and go into the next request. */
 const CONCURRENT_CALLS = 6
 /** A member hangs if it is silent for this time while it owes blocks. */
 const SILENCE_MS = 500
+/** The same for a member that is asked through a server. */
+const RELAYED_SILENCE_MS = 3000
 /** How long a member that hangs is skipped: the first time, and at most. */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 const LIAR_PAUSE_MS = 600_000
-/** A request fails after this time without a message. */
-const CALL_TIMEOUT_MS = 10_000
+/** A request fails after this time without a message. On a slow link, it waits for the messages of all other requests. */
+const CALL_TIMEOUT_MS = 60_000
 /** If members had none of the last `MISSES` blocks, and others can be asked, members are asked only for one block in `MISSES`. */
 const MISSES = 16
 /** The maximum size of blocks that were received but not requested yet. */
@@ -43,6 +47,10 @@ interface Member {
   readonly queue: Map<string, Want>
   /** Blocks that were requested but not received yet. */
   readonly asked: Map<string, Want>
+  /** The keys of all blocks that running calls may still bring. They are not requested twice, because a slow link would get slower. */
+  readonly owed: Set<string>
+  /** The server through which it is asked, while it is not connected. */
+  server: string | undefined
   calls: number
   /** Calls that are paused because this node cannot store blocks fast enough. */
   blockedCalls: number
@@ -55,17 +63,18 @@ interface Member {
   watch: NodeJS.Timeout | undefined
 }
 
-/** A block for which `#findAll` looks for a member that has it. */
-interface Finding {
-  readonly cid: CID
-  readonly resolve: (holder: Member | undefined) => void
-}
+/** A member that has a block. `nowhere`: all have answered that they lack it. */
+type Holder = Member | 'nowhere' | undefined
 
 export interface ClusterExchangeComponents {
   readonly rpc: RpcEndpoint
   /** The connected IPFS nodes of other members. */
   readonly members: () => readonly string[]
-  /** All connected nodes. */
+  /** Those of them that belong to servers. */
+  readonly servers: () => readonly string[]
+  /** The IPFS nodes of members that are not connected. */
+  readonly unreached: () => readonly string[]
+  /** All connected nodes that bitswap may ask. */
   readonly peers: () => readonly string[]
   /** Called for each requested block. The bytes are verified. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
@@ -78,15 +87,24 @@ export class ClusterExchange {
   readonly #components: ClusterExchangeComponents
   readonly #members = new Map<string, Member>()
   readonly #ahead = new AheadBlocks()
-  /** Blocks for which no member with a copy is known yet. */
-  readonly #finding: Finding[] = []
-  #findScheduled = false
+  readonly #findConnected = inBatches<Holder>((questions) => this.#findAll(questions))
+  readonly #findUnreached: (cid: CID) => Promise<Found>
   /** The member that sent the last block. It often has the rest of the DAG too. */
   #latest: string | undefined
   #missesInRow = 0
 
   constructor(components: ClusterExchangeComponents) {
     this.#components = components
+    this.#findUnreached = findThroughServers({
+      rpc: components.rpc,
+      servers: () => components.servers().filter((id) => isUsable(this.#member(id))),
+      unreached: () => components.unreached().filter((id) => isUsable(this.#member(id)))
+    })
+  }
+
+  /** Must be called when the node of a member has connected. Its earlier failures say nothing about the new connection. */
+  onConnected(id: string): void {
+    Object.assign(this.#member(id), { server: undefined, pausedUntilMs: 0, pauseMs: FIRST_PAUSE_MS })
   }
 
   stop(): void {
@@ -111,11 +129,14 @@ export class ClusterExchange {
     const members = this.#usable()
     if (members.length === 0) return
     if (this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
-    const latest = members.find(({ id }) => id === this.#latest)
+    const last = this.#members.get(this.#latest ?? '')
+    const latest = last !== undefined && (members.includes(last) || isRelayed(last)) ? last : undefined
     if (latest !== undefined && (await this.#get(latest, cid, signal))) return
     const others = members.filter((member) => member !== latest)
-    const holder = signal.aborted || others.length < 2 ? others[0] : await this.#find(cid)
-    if (holder !== undefined && !signal.aborted && (await this.#get(holder, cid, signal))) return
+    const holder = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
+    if (typeof holder === 'object' && !signal.aborted && (await this.#get(holder, cid, signal))) return
+    const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
+    if (typeof distant === 'object' && !signal.aborted && (await this.#get(distant, cid, signal))) return
     if (!signal.aborted) this.#missesInRow++
   }
 
@@ -131,7 +152,18 @@ export class ClusterExchange {
 
   /** Whether a member says that it has the block. */
   async isNear(cid: CID): Promise<boolean> {
-    return (await this.#find(cid)) !== undefined
+    return typeof (await this.#findConnected(cid)) === 'object' || typeof (await this.#findRelayed(cid)) === 'object'
+  }
+
+  /** Whether every member says that it lacks the block. */
+  async isNowhere(cid: CID): Promise<boolean> {
+    const { members, unreached } = this.#components
+    const nodes = (): string => `${members()} ${unreached()}`
+    const before = nodes()
+    if (!unreached().every((id) => isUsable(this.#member(id)))) return false
+    if ((await this.#findConnected(cid)) !== 'nowhere' || (await this.#findRelayed(cid)) !== 'nowhere') return false
+    // A node that has connected between the two questions was not asked.
+    return nodes() === before
   }
 
   /**
@@ -142,11 +174,10 @@ export class ClusterExchange {
   }
 
   #usable(): Member[] {
-    const nowMs = performance.now()
     return this.#components
       .members()
       .map((id) => this.#member(id))
-      .filter(({ pausedUntilMs, distrustedUntilMs }) => Math.max(pausedUntilMs, distrustedUntilMs) <= nowMs)
+      .filter(isUsable)
   }
 
   #member(id: string): Member {
@@ -156,6 +187,8 @@ export class ClusterExchange {
         id,
         queue: new Map(),
         asked: new Map(),
+        owed: new Set(),
+        server: undefined,
         calls: 0,
         blockedCalls: 0,
         heardAtMs: 0,
@@ -170,41 +203,35 @@ export class ClusterExchange {
     return member
   }
 
-  /** Returns the first member that says that it has the block. */
-  #find(cid: CID): Promise<Member | undefined> {
-    return new Promise((resolve) => {
-      this.#finding.push({ cid, resolve })
-      this.#scheduleFind()
-    })
-  }
-
-  /** Asks all members about all blocks in `#finding`, with one request to each member. */
-  #scheduleFind(): void {
-    if (this.#findScheduled || this.#finding.length === 0) return
-    this.#findScheduled = true
-    setImmediate(() => {
-      void this.#findAll(this.#finding.splice(0, MAX_CIDS)).finally(() => {
-        this.#findScheduled = false
-        this.#scheduleFind()
-      })
-    })
-  }
-
-  async #findAll(finding: readonly Finding[]): Promise<void> {
-    const request = encodeCids(finding.map(({ cid }) => cid))
+  /** Asks all connected members, with one request to each. A block gets the first member that says that it has it. */
+  async #findAll(questions: readonly Question<Holder>[]): Promise<void> {
+    const request = encodeCids(questions.map(({ cid }) => cid))
+    let silent = this.#components.members().length
     const asking = this.#usable().map(async (member) => {
       const answer = await this.#components.rpc.call(member.id, 'has', request, { timeoutMs: SILENCE_MS })
       member.heardAtMs = performance.now()
-      for (const [i, { resolve }] of finding.entries()) if (answer[i] === 1) resolve(member)
+      silent--
+      for (const [i, { resolve }] of questions.entries()) if (answer[i] === 1) resolve(member)
     })
     await Promise.allSettled(asking)
     // Only the blocks that no member has are still unresolved. Resolving the others again has no effect.
-    for (const { resolve } of finding) resolve(undefined)
+    for (const { resolve } of questions) resolve(silent === 0 ? 'nowhere' : undefined)
   }
 
-  /** Resolves to true when the block has arrived, and to false when the member does not have it or hangs. */
+  /** Asks the members that are not connected. */
+  async #findRelayed(cid: CID): Promise<Holder> {
+    if (this.#components.unreached().length === 0) return 'nowhere'
+    const found = await this.#findUnreached(cid)
+    if (typeof found !== 'object') return found
+    const member = this.#member(found.node)
+    if (this.#components.unreached().includes(member.id)) member.server = found.server
+    return member
+  }
+
+  /** Resolves to true when the block has arrived, and to false when the member does not have it, hangs, or was asked for it already. */
   #get(member: Member, cid: CID, signal: AbortSignal): Promise<boolean> {
     const key = blockKey(cid)
+    if (member.queue.has(key) || member.owed.has(key)) return Promise.resolve(false)
     return new Promise((resolve) => {
       const onAbort = () => want.settle(false)
       const want: Want = {
@@ -235,31 +262,42 @@ export class ClusterExchange {
       for (const [key, want] of wants) {
         member.queue.delete(key)
         member.asked.set(key, want)
+        member.owed.add(key)
       }
       member.calls++
-      void this.#call(member, new Map(wants)).finally(() => {
+      const missing = new Map(wants)
+      void this.#call(member, missing).finally(() => {
         member.calls--
         // The response is complete, so the missing blocks will not arrive.
         for (const [key, want] of wants) if (member.asked.get(key) === want) want.settle(false)
+        for (const key of missing.keys()) member.owed.delete(key)
         this.#flush(member)
       })
       this.#flush(member)
     })
   }
 
-  /** Never rejects. */
-  async #call(member: Member, wants: ReadonlyMap<string, Want>): Promise<void> {
+  /** Removes each block from `wants` when it is answered. Never rejects. */
+  async #call(member: Member, wants: Map<string, Want>): Promise<void> {
     const { rpc, onBlock, room, logger } = this.#components
-    const request = encodeCids([...wants.values()].map(({ cid }) => cid))
+    const cids = [...wants.values()].map(({ cid }) => cid)
+    const options = { timeoutMs: CALL_TIMEOUT_MS }
+    const messages =
+      member.server === undefined
+        ? rpc.stream(member.id, 'get', encodeCids(cids), options)
+        : rpc.stream(member.server, 'pass', encodeRelayed([member.id], cids), options)
     try {
-      for await (const message of rpc.stream(member.id, 'get', request, { timeoutMs: CALL_TIMEOUT_MS })) {
+      for await (const message of messages) {
         member.heardAtMs = performance.now()
         for (const { cid, bytes } of decodeRecords(message)) {
-          const want = wants.get(blockKey(cid))
+          const key = blockKey(cid)
+          const want = wants.get(key)
           if (want === undefined) {
             if (bytes !== undefined) this.#ahead.add(cid, bytes)
             continue
           }
+          wants.delete(key)
+          member.owed.delete(key)
           if (bytes === undefined) {
             want.settle(false)
             continue
@@ -284,6 +322,8 @@ export class ClusterExchange {
       }
     } catch (error) {
       logger.debug({ peer: member.id, error: (error as Error).message }, 'an IPFS node of the cluster sends no blocks')
+      // The next search may find another server.
+      member.server = undefined
       this.#hangs(member)
     }
   }
@@ -295,7 +335,8 @@ export class ClusterExchange {
       const wants = [...member.queue.values(), ...member.asked.values()]
       if (wants.length === 0) return
       const sinceMs = Math.max(member.heardAtMs, Math.min(...wants.map((want) => want.sinceMs)))
-      if (member.blockedCalls === 0 && performance.now() - sinceMs >= SILENCE_MS) this.#hangs(member)
+      const silenceMs = member.server === undefined ? SILENCE_MS : RELAYED_SILENCE_MS
+      if (member.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(member)
       else this.#watch(member)
     }, SILENCE_MS / 2)
   }
@@ -311,6 +352,11 @@ export class ClusterExchange {
     for (const { settle } of [...queue.values(), ...asked.values()]) settle(false)
   }
 }
+
+const isUsable = ({ pausedUntilMs, distrustedUntilMs }: Member): boolean =>
+  Math.max(pausedUntilMs, distrustedUntilMs) <= performance.now()
+
+const isRelayed = (member: Member): boolean => member.server !== undefined && isUsable(member)
 
 /** Blocks that were received but not requested yet. They are verified when they are used. New ones replace the oldest. */
 class AheadBlocks {

@@ -18,7 +18,9 @@ import type {
   PinProgress,
   PinRoot,
   PutBlocksOptions,
-  RepoStat
+  RepoStat,
+  SwarmOptions,
+  SwarmRoles
 } from '../../ports.ts'
 import { ipfsDeadline } from '../deadline.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -119,7 +121,7 @@ class EmbeddedConnector implements IpfsConnector {
   #restart: NodeJS.Timeout | undefined
   #restartPauseMs = FIRST_RESTART_PAUSE_MS
   #lastFailure = 'it has not been started'
-  #swarm: readonly MultiaddrString[] | undefined
+  #swarm: readonly [addresses: readonly MultiaddrString[], roles: SwarmRoles | undefined] | undefined
   #announceStatus: AnnounceStatus | undefined
 
   constructor({ logger, limits, ...init }: EmbeddedConnectorInit) {
@@ -253,7 +255,7 @@ class EmbeddedConnector implements IpfsConnector {
         () => {
           this.#logger.info('the embedded IPFS node is running again')
           this.#owner?.onPinsLost()
-          if (this.#swarm !== undefined) this.connectSwarm(this.#swarm).catch(() => undefined)
+          if (this.#swarm !== undefined) this.#call(functions.connectSwarm, this.#swarm).catch(() => undefined)
         },
         (error: Error) => {
           if (this.#stopping) return
@@ -318,8 +320,8 @@ class EmbeddedConnector implements IpfsConnector {
   }
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const { onProgress } = options
-    await this.#call(functions.pin, [cid, { mode: options.mode, origins: options.origins }], {
+    const { mode, origins, isMirrored, onProgress } = options
+    await this.#call(functions.pin, [cid, { mode, origins, isMirrored }], {
       signal: options.signal,
       onProgress: onProgress === undefined ? undefined : (value) => onProgress(value as PinProgress)
     })
@@ -394,8 +396,8 @@ class EmbeddedConnector implements IpfsConnector {
     return (await this.#ask(functions.swarmPeers, [], options)) as readonly PeerIdString[]
   }
 
-  async connectSwarm(addresses: readonly MultiaddrString[], options?: AbortOptions): Promise<void> {
-    this.#swarm = addresses
-    await this.#call(functions.connectSwarm, [addresses], options)
+  async connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void> {
+    this.#swarm = [addresses, options?.roles]
+    await this.#call(functions.connectSwarm, this.#swarm, { signal: options?.signal })
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Fetches blocks from other IPFS nodes. It first asks the nodes of the cluster's members over their own protocol (`cluster-exchange.ts`),
- * then all connected peers by `@helia/bitswap`, on the libp2p host of the embedded node. Called by `node.ts`.
+ * then all connected peers by `@helia/bitswap`, on the libp2p host of the embedded node. On a private node, that host contains no strangers, and
+ * `suppliers.ts` asks them instead. Called by `node.ts`.
  *
  * `@helia/bitswap` expects a Helia node. This file passes it only the few parts that it uses, because `import('helia')` also loads WebRTC,
  * UPnP and more: 0.8 s and 125 MB instead of 0.2 s and 41 MB. This file also works around five limitations of `@helia/bitswap` 4.0.19:
@@ -24,6 +25,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, hashFunctionOf, MAX_BLOCK_BYTES, matchesCid } from '../cids.ts'
 import { abortReason, IpfsUnavailableError } from '../errors.ts'
 import { bitswapHost } from './bitswap-host.ts'
+import type { Supply } from './suppliers.ts'
 
 /** After this time without the block, `onStarved` looks for further nodes that have it. */
 const STARVED_MS = 1000
@@ -82,6 +84,8 @@ export interface ExchangeComponents {
    * asked.
    */
   readonly askCluster: (cid: CID, signal: AbortSignal) => Promise<void>
+  /** Requests a block from strangers until the signal aborts. Never rejects. */
+  readonly askStrangers: (cid: CID, supply: Supply, signal: AbortSignal) => Promise<void>
   /** Whether a node answers the requests of `askCluster`. */
   readonly answersCluster: (peer: PeerId) => Promise<boolean>
   /** Whether peers are connected that `askCluster` cannot ask. */
@@ -93,6 +97,9 @@ type Mixin = Parameters<Node['addMixin']>[0]
 type Broker = Exclude<Parameters<Node['addBlockBroker']>[0], (components: never) => unknown>
 
 interface Want {
+  readonly cid: CID
+  /** Undefined once the cluster's nodes were asked in vain. Until then, the functions to call at that time. */
+  onMissed: (() => void)[] | undefined
   readonly waiting: Set<{ readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: unknown) => void }>
   /** Aborted when the block is no longer wanted. */
   readonly ended: AbortController
@@ -153,34 +160,56 @@ export class Exchange {
     await (this.#broker as { stop?: () => Promise<void> } | undefined)?.stop?.()
   }
 
-  /** Fetches and verifies a block. Waits until the signal aborts. */
-  async want(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+  /**
+   * Fetches and verifies a block. Waits until the signal aborts.
+   *
+   * @param supply - the strangers that a private node may ask
+   */
+  async want(cid: CID, signal: AbortSignal, supply?: Supply): Promise<Uint8Array> {
     signal.throwIfAborted()
     this.#stopped.signal.throwIfAborted()
     // Kubo never sends an empty block, such as that of an empty file.
     if (matchesCid(cid, NO_BYTES)) return NO_BYTES
     const key = blockKey(cid)
     const running = this.#wants.get(key)
-    const want = running ?? { waiting: new Set(), ended: new AbortController() }
+    const want: Want = running ?? { cid, onMissed: [], waiting: new Set(), ended: new AbortController() }
     const { waiting, ended } = want
     const waiter = Promise.withResolvers<Uint8Array>()
     const stopWaiting = () => waiter.reject(abortReason(signal))
     waiting.add(waiter)
     signal.addEventListener('abort', stopWaiting)
+    let supplying: AbortController | undefined
+    if (supply !== undefined) {
+      const askStrangers = (): void => {
+        if (!waiting.has(waiter)) return
+        supplying = new AbortController()
+        void this.#components.askStrangers(cid, supply, supplying.signal)
+      }
+      if (want.onMissed === undefined) askStrangers()
+      else want.onMissed.push(askStrangers)
+    }
     if (running === undefined) {
       this.#wants.set(key, want)
       // The block may arrive within this call, so the waiter must be there before.
-      void this.#ask(cid, key, want)
+      void this.#ask(key, want)
     }
     try {
       return await waiter.promise
     } finally {
       signal.removeEventListener('abort', stopWaiting)
       waiting.delete(waiter)
+      supplying?.abort(ENDED)
       if (waiting.size === 0) {
         ended.abort(ENDED)
         if (this.#wants.get(key) === want) this.#wants.delete(key)
       }
+    }
+  }
+
+  /** Requests the missing blocks from the cluster's nodes without waiting for the next attempt. To be called when one of them has connected. */
+  askClusterNow(): void {
+    for (const { cid, ended, onMissed } of [...this.#wants.values()]) {
+      if (onMissed === undefined) void this.#components.askCluster(cid, ended.signal)
     }
   }
 
@@ -238,9 +267,12 @@ export class Exchange {
     }
   }
 
-  async #ask(cid: CID, key: string, { ended, waiting }: Want): Promise<void> {
+  async #ask(key: string, want: Want): Promise<void> {
+    const { cid, ended, waiting } = want
     await this.#components.askCluster(cid, ended.signal)
     if (ended.signal.aborted) return
+    for (const onMissed of want.onMissed ?? []) onMissed()
+    want.onMissed = undefined
     void this.#askClusterAgain(cid, ended.signal)
     const starved = setTimeout(() => {
       if (!ended.signal.aborted) this.#components.onStarved(cid)

@@ -3,15 +3,17 @@
  */
 
 import type { Libp2p } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
 import { isPrivate } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import { connectedPeers } from '../../network/connected-peers.ts'
-import type { Logger } from '../../ports.ts'
+import type { Logger, SwarmRoles } from '../../ports.ts'
 import { MAX_BLOCK_BYTES } from '../cids.ts'
 import { BlockPusher } from './block-pusher.ts'
+import { relayBlocks } from './block-relay.ts'
 import { serveBlocks } from './block-server.ts'
 import { ClusterExchange } from './cluster-exchange.ts'
 import { DhtClient } from './dht-client.ts'
@@ -19,8 +21,10 @@ import { Exchange, type LocalBlocks } from './exchange.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL, hostOptions } from './network-config.ts'
+import { PrivateHost } from './private-host.ts'
 import { Providers } from './providers.ts'
 import { type BlockKeeper, PushedBlocks } from './pushed-blocks.ts'
+import { Suppliers, type Supply } from './suppliers.ts'
 import { peerOf, Swarm } from './swarm.ts'
 
 /** The maximum number of origins of a pin to connect to. */
@@ -39,6 +43,9 @@ const BLOCKS_LIMITS = {
   maxQueuedBytes: 8 * 1024 * 1024
 }
 
+/** The calls that other datacenters may make. */
+const READING_CALLS = ['get', 'has']
+
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly keeper: BlockKeeper
@@ -52,6 +59,7 @@ export class Network {
   readonly #swarm: Swarm
   readonly #providers: Providers | undefined
   readonly #isPublic: boolean
+  readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
   readonly #cluster: ClusterExchange
   readonly #pushed: PushedBlocks
@@ -68,31 +76,51 @@ export class Network {
     this.#providers = isPublic
       ? new Providers({ libp2p, logger, delegatedRoutingUrl: DELEGATED_ROUTING_URL })
       : undefined
-    const isClusterNode = (peer: string): boolean => this.#swarm.isClusterNode(peer)
+    const swarm = this.#swarm
+    const isClusterNode = (peer: string): boolean => swarm.isClusterNode(peer)
+    const mayRead = (peer: string): boolean => swarm.mayRead(peer)
     this.#rpc = createRpc({
       libp2p,
       protocol: BLOCKS_PROTOCOL,
       limits: BLOCKS_LIMITS,
-      accept: isClusterNode,
-      authorize: isClusterNode
+      accept: mayRead,
+      authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isMember(peer))
     })
     serveBlocks(this.#rpc, blocks)
+    relayBlocks(this.#rpc, (node) => swarm.isMember(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
     this.#cluster = new ClusterExchange({
       rpc: this.#rpc,
-      members: () => this.#swarm.connectedClusterNodes(),
-      peers: () => this.peers(),
+      members: () => swarm.connectedClusterNodes(),
+      servers: () => swarm.connectedServers(),
+      unreached: () => swarm.unreachedMembers(),
+      peers: () => (isPublic ? this.peers() : swarm.connectedClusterNodes()),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes),
       room: () => blocks.room(),
       logger
     })
+    const suppliers = new Suppliers({
+      strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isClusterNode(remotePeer.toString())),
+      isClusterNode,
+      isNowhere: async (cid) => swarm.isComplete() && (await this.#cluster.isNowhere(cid)) && swarm.isComplete(),
+      onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
+    })
+    this.#privateHost = isPublic
+      ? undefined
+      : new PrivateHost({ libp2p, mayRead, isClusterNode, onRefused: (stream, peer) => suppliers.accept(stream, peer) })
     this.exchange = new Exchange({
-      libp2p,
+      libp2p: this.#privateHost?.libp2p ?? libp2p,
       blocks,
       onStarved: (cid) => this.#providers?.seek(cid),
       askCluster: (cid, signal) => this.#cluster.ask(cid, signal),
+      askStrangers: (cid, supply, signal) => suppliers.ask(cid, supply, signal),
       answersCluster: (peer) => this.#cluster.answers(peer.toString()),
       hasOtherPeers: () => this.#cluster.hasOthers()
+    })
+    libp2p.addEventListener('peer:connect', ({ detail }) => {
+      if (!isClusterNode(detail.toString())) return
+      this.#cluster.onConnected(detail.toString())
+      this.exchange.askClusterNow()
     })
   }
 
@@ -145,8 +173,11 @@ export class Network {
     return [...this.#connected()]
   }
 
-  async connectSwarm(addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    await this.#swarm.set(addresses, this.#isPublic ? BOOTSTRAP_MULTIADDRS : [], signal)
+  async connectSwarm(addresses: readonly string[], signal: AbortSignal, roles?: SwarmRoles): Promise<void> {
+    const connecting = this.#swarm.set(addresses, this.#isPublic ? BOOTSTRAP_MULTIADDRS : [], signal, roles)
+    this.#privateHost?.update()
+    this.exchange.askClusterNow()
+    await connecting
   }
 
   /** Access to the DHT of the public network. */
@@ -164,6 +195,19 @@ export class Network {
   pushTo(nodes: readonly string[], uploadId: number): BlockPusher {
     const connected = this.#swarm.connectedClusterNodes().filter((node) => nodes.includes(node))
     return new BlockPusher({ rpc: this.#rpc, held: this.#heldForPeers, ...this.#components }, uploadId, connected)
+  }
+
+  /** The strangers that may be asked for the blocks of a pin. Undefined on a public node, because it asks all nodes. */
+  supplyOf(origins: readonly string[], isStoredBefore: boolean): Supply | undefined {
+    if (this.#isPublic) return undefined
+    const ids = origins.flatMap((origin) => {
+      try {
+        return peerIdFromString(peerOf(multiaddr(origin)) ?? '').toString()
+      } catch {
+        return []
+      }
+    })
+    return { origins: new Set(ids), maySearch: !isStoredBefore }
   }
 
   /** Connects in the background to nodes that may have the content of a pin. Failures are ignored. */

@@ -14,7 +14,16 @@ import { errorMessage } from '@quorate/wire'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import { ballastFolderFor, keepReserve } from '../../config/folder-reserve.ts'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinProgress, PinRoot, RepoStat } from '../../ports.ts'
+import type {
+  AnnounceStatus,
+  BlockCopies,
+  IpfsBlock,
+  Logger,
+  PinProgress,
+  PinRoot,
+  RepoStat,
+  SwarmRoles
+} from '../../ports.ts'
 import { isDamage } from '../../state/state-store.ts'
 import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../cids.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -32,6 +41,7 @@ import { noteDamagedIndex, noteLostPins, openIndex } from './open-index.ts'
 import { isComplete } from './pin-audit.ts'
 import { type PinLine, PinStore, pinLine, type StoredPin } from './pin-store.ts'
 import { RepoLimit, spaceOf } from './repo-limit.ts'
+import type { Supply } from './suppliers.ts'
 import { loadSweep, saveSweep } from './sweep-store.ts'
 import { readFile, resolvePath } from './unixfs.ts'
 import { Upkeep } from './upkeep.ts'
@@ -70,6 +80,7 @@ export interface NodeOwner {
 export interface NodePinOptions {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
+  readonly isMirrored?: boolean | undefined
 }
 
 export class EmbeddedNode {
@@ -248,7 +259,7 @@ export class EmbeddedNode {
     const pin = { cid, mode: options.mode }
     await this.#garbage.whilePinning(pin, async () => {
       this.#net.connectToOrigins(options.origins ?? [], signal)
-      await this.#fetchAll(cid, options.mode, signal, onProgress)
+      await this.#fetchAll(cid, options, signal, onProgress)
       signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)
     })
@@ -262,13 +273,14 @@ export class EmbeddedNode {
 
   async #fetchAll(
     root: CID,
-    mode: PinMode,
+    { mode, origins = [], isMirrored = false }: NodePinOptions,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
     let blocks = 0
     let bytes = 0
     const isRepair = this.#pins.isIncomplete(root)
+    const supply = this.#net.supplyOf(origins, isRepair || isMirrored)
     // Progress is not reported for each block, because a message to the other thread costs more than a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {
@@ -287,7 +299,7 @@ export class EmbeddedNode {
       if (isHere && !isLeaf) data = this.#blocks.get(cid)
       if (data === undefined && !(isHere && isLeaf)) {
         if (isHere) this.#logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
-        data = await this.#fetch(cid, visitSignal, isRepair)
+        data = await this.#fetch(cid, visitSignal, isRepair, supply)
         bytes += data.byteLength
       }
       blocks++
@@ -477,8 +489,8 @@ export class EmbeddedNode {
     return this.#net.peers()
   }
 
-  async connectSwarm(addresses: readonly MultiaddrString[], signal: AbortSignal): Promise<void> {
-    await this.#net.connectSwarm(addresses, signal)
+  async connectSwarm(addresses: readonly MultiaddrString[], signal: AbortSignal, roles?: SwarmRoles): Promise<void> {
+    await this.#net.connectSwarm(addresses, signal, roles)
   }
 
   // --- internal ---------------------------------------------------------------------------------------------------------------
@@ -494,8 +506,8 @@ export class EmbeddedNode {
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
-  async #fetch(cid: CID, signal: AbortSignal, isRepair = false): Promise<Uint8Array> {
-    const data = await this.#net.exchange.want(cid, signal)
+  async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: Supply): Promise<Uint8Array> {
+    const data = await this.#net.exchange.want(cid, signal, supply)
     await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data
   }

@@ -8,14 +8,18 @@ import type { Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '@quorate/wire'
-import type { Logger } from '../../ports.ts'
+import type { Logger, SwarmRoles } from '../../ports.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 30_000
+/** A server that has restarted cannot connect to a member behind a router, so the member must not wait long. */
+const LONGEST_SERVER_PAUSE_MS = 2000
 const DIAL_TIMEOUT_MS = 10_000
 /** libp2p closes connections with this tag last. */
 const TAG = 'quorate-cluster'
 const TAG_VALUE = 100
+
+const ONLY_MEMBERS: SwarmRoles = { servers: [], far: [], readers: [], isComplete: false }
 
 interface Member {
   readonly id: PeerId
@@ -31,6 +35,9 @@ export class Swarm {
   /** All nodes that are kept connected. */
   readonly #members = new Map<string, Member>()
   #clusterNodes: ReadonlySet<string> = new Set()
+  #far: ReadonlySet<string> = new Set()
+  #readers: ReadonlySet<string> = new Set()
+  #roles = ONLY_MEMBERS
   /** Ends the pause of a member's loop. */
   readonly #wake = new Map<string, () => void>()
 
@@ -40,26 +47,60 @@ export class Swarm {
     libp2p.addEventListener('peer:disconnect', (event) => this.#wake.get(event.detail.toString())?.())
   }
 
-  /** True for the IPFS nodes of the cluster's members. */
+  /** True for the nodes that are asked for blocks: those of the members, and those of the datacenters in which this one may read. */
   isClusterNode(peer: string): boolean {
     return this.#clusterNodes.has(peer)
   }
 
-  /** The IPFS nodes of members that are connected. */
+  /** True for the nodes of this cluster's members. */
+  isMember(peer: string): boolean {
+    return this.#clusterNodes.has(peer) && !this.#far.has(peer)
+  }
+
+  /** True for the nodes of the members, and of the datacenters that may read here. */
+  mayRead(peer: string): boolean {
+    return this.isMember(peer) || this.#readers.has(peer)
+  }
+
+  isConnected(peer: string): boolean {
+    const id = this.#members.get(peer)?.id
+    return id !== undefined && this.#libp2p.getConnections(id).length > 0
+  }
+
   connectedClusterNodes(): string[] {
-    return [...this.#clusterNodes].filter((peer) => {
-      const id = this.#members.get(peer)?.id
-      return id !== undefined && this.#libp2p.getConnections(id).length > 0
-    })
+    return [...this.#clusterNodes].filter((peer) => this.isConnected(peer))
+  }
+
+  connectedServers(): string[] {
+    return this.#roles.servers.filter((peer) => this.isConnected(peer))
+  }
+
+  /** The nodes of members that are not connected. */
+  unreachedMembers(): string[] {
+    return [...this.#clusterNodes].filter((peer) => !this.#far.has(peer) && !this.isConnected(peer))
+  }
+
+  /** Whether the node of every member is known, and all nodes of other datacenters are connected. */
+  isComplete(): boolean {
+    return this.#roles.isComplete && this.#roles.far.every((peer) => this.isConnected(peer))
   }
 
   /**
-   * Replaces the set of peers to stay connected to. Resolves after one attempt to dial each new peer, and continues in the background.
+   * Replaces the set of peers to stay connected to. Resolves after one attempt to dial each new peer, and continues in the background. The new
+   * roles apply as soon as this returns its promise.
    *
    * @param cluster - addresses of the IPFS nodes of the cluster's members
    * @param others - addresses of further nodes, such as bootstrap nodes
    */
-  async set(cluster: readonly string[], others: readonly string[], signal: AbortSignal): Promise<void> {
+  async set(
+    cluster: readonly string[],
+    others: readonly string[],
+    signal: AbortSignal,
+    roles = ONLY_MEMBERS
+  ): Promise<void> {
+    this.#roles = roles
+    this.#far = new Set(roles.far)
+    this.#readers = new Set(roles.readers)
     const wanted = new Map<string, Multiaddr[]>()
     addByPeer(wanted, cluster, this.#libp2p.peerId.toString(), this.#logger)
     this.#clusterNodes = new Set(wanted.keys())
@@ -125,7 +166,6 @@ export class Swarm {
             signal: AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
           })
           this.#logger.debug({ peer: name }, 'connected to an IPFS node')
-          pauseMs = FIRST_PAUSE_MS
           reported = false
         } catch (error) {
           if (stopped.aborted) break
@@ -144,7 +184,8 @@ export class Swarm {
       const connected = this.#libp2p.getConnections(member.id).length > 0
       // While connected, the loop waits for `peer:disconnect`. The long pause covers a missed event.
       await this.#pause(name, connected ? LONGEST_PAUSE_MS : pauseMs * (0.75 + Math.random() / 2), stopped)
-      if (!connected) pauseMs = Math.min(pauseMs * 2, LONGEST_PAUSE_MS)
+      const longestMs = this.#roles.servers.includes(name) ? LONGEST_SERVER_PAUSE_MS : LONGEST_PAUSE_MS
+      pauseMs = connected ? FIRST_PAUSE_MS : Math.min(pauseMs * 2, longestMs)
     }
     attempted()
   }

@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { CidString, MultiaddrString } from '@quorate/client/api'
 import { returnMemoryWhenIdle } from '../../idle-memory.ts'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinRoot } from '../../ports.ts'
+import type { AnnounceStatus, BlockCopies, IpfsBlock, Logger, PinRoot, SwarmRoles } from '../../ports.ts'
 import { Answerer, type Handler, type Message, toWireError, type WireError } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import type { EmbeddedNodeInit } from './init.ts'
@@ -90,7 +90,8 @@ const handlers = {
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),
   swarmPeers: async () => node.swarmPeers(),
-  connectSwarm: ([addresses], call) => node.connectSwarm(addresses as readonly MultiaddrString[], call.signal)
+  connectSwarm: ([addresses, roles], call) =>
+    node.connectSwarm(addresses as readonly MultiaddrString[], call.signal, roles as SwarmRoles | undefined)
 } satisfies Readonly<Record<string, Handler>>
 
 export type WorkerFunctions = typeof handlers

@@ -45,6 +45,7 @@ describe('a stream with requests for blocks', { timeout: 20_000 }, () => {
     let answered = Promise.withResolvers<void>()
     await other.handle(BITSWAP, () => answered.resolve())
     await other.dial(multiaddr(node.id().addresses[0]))
+    await node.connectSwarm([`/p2p/${other.peerId}`], t.signal)
 
     // The test decides when the time limits of the library end.
     const limits: AbortController[] = []
