@@ -5,6 +5,7 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ApiError } from '@quorate/client/api'
 import { senderOf, whileAdmitted } from '../endpoints/authenticate.ts'
+import { mayBeForwarded } from '../endpoints/forwarded.ts'
 import type { Datacenters } from '../ports.ts'
 
 /** What another datacenter needs. The password and the cookies of the client stay here. */
@@ -15,7 +16,8 @@ const requestHeaders = [
   'range',
   'if-none-match',
   'if-range',
-  'last-event-id'
+  'last-event-id',
+  'te'
 ]
 /** Those of one connection. */
 const connectionHeaders: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding', 'date'])
@@ -86,12 +88,14 @@ export async function askDatacenter(
   const asked = {
     method,
     target: withDatacenter(url, ''),
-    headers: Object.fromEntries(
-      requestHeaders.flatMap((header) => {
+    headers: Object.fromEntries([
+      ...requestHeaders.flatMap((header) => {
         const value = headers[header]
         return typeof value === 'string' ? [[header, value]] : []
-      })
-    ),
+      }),
+      // The other datacenter then answers in a way that passes a proxy, see `rest/stream-answer.ts`.
+      ...(mayBeForwarded(request) ? [['via', '1.1 quorate']] : [])
+    ]),
     signal: gone.signal
   }
   // The other datacenter does not know the access token of the client, so it cannot notice that the token is revoked.

@@ -31,7 +31,7 @@ export class AuditLog {
   /** If the file cannot be written, this is logged, and the request still succeeds. @param error - the code of the error, if there was one */
   write(request: IncomingMessage, status: number, error: string | undefined): void {
     const sender = senderOf(request)
-    if (sender === undefined && status === 401) return
+    if (sender === undefined && (status === 401 || status === 429)) return
     const line = `${JSON.stringify({
       time: new Date().toISOString(),
       user: sender?.name ?? '',

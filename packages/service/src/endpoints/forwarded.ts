@@ -100,5 +100,5 @@ export const clientOf = (request: IncomingMessage): Client =>
 
 /** Whether a request shows signs of a proxy, trusted or not. Anybody can fake them, so use this only to be more careful. */
 export const mayBeForwarded = (request: IncomingMessage): boolean =>
-  clientOf(request).isForwarded === true ||
+  (request as Located)[CLIENT]?.isForwarded === true ||
   ['x-forwarded-for', 'x-real-ip', 'forwarded', 'via'].some((name) => name in request.headers)

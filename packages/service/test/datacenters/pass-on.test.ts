@@ -44,6 +44,18 @@ describe('a request with dc=', () => {
     }
   })
 
+  it('tells the other datacenter that it came through a proxy, but not from whom', async () => {
+    const sent: unknown[] = []
+    const datacenters = {
+      async request(_name: string, { headers }: { headers: unknown }) {
+        sent.push(headers)
+      }
+    } as unknown as Datacenters
+    for (const headers of [{}, { 'x-forwarded-for': '203.0.113.1', te: 'trailers' }])
+      await askDatacenter(datacenters, 'dc2', { headers } as IncomingMessage, new EventEmitter() as ServerResponse)
+    assert.deepEqual(sent, [{}, { te: 'trailers', via: '1.1 quorate' }])
+  })
+
   it('ends when the access token of the client is revoked', async () => {
     const source = new PassThrough()
     const body = new PassThrough()

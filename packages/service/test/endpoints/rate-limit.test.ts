@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { it } from 'node:test'
 import { rememberSender } from '../../src/endpoints/authenticate.ts'
 import { RateLimit } from '../../src/endpoints/rate-limit.ts'
+import { temporaryFolder } from '../config/temporary-folder.ts'
 import { ApiServer } from './rest/api-server.ts'
 
 /** How many of 100 requests pass. */
@@ -48,6 +51,14 @@ it('answers 429 to wrong passwords, and then to the right one from that address'
   const [wrong, right] = [await ask('ada:c', 3), await ask('ada:right', 4)]
   assert.deepEqual([right.status, right.headers['retry-after'], right.body], [429, '1', wrong.body])
   await assert.rejects(server.client().id(), { code: 'rate-limited', status: 429, retryAfterMs: 1000 })
+})
+
+it('keeps refused requests of strangers out of the audit log', async (context) => {
+  context.mock.method(performance, 'now', () => 0)
+  const auditLogFile = join(await temporaryFolder(context), 'audit.log')
+  await using server = await ApiServer.start({}, { rateLimit: 1, anonymousRole: 'none', auditLogFile })
+  for (const status of [401, 429, 429]) assert.equal((await server.ask('POST', '/ipfs/gc')).status, status)
+  assert.equal(existsSync(auditLogFile), false)
 })
 
 it('does not limit the servers of other datacenters', async (context) => {

@@ -25,7 +25,7 @@ export const mustHoldBack = (request: IncomingMessage): boolean =>
   (Number(request.headers['content-length']) > 0 || 'transfer-encoding' in request.headers)
 
 /** Yields the lines when the last one is known, so that an error also gets its own status. @throws {ApiError} if they are too many */
-export async function* heldBack(lines: AsyncIterable<string>): AsyncGenerator<string> {
+async function* heldBack(lines: AsyncIterable<string>): AsyncGenerator<string> {
   const held: string[] = []
   let characters = 0
   for await (const line of lines) {
