@@ -109,6 +109,8 @@ export interface QuorateClientInit {
   readonly timeoutMs: number
   /** How long a request may wait and try again after status 429. @default 0 */
   readonly rateLimitWaitMs?: number | undefined
+  /** How long a request may try again while the peer is starting. @default 0 */
+  readonly startWaitMs?: number | undefined
   /** Called for each request and response. Used by `--debug` of the command line. */
   readonly log: ((line: string) => void) | undefined
 }
@@ -537,7 +539,7 @@ export class QuorateClient {
     options: AbortOptions,
     payload?: Payload
   ): Promise<Exchange> {
-    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, log, datacenter } = this.#init
+    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, log, datacenter } = this.#init
     const path = withDatacenter(routeTarget(route, params, query), datacenter)
     const headers: Record<string, string> = { ...this.#init.headers }
     if (payload !== undefined) headers['Content-Type'] = payload.contentType
@@ -546,6 +548,8 @@ export class QuorateClient {
     let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
     const isRepeatable = payload === undefined || payload.again !== undefined
     let waitedMs = 0
+    // The answer of a health check is its result.
+    const startEndMs = performance.now() + (route.path === routes.healthReady.path ? 0 : startWaitMs)
     try {
       for (let attempt = 1; ; ) {
         const endpoint = endpoints[this.#current % endpoints.length] as Endpoint
@@ -559,8 +563,9 @@ export class QuorateClient {
           return { response, close: deadline.close }
         } catch (error) {
           log?.(`${route.method} ${endpoint.origin}${target}: ${String(error)}`)
-          const waitMs = rateLimitPauseMs(error)
-          if (waitMs !== undefined && isRepeatable && waitedMs + waitMs <= rateLimitWaitMs) {
+          const awaitsStart = isStarting(error) && performance.now() + START_PAUSE_MS < startEndMs
+          const waitMs = awaitsStart ? START_PAUSE_MS : rateLimitPauseMs(error)
+          if (waitMs !== undefined && isRepeatable && (awaitsStart || waitedMs + waitMs <= rateLimitWaitMs)) {
             waitedMs += waitMs
             await pause(waitMs, deadline.signal)
             deadline.signal.throwIfAborted()
@@ -580,6 +585,14 @@ export class QuorateClient {
     }
   }
 }
+
+const START_PAUSE_MS = 1_000
+
+/** Whether the peer has changed nothing, and expects to answer soon. A peer that waits for other nodes asks for a longer pause. */
+const isStarting = (error: unknown): boolean =>
+  error instanceof ApiError &&
+  error.message.startsWith(errorCodes['not-ready'].message) &&
+  (error.retryAfterMs ?? Number.POSITIVE_INFINITY) <= START_PAUSE_MS
 
 /** How long to wait after an answer with status 429. Undefined for other errors. */
 function rateLimitPauseMs(error: unknown): number | undefined {

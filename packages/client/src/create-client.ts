@@ -22,6 +22,8 @@ export interface ClientOptions {
   readonly timeoutMs?: number
   /** How long a request may wait and try again after status 429. Uploads and `pinMany` cannot be repeated. @default 0, it fails at once */
   readonly rateLimitWaitMs?: number
+  /** How long a request may try again while the peer is starting. Uploads and `pinMany` cannot be repeated. @default 0, it fails with `not-ready` */
+  readonly startWaitMs?: number
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
   readonly https?: boolean
   /** Verify the certificate. Node only. @default true */
@@ -65,6 +67,7 @@ export function createClient(options: ClientOptions): QuorateClient {
     datacenter: options.datacenter,
     timeoutMs,
     rateLimitWaitMs: options.rateLimitWaitMs,
+    startWaitMs: options.startWaitMs,
     log: options.log
   })
 }

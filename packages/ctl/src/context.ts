@@ -44,6 +44,8 @@ export function createContext(args: Arguments, io: Io, datacenter = args.text('d
 
 /** After this time, the command reports the answer 429. */
 const RATE_LIMIT_WAIT_MS = 30_000
+/** After this time, the command reports why a peer that is starting does not answer. */
+const START_WAIT_MS = 10_000
 
 const isOnThisMachine = (host: string): boolean =>
   /^(?:\/unix\/|\/ip4\/127\.|\/ip6\/::1\/|\/dns[46]?\/localhost\/|https?:\/\/(?:127\.|localhost[:/]|\[::1\]))/.test(
@@ -76,6 +78,7 @@ function connect(args: Arguments, io: Io, datacenter: string): QuorateClient {
       connectLibp2p: async (address) => await (await import('./connect-libp2p.ts')).connectLibp2p(address),
       timeoutMs: seconds * 1000,
       rateLimitWaitMs: RATE_LIMIT_WAIT_MS,
+      startWaitMs: START_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })
   } catch (error) {

@@ -278,7 +278,8 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
   'not-ready': {
     status: 503,
     retryable: true,
-    meaning: 'The peer has just started and does not have the state of the cluster yet.',
+    meaning:
+      'The peer is starting, or waits for its cluster. Nothing was changed. The message has the reason, and `Retry-After` the time to wait.',
     message: 'this peer is not ready yet',
     pattern: /^this peer is not ready yet/
   },

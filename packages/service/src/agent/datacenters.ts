@@ -30,6 +30,7 @@ export async function joinDatacenters(
   wideArea: WideArea | undefined,
   network: Network,
   pool: Pool,
+  isMember: boolean,
   parts: AsyncDisposableStack
 ): Promise<{ readonly datacenters: Datacenters; readonly failed?: AbortSignal }> {
   if (wideArea === undefined) {
@@ -37,7 +38,7 @@ export async function joinDatacenters(
     parts.defer(() => datacenters.stop())
     return { datacenters }
   }
-  const following = wideArea.follow(pool)
+  const following = wideArea.follow(pool, isMember)
   parts.defer(() => following.stop())
   parts.defer(await answerNeighbours(network, wideArea))
   return { datacenters: wideArea, failed: following.failed }

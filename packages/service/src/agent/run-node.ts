@@ -83,7 +83,7 @@ export async function runNode(
   })
   parts.defer(() => pool.close())
   const isMember = await wasMember(config)
-  const { datacenters, failed: wideAreaFailed } = await joinDatacenters(wideArea, network, pool, parts)
+  const { datacenters, failed: wideAreaFailed } = await joinDatacenters(wideArea, network, pool, isMember, parts)
   let joining: Joining | undefined
   let inUse = config
   const reload = async ({ signal = base.stop }: AbortOptions): Promise<ReloadOutcome> => {

@@ -91,12 +91,14 @@ export async function startClient(init: ClientInit): Promise<Client> {
   answerMembership(init, members)
 
   const monitor = createMetricStore({ members: () => members.ids() })
+  let wasRemoved = false
   const node = createNode({
     config,
     network,
     clusterId: init.clusterId,
     members,
     servers: managed,
+    isRemoved: () => wasRemoved,
     pins,
     ownPins: holdsPins ? pins.own() : noPins,
     holdsPins,
@@ -175,7 +177,8 @@ export async function startClient(init: ClientInit): Promise<Client> {
       tokens = new Map(list.map((token) => [token.id, token]))
     },
     onRefused: async (server, signal) => {
-      if (await isRemoved(init, server, signal)) init.onRemoved()
+      wasRemoved ||= await isRemoved(init, server, signal)
+      if (wasRemoved) init.onRemoved()
     }
   })
   follower.start()

@@ -52,7 +52,7 @@ import { createTracker, type LocalPinTracker } from '../tracker/tracker.ts'
 import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
 import { serveMetrics } from './metrics.ts'
-import { type Server, type ServerInit, startServer } from './server.ts'
+import { type PeerEnd, type Server, type ServerInit, startServer } from './server.ts'
 
 /** Before the members are known. */
 const NOBODY: readonly PeerIdString[] = []
@@ -91,7 +91,12 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
     { monitor, members: () => members?.holders() ?? NOBODY, connected: () => network.connected(), isAlive },
     config.allocator.balanced.allocateBy
   )
-  const server = parts.use(await startServer({ ...init, allocate: (request) => candidates.allocate(request) }))
+  let isRemoved = false
+  const onEnd = (end: PeerEnd): void => {
+    isRemoved ||= end.type === 'removed'
+    init.onEnd(end)
+  }
+  const server = parts.use(await startServer({ ...init, onEnd, allocate: (request) => candidates.allocate(request) }))
   members = server.members
 
   const repair = createRepair(init, server, candidates, isAlive)
@@ -118,6 +123,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
     ...init,
     ...server,
     clusterId: init.group.clusterId,
+    isRemoved: () => isRemoved,
     informers: [
       farNodes.informer(),
       mirrors.informer(),
@@ -239,6 +245,8 @@ export interface NodeInit {
   readonly clusterId: string
   readonly members: Members
   readonly servers: Servers
+  /** See `ClusterPeerInit`. */
+  readonly isRemoved?: () => boolean
   readonly pins: Pins
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
@@ -378,6 +386,7 @@ export function createNode(init: NodeInit): Node {
       id,
       peername,
       version,
+      isRemoved: init.isRemoved,
       followerMode: config.cluster.followerMode,
       repinGraceMs: repinGraceMs(config),
       onCollected: () => exchange.refresh(config.informer.disk?.metricType ?? '')

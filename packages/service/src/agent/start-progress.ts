@@ -13,6 +13,8 @@ import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, IpfsConnector, Pi
 const HOLD_MS = 5_000
 /** When a step has taken this long, it waits for something, and requests are refused at once. */
 const SLOW_STEP_MS = 10_000
+/** `Retry-After` of a peer that waits for something. During a short step it is one second, and `quorate-ctl` tries again only then. */
+const SLOW_RETRY_MS = 5_000
 const LOOK_INTERVAL_MS = 20
 
 /** A node whose network is open. */
@@ -92,7 +94,7 @@ export class StartProgress implements StartGate {
 
   /** @throws {ApiError} `not-ready` if no role runs */
   requireRole(): Role {
-    if (this.#role === undefined) throw new ApiError('not-ready', this.#notStarted())
+    if (this.#role === undefined) throw this.#refusal(this.#notStarted())
     return this.#role
   }
 
@@ -129,16 +131,22 @@ export class StartProgress implements StartGate {
 
   async #hold(awaited: Need, need: Need, { socket }: IncomingMessage): Promise<void> {
     const endMs = performance.now() + HOLD_MS
-    const mayEndSoon = (): boolean =>
-      !this.#waits() && performance.now() < Math.min(endMs, this.#stepSinceMs + SLOW_STEP_MS)
-    while (this.reason(awaited) !== undefined && mayEndSoon()) {
+    while (this.reason(awaited) !== undefined && this.#mayEndSoon() && performance.now() < endMs) {
       await delay(LOOK_INTERVAL_MS)
       this.#closing.throwIfAborted()
       // A handler that begins after the client has gone would never learn of it.
       if (socket.destroyed) throw new ApiError('not-ready', 'the client went away')
     }
     const reason = this.reason(need)
-    if (reason !== undefined) throw new ApiError('not-ready', reason)
+    if (reason !== undefined) throw this.#refusal(reason)
+  }
+
+  #refusal(reason: string): ApiError {
+    return new ApiError('not-ready', reason, this.#mayEndSoon() ? {} : { retryAfterMs: SLOW_RETRY_MS })
+  }
+
+  #mayEndSoon(): boolean {
+    return !this.#waits() && performance.now() < this.#stepSinceMs + SLOW_STEP_MS
   }
 
   /** Whether the node waits for other nodes, without a time limit. */

@@ -1,6 +1,6 @@
 /**
  * The wide-area pool on a server: the servers of all datacenters, which find each other by gossip on a network of their own. Each has the name
- * `NODE.DATACENTER`. Requests for another datacenter go to one of its servers, as HTTP. Opened by `agent/run.ts`.
+ * `NODE.DATACENTER`. Requests for another datacenter go to one of its servers, as HTTP. Opened by `agent/run-node.ts`.
  *
  * One successful join is enough: the pools of both sides merge, and each server lets the other servers of its datacenter join (`keepMeeting`).
  */
@@ -156,7 +156,7 @@ export class WideArea implements Datacenters {
   }
 
   /** Joins what the configuration names, and lets the other servers of this datacenter join too. @returns stops it */
-  follow(pool: Pool): { readonly failed: AbortSignal; stop(): Promise<void> } {
+  follow(pool: Pool, isMember = false): { readonly failed: AbortSignal; stop(): Promise<void> } {
     const log = this.#init.logger('datacenters')
     const joinPool = {
       join: (addresses: readonly string[], options?: AbortOptions) => this.join(addresses, options),
@@ -164,7 +164,7 @@ export class WideArea implements Datacenters {
       isAlive: (peer: PeerIdString) => this.#member(peer)?.status === 'alive',
       clusterId: () => pool.clusterId()
     }
-    const joining = keepJoined(joinPool, this.#init.config.cluster.wan, log)
+    const joining = keepJoined(joinPool, this.#init.config.cluster.wan, log, isMember)
     const addressesOf = (peer: PeerIdString): string[] => {
       const member = pool.gossip.members().find(({ peerId, status }) => peerId === peer && status === 'alive')
       return (member?.tags.wan ?? '').split(',').filter((address) => address !== '')

@@ -107,6 +107,8 @@ export interface ClusterPeerInit extends ClusterStatusInit {
   readonly followerMode: boolean
   /** Called when garbage was collected on this peer, so that it reports its free space before new pins are allocated. */
   readonly onCollected: () => void
+  /** Whether a leader has confirmed that this peer is not a member any more. @default never */
+  readonly isRemoved?: (() => boolean) | undefined
 }
 
 export class QuorateClusterPeer implements ClusterPeer {
@@ -168,6 +170,8 @@ export class QuorateClusterPeer implements ClusterPeer {
     try {
       await servers.remove(peer, options)
     } catch (error) {
+      // A peer may learn of its own removal before this call has its answer, and it ends all requests then.
+      if (peer === this.id && this.#init.isRemoved?.() === true) return
       // It stays, so it may get new pins again.
       if ((error as { code?: unknown }).code === 'peer-needed') await this.peerUndrain(peer, options)
       throw error

@@ -42,7 +42,11 @@ describe('a request during the start', () => {
 
   it('is refused with what the node waits for, unless it is about the node', async () => {
     const { progress, request } = setUp('waiting for 2 more servers')
-    await assert.rejects(progress.admit('pinset', request)!, { code: 'not-ready', message: /2 more servers$/ })
+    await assert.rejects(progress.admit('pinset', request)!, {
+      code: 'not-ready',
+      message: /2 more servers$/,
+      retryAfterMs: 5_000
+    })
     for (const need of ['network', 'identity', 'catalog'] as const) await progress.admit(need, request)
   })
 

@@ -1,6 +1,6 @@
 /**
  * Serves the web page at `/ui/`, on the listener of the REST API, so that the page has the same origin and the same access rules as the API.
- * Registered by `rest-api.ts` and `waiting-api.ts`.
+ * Registered by `rest-api.ts`.
  */
 
 import type { IncomingMessage } from 'node:http'
