@@ -78,7 +78,10 @@ export async function runClient(context: Context, agent: LocalAgent, version: st
     await using _listeners = endpoints
     agent.setServer({
       leave: async (call) => {
-        await client.remove(network.id, call)
+        // The client may learn of its removal before the server answers. It then stops, which aborts this call.
+        await client.remove(network.id, call).catch((error: unknown) => {
+          if (!removed) throw error
+        })
         finish()
       },
       remove: (peer, call) => client.remove(peer, call)

@@ -108,7 +108,7 @@ async function runPeer(context: Context, agent: LocalAgent, start: ServerStart):
       logger,
       onEnd: finish
     })
-    await serve(peer, context, agent, start.group, finish, signal)
+    await serve(peer, context, agent, start.group, { finish, end: () => end }, signal)
     if (stop.aborted && end === undefined && (options.leave || config.cluster.leaveOnShutdown))
       await leave(peer, network.id, log, finish)
   } catch (error) {
@@ -137,14 +137,17 @@ async function serve(
   { config, network, pool, endpoints, logger }: Context,
   agent: LocalAgent,
   group: Group,
-  finish: (how: PeerEnd) => void,
+  { finish, end }: { finish: (how: PeerEnd) => void; end: () => PeerEnd | undefined },
   signal: AbortSignal
 ): Promise<void> {
   const log = logger('cluster')
   await using parts = new AsyncDisposableStack()
   agent.setServer({
     leave: async (call) => {
-      await peer.remove(network.id, call)
+      // The peer may learn of its removal before the leader answers. It then stops, which aborts this call.
+      await peer.remove(network.id, call).catch((error: unknown) => {
+        if (end()?.type !== 'removed') throw error
+      })
       finish({ type: 'removed' })
     },
     remove: (id, call) => peer.remove(id, call)
