@@ -1,6 +1,5 @@
 /**
- * Groups of servers that find each other, in the steps of Consul's guides: one server starts the cluster and the others join it, or all wait until there
- * are enough of them.
+ * Groups of servers that find each other: the order of their starts, mistakes, and how nodes leave. `guides/` has the steps of the guides themselves.
  */
 
 import assert from 'node:assert/strict'
@@ -12,8 +11,6 @@ import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
 
-const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
-
 /** As an operator names a node. */
 const placeOf = (daemon: Daemon): string => `127.0.0.1:${daemon.swarmPort}`
 
@@ -22,13 +19,6 @@ async function logged(daemon: Daemon, text: string | RegExp): Promise<void> {
   await until(`${daemon.name} logs ${text}`, () => daemon.log.search(text) >= 0).catch((error: unknown) => {
     throw new Error(`${String(error)}\n${daemon.log}`)
   })
-}
-
-/** The members as a daemon lists them: their status by name. */
-async function statuses(daemon: Daemon): Promise<Record<string, string>> {
-  const { stdout } = await daemon.ctl('members')
-  const rows = stdout.trim().split('\n').slice(1)
-  return Object.fromEntries(rows.map((row) => row.split(/\s+/)).map(([name, , status]) => [name, status]))
 }
 
 async function hasStatus(daemon: Daemon, name: string, status: string): Promise<void> {
@@ -55,30 +45,17 @@ describe('a cluster that one server starts', () => {
   let daemons: readonly Daemon[] = []
   after(() => cleanUp(daemons))
 
-  it('is led by that server, and the others wait', async () => {
-    daemons = await initPeers(5)
+  it('grows by a join from either side', async () => {
+    daemons = await initPeers(4)
     const [a, b, c] = daemons as [Daemon, Daemon, Daemon, Daemon]
     a.start(['--server', '--bootstrap-single'])
     for (const daemon of [b, c]) daemon.start(['--server'])
-    await logged(a, 'cluster leadership acquired')
     for (const daemon of [b, c]) await logged(daemon, 'no known peers, aborting election')
-    assert.deepEqual(await statuses(b), { peer2: 'alive' })
-    assert.equal(await info(b, 'raft.state'), 'Follower')
-    assert.equal(await info(b, 'raft.last_log_index'), '0')
-    const { code, stdout } = await b.ctl('pin', 'ls')
-    assert.equal(code, 2)
-    assert.match(stdout, /no other server is known/)
     await a.ready()
-  })
-
-  it('grows by a join from either side', async () => {
-    const [a, b, c] = daemons as [Daemon, Daemon, Daemon, Daemon]
     const joined = { code: 0, stdout: 'Successfully joined cluster by contacting 1 nodes.\n', stderr: '' }
     assert.deepEqual(await b.ctl('join', placeOf(a)), joined)
     assert.deepEqual(await a.ctl('join', placeOf(c)), joined)
     for (const daemon of [b, c]) await daemon.ready()
-    await logged(a, 'added peer peer2, starting replication')
-    await logged(a, 'added peer peer3, starting replication')
     for (const daemon of [a, b, c]) {
       await hasInfo(daemon, 'raft.num_peers', '2')
       for (const name of ['peer1', 'peer2', 'peer3']) await hasStatus(daemon, name, 'alive')
@@ -86,7 +63,7 @@ describe('a cluster that one server starts', () => {
   })
 
   it('takes in a client, which tells the result of its join also when one of the addresses is silent', async () => {
-    const [a, , , , client] = daemons as [Daemon, Daemon, Daemon, Daemon, Daemon]
+    const [a, , , client] = daemons as [Daemon, Daemon, Daemon, Daemon]
     const silent = createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1')
     await once(silent, 'listening')
     const { port } = silent.address() as AddressInfo
@@ -125,19 +102,6 @@ describe('a cluster that one server starts', () => {
     await writeFile(file, JSON.stringify(config))
   })
 
-  it('goes on while the first server is away, which comes back by itself', async () => {
-    const [a, b, c] = daemons as [Daemon, Daemon, Daemon, Daemon]
-    assert.equal(await a.stop('SIGINT'), 0)
-    await hasStatus(b, 'peer1', 'left')
-    const pins = async (): Promise<boolean> => (await b.ctl('pin', 'add', '--no-status', cid)).code === 0
-    await until('the others have a leader', pins, 60_000, 500)
-    await a.start(['--server']).ready()
-    await hasStatus(c, 'peer1', 'alive')
-    assert.match((await a.ctl('pin', 'ls')).stdout, new RegExp(cid))
-    const lastIndex = (daemon: Daemon) => info(daemon, 'raft.last_log_index')
-    await until('the logs have the same end', async () => (await lastIndex(a)) === (await lastIndex(b)), 60_000, 500)
-  })
-
   it('lists a server that was killed as failed, and forgets its vote by force-leave', async () => {
     const [a, , c] = daemons as [Daemon, Daemon, Daemon, Daemon]
     await c.stop('SIGKILL')
@@ -154,36 +118,13 @@ describe('a cluster that one server starts', () => {
     assert.doesNotMatch((await a.ctl('members')).stdout, /peer3/)
   })
 
-  it('does not merge with another cluster, whose server can start again without its data', async () => {
-    const [a, , , d] = daemons as [Daemon, Daemon, Daemon, Daemon]
-    await d.start(['--server', '--bootstrap-single']).ready()
-    const other = 'bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e'
-    assert.equal((await d.ctl('pin', 'add', '--no-status', other)).code, 0)
-    const [ours, theirs] = [await info(a, 'cluster.cluster_id'), await info(d, 'cluster.cluster_id')]
-    const refused = await d.ctl('join', placeOf(a))
-    assert.equal(refused.code, 1)
-    for (const id of [ours, theirs]) assert.match(refused.stderr, new RegExp(`${id}`))
-    await logged(a, `is in cluster ${theirs}, and this group is cluster ${ours}`)
-    assert.match((await a.ctl('pin', 'ls')).stdout, new RegExp(cid))
-    assert.match((await d.ctl('pin', 'ls')).stdout, new RegExp(other))
-
-    await d.stop('SIGINT')
-    await rm(join(d.folder, 'raft'), { recursive: true })
-    d.start(['--server'])
-    await logged(d, 'no known peers, aborting election')
-    assert.equal((await d.ctl('join', placeOf(a))).code, 0)
-    await d.ready()
-    assert.equal(await info(d, 'cluster.cluster_id'), ours)
-    assert.match((await d.ctl('pin', 'ls')).stdout, new RegExp(cid))
-  })
-
   it('lets a server leave for good', async () => {
-    const [a, , , d] = daemons as [Daemon, Daemon, Daemon, Daemon]
-    const end = d.exited()
-    assert.deepEqual(await d.ctl('leave'), { code: 0, stdout: 'Graceful leave complete\n', stderr: '' })
+    const [a, b] = daemons as [Daemon, Daemon, Daemon, Daemon]
+    const end = b.exited()
+    assert.deepEqual(await b.ctl('leave'), { code: 0, stdout: 'Graceful leave complete\n', stderr: '' })
     assert.equal(await end, 0)
-    await hasStatus(a, 'peer4', 'left')
-    await hasInfo(a, 'raft.num_peers', '1')
+    await hasStatus(a, 'peer2', 'left')
+    await hasInfo(a, 'raft.num_peers', '0')
   })
 })
 

@@ -1,6 +1,6 @@
 /**
- * Runs every command of the README, as it is written there: `npm start`, and three machines with the programs that npm installs from the last commit. One more machine
- * uses the tarball of `npm run pack`.
+ * Runs the commands of the README, as they are written there: `npm start`, the installation from the last commit, and the start with Kubo. One more machine uses the
+ * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines.
  *
  * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports. `git clone` has run before any test.
  */
@@ -8,36 +8,20 @@
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
-import { hostname, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { assertAccepted } from '../tools/accepted-size.ts'
 import { type Finished, freePort, READY, run, until } from './support/daemon.ts'
+import { Section } from './support/manual.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const readme = readFileSync(join(root, 'README.md'), 'utf8')
-const INVITATION = /quorate-join_\S+/
 const INSTALL_TIMEOUT_MS = 300_000
 
-/** Lines of `sh` blocks, and those of `console` blocks that begin with a dollar sign; without comments. */
-const commands = [...readme.matchAll(/^```(sh|console)\n([\s\S]*?)^```/gm)].flatMap(([, kind, text = '']) =>
-  text
-    .split('\n')
-    .filter((line) => line !== '' && (kind === 'sh' || line.startsWith('$ ')))
-    .map((line) => line.replace(/^\$ /, '').replace(/ +# .*/, ''))
-)
-const left = new Set(commands)
-
-/** The command of the README that begins like this. Each is taken once. */
-function command(beginning: string): string {
-  const found = [...left].find((line) => line.startsWith(beginning))
-  assert.ok(found !== undefined, `the README has no further command that begins with "${beginning}"`)
-  left.delete(found)
-  return found
-}
+const readme = new Section('README.md')
 
 class Machine {
   readonly home: string
@@ -99,10 +83,9 @@ class Machine {
 
 describe('the commands of the README', () => {
   let folder: string
-  let machines: Machine[] = []
+  let fromGit: Machine
   let installed: string
   let withTarball: Machine
-  let cid: string
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-readme-'))
@@ -112,20 +95,18 @@ describe('the commands of the README', () => {
       await mkdir(join(folder, name))
       return new Machine(join(folder, name), await freePort(), await freePort(), path)
     }
-    machines = await Promise.all(
-      ['machine1', 'machine2', 'machine3', 'with-kubo'].map((name) => machine(name, 'prefix'))
-    )
+    fromGit = await machine('from-git', 'prefix')
     withTarball = await machine('with-tarball', 'tarball-prefix')
   })
   after(async () => {
-    await Promise.all([...machines, withTarball].map((machine) => machine.stop()))
+    await Promise.all([fromGit, withTarball].map((machine) => machine.stop()))
     await rm(folder, { recursive: true, force: true })
   })
 
   it('start three peers in a checkout', async () => {
-    command('git clone')
+    readme.take('git clone')
     const env = { ...process.env, QUORATE_DEMO_PATH: join(folder, 'demo') }
-    const child = spawn('sh', ['-c', `exec ${command('npm start')}`], { cwd: root, env, detached: true })
+    const child = spawn('sh', ['-c', `exec ${readme.take('npm start')}`], { cwd: root, env, detached: true })
     let output = ''
     child.stdout.on('data', (part) => {
       output += part
@@ -176,7 +157,7 @@ describe('the commands of the README', () => {
   it('install both programs from the git repository', async () => {
     const head = (await run(['git'], ['-C', root, 'rev-parse', 'HEAD'])).stdout.trim()
     const url = `git+${pathToFileURL(resolve(root))}#${head}`
-    await install(command('npm install -g').replace('<git URL of this repository>', `'${url}'`), 'prefix')
+    await install(readme.take('npm install -g').replace('<git URL of this repository>', `'${url}'`), 'prefix')
   })
 
   it('have a small tarball as an alternative, whose programs add and read a file', async () => {
@@ -209,52 +190,24 @@ describe('the commands of the README', () => {
     }
   })
 
-  it('start a cluster of three machines', async () => {
-    const [first, ...others] = machines.slice(0, 3) as [Machine, ...Machine[]]
-    await first.run(command('quorate-service init'))
-    await first.start(command('quorate-service daemon'))
-    const members = (await first.run('quorate-ctl members')).stdout
-    assert.ok(members.includes(`\n${hostname()} `), `the first machine does not have its host name: ${members}`)
-    const invite = command('quorate-ctl peers invite')
-    const joining = command('quorate-service join')
-    for (const machine of others) {
-      const { stdout } = await first.run(invite)
-      await machine.start(joining.replace(INVITATION, INVITATION.exec(stdout)?.[0] ?? ''))
-    }
-    const { stdout } = await first.run(command('quorate-ctl peers ls'))
-    assert.equal(stdout.match(/Sees 2 other peers/g)?.length, 3, stdout)
-  })
-
-  it('add a file on one machine, and read it on another', async () => {
-    const [first, , third] = machines as [Machine, Machine, Machine]
-    await first.run(`sh -c "${command('echo')}"`)
-    const { stdout } = await first.run(command('quorate-ctl add'))
-    cid = /added (\w+)/.exec(stdout)?.[1] ?? ''
-    assert.ok(readme.includes(stdout), `the README shows another output than ${stdout}`)
-    const status = command('quorate-ctl status')
-    assert.ok(status.includes(cid))
-    await until('all three have it', async () => {
-      return (await first.run(status)).stdout.match(/: PINNED/g)?.length === 3
-    })
-    assert.equal((await third.run(command('curl'))).stdout, 'Hello, three machines.\n')
-  })
-
   it('use a Kubo daemon', async () => {
-    const machine = machines[3]!
-    await machine.run(command('quorate-service init --ipfs'))
-    assert.match(await readFile(join(machine.home, '.quorate', 'service.json'), 'utf8'), /tcp\/5001/)
-    await machine.start('quorate-service daemon')
+    await fromGit.run(readme.take('quorate-service init --ipfs'))
+    assert.match(await readFile(join(fromGit.home, '.quorate', 'service.json'), 'utf8'), /tcp\/5001/)
+    await fromGit.start('quorate-service daemon')
   })
 
-  it('are all run here', () => {
-    assert.deepEqual([...left], [])
+  it('are all run, here or on three machines', () => {
+    const { left } = new Section('README.md', 'Three machines in five minutes')
+    assert.deepEqual(
+      readme.left,
+      left.filter((line) => !line.startsWith('npm install -g'))
+    )
   })
 
   it('install programs that tell their version and keep compiled code', async () => {
-    const [first] = machines as [Machine]
     const { version } = JSON.parse(await readFile(join(installed, 'package.json'), 'utf8')) as { version: string }
-    assert.equal((await first.run('quorate-service version')).stdout, `${version}\n`)
-    assert.match((await first.run('quorate-ctl --version')).stdout, new RegExp(version))
-    assert.ok(existsSync(join(first.home, '.cache', 'quorate')), 'the compile cache is in use')
+    assert.equal((await fromGit.run('quorate-service version')).stdout, `${version}\n`)
+    assert.match((await fromGit.run('quorate-ctl --version')).stdout, new RegExp(version))
+    assert.ok(existsSync(join(fromGit.home, '.cache', 'quorate')), 'the compile cache is in use')
   })
 })

@@ -4,7 +4,7 @@
  *
  *   node --conditions=quorate-source test/bench/datacenters/run.ts [--short] [--only=lag,commits,catch-up]
  *
- * It needs the network of `../../e2e/support/sites.ts`. `test/bench/run.ts` calls `runDatacentersBench`.
+ * It needs the network of `sites.ts`. `test/bench/run.ts` calls `runDatacentersBench`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -12,11 +12,11 @@ import { parseArgs } from 'node:util'
 import type { QuorateClient } from '@quorate/client'
 import { inlineCid } from '../../e2e/support/content.ts'
 import { until } from '../../e2e/support/daemon.ts'
-import { Sites } from '../../e2e/support/sites.ts'
-import { TwoDatacenters } from '../../e2e/support/two-datacenters.ts'
 import { bringLoopbackUp, enterSandbox, sandbox } from '../../nemesis/sandbox.ts'
 import { printMachine } from '../support/machine.ts'
 import { quantile } from '../support/statistics.ts'
+import { Sites } from './sites.ts'
+import { TwoDatacenters } from './two-datacenters.ts'
 
 const PINS_PER_SECOND = 50
 const LINK = { delayMs: 40, lossPercent: 0 }

@@ -115,7 +115,10 @@ interface AddedFile {
 async function addFile({ host }: Node, isForAllDatacenters: boolean): Promise<AddedFile> {
   const text = randomUUID()
   const cid = (await host.run(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)).trim()
-  if (isForAllDatacenters) await host.run(`quorate-ctl --dc all pin add --no-status ${cid}`)
+  // The manual says to repeat this command until it succeeds.
+  if (isForAllDatacenters) {
+    await eventually('all datacenters have the pin', () => host.run(`quorate-ctl --dc all pin add --no-status ${cid}`))
+  }
   return { cid, text, origin: host.name }
 }
 

@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createClient, type QuorateClient } from '@quorate/client'
-import { defaultPrograms, type Finished, READY, run, secret, until } from './daemon.ts'
+import { defaultPrograms, type Finished, READY, run, secret, until } from '../../e2e/support/daemon.ts'
 import { type Link, type Machine, Sites } from './sites.ts'
 
 export interface Agent {
@@ -131,13 +131,6 @@ export class TwoDatacenters {
   /** Runs `quorate-ctl` for an agent. */
   ctl(name: string, ...args: string[]): Promise<Finished> {
     return run(defaultPrograms.ctl, ['--host', `/ip4/${this.agent(name).machine.control}/tcp/9094`, ...args])
-  }
-
-  /** Asks Consul's HTTP API of an agent. */
-  async consul(name: string, path: string): Promise<unknown> {
-    const response = await fetch(`http://${this.agent(name).machine.control}:8500/v1/${path}`)
-    if (!response.ok) throw new Error(`${response.status}: ${await response.text()}`)
-    return await response.json()
   }
 
   async close(): Promise<void> {

@@ -2,7 +2,7 @@
  * Two datacenters far from each other, in a sandbox (`../../nemesis/sandbox.ts`): each machine has a network namespace, the machines of one datacenter share
  * a bridge, and one slow link connects the two bridges. VDE's `wirefilter` delays and loses its packets, because that works on every kernel.
  *
- * Each machine also has an address that only the test uses. It is never delayed, and the machines do not reach each other through it.
+ * Each machine also has an address that only the benchmark uses. It is never delayed, and the machines do not reach each other through it.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -10,8 +10,8 @@ import { once } from 'node:events'
 import { mkdtemp, readlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { run, until } from '../../e2e/support/daemon.ts'
 import { whyNot } from '../../nemesis/sandbox.ts'
-import { run, until } from './daemon.ts'
 
 const SITES = [1, 2] as const
 const CONTROL = 'control'
@@ -26,7 +26,7 @@ export interface Machine {
   readonly site: 1 | 2
   /** What the other machines use. */
   readonly host: string
-  /** What the test uses. */
+  /** What the benchmark uses. */
   readonly control: string
   /** The beginning of a command that runs on the machine. */
   readonly prefix: readonly string[]

@@ -1,0 +1,77 @@
+/** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/starting-a-cluster.md` gives them. `../layouts/lan.e2e.ts` joins by invitations. */
+
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { describe, it } from 'node:test'
+import { checkCluster, eventually } from '../support/cluster-check.ts'
+import { Bed, type Host, skipWithoutHosts } from '../support/hosts.ts'
+import { Section } from '../support/manual.ts'
+
+const PAGE = 'docs/starting-a-cluster.md'
+const DAEMON = 'quorate-service daemon'
+
+const hostAt = (bed: Bed, number: number): Promise<Host> =>
+  bed.host(`peer${number}`, { lan: `192.168.1.${9 + number}/24` })
+
+const read = async <T>(host: Host, name: string): Promise<T> =>
+  JSON.parse(await readFile(host.file('.quorate', name), 'utf8')) as T
+const idOf = async (host: Host): Promise<string> => (await read<{ id: string }>(host, 'identity.json')).id
+const secretOf = async (host: Host): Promise<string> =>
+  (await read<{ cluster: { secret: string } }>(host, 'service.json')).cluster.secret
+
+/** Stops all, starts them without an option, and checks the cluster. */
+async function restartAndCheck(hosts: readonly Host[]): Promise<void> {
+  for (const host of hosts) assert.equal(await host.daemon.stop('SIGINT'), 0)
+  await Promise.all(hosts.map((host) => host.start(DAEMON).ready()))
+  await eventually('each peer sees all others', async () => {
+    const peers = await hosts[1]!.run('quorate-ctl peers ls')
+    assert.equal(peers.split(`| Sees ${hosts.length - 1} other peers`).length - 1, hosts.length, peers)
+  })
+  await checkCluster(hosts)
+}
+
+describe('peers of `daemon`', { skip: skipWithoutHosts }, () => {
+  it('join one by one with --bootstrap, as servers and as a client', async (t) => {
+    const bed = await Bed.of(t)
+    const hosts = await Promise.all([hostAt(bed, 1), hostAt(bed, 2), hostAt(bed, 3), hostAt(bed, 4)])
+    const [first, second, third, client] = hosts
+    const manual = new Section(PAGE, 'Join one by one')
+    await first.run(manual.take('quorate-service init'))
+    await first.start(manual.take(DAEMON)).ready()
+
+    // A reader copies the first address that is printed.
+    const [address = ''] = /\/ip[46]\/\S+/.exec(await first.run('quorate-ctl id')) ?? []
+    assert.equal(address, `/ip4/192.168.1.10/tcp/9096/p2p/${await idOf(first)}`)
+    const init = manual.take('quorate-service init --custom-secret')
+    const asServer = manual.take(`${DAEMON} --bootstrap`)
+    const asClient = new Section(PAGE, 'Clients').take(DAEMON)
+    for (const host of [second, third, client]) {
+      await host.run(init, { input: `${await secretOf(first)}\n` })
+      await host.start((host === client ? asClient : asServer).replace(/\/ip4\/\S+/, address)).ready()
+    }
+    await checkCluster(hosts)
+    assert.ok((await readFile(third.file('.quorate', 'peerstore'), 'utf8')).includes(address))
+    await restartAndCheck(hosts)
+  })
+
+  it('start together from a fixed list, in which one has a name for an address', async (t) => {
+    const bed = await Bed.of(t)
+    const hosts = await Promise.all([hostAt(bed, 1), hostAt(bed, 2), hostAt(bed, 3)])
+    await bed.addName('peer2.example.org', hosts[1].address)
+    await hosts[0].run('quorate-service init')
+    const secret = await secretOf(hosts[0])
+    const init = new Section(PAGE, 'The secret').take('CLUSTER_SECRET=').replace('0123…cdef', secret)
+    await Promise.all(hosts.slice(1).map((host) => host.run(init)))
+
+    const manual = new Section(PAGE, 'Fixed list of peers')
+    const ids = await Promise.all(hosts.map(idOf))
+    const withPeers = [
+      manual.take('export').replace('0123…cdef', secret),
+      manual.take('quorate-service init').replaceAll(/12D3KooW\w…/g, () => ids.shift()!)
+    ]
+    await Promise.all(hosts.map((host) => host.run(withPeers.join('\n'))))
+    await Promise.all(hosts.map((host) => host.start(DAEMON).ready()))
+    await checkCluster(hosts)
+    await restartAndCheck(hosts)
+  })
+})
