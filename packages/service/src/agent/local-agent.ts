@@ -60,6 +60,10 @@ export class LocalAgent implements Agent {
     const members = pool.members()
     const count = (status: GroupMember['status']): number => members.filter((member) => member.status === status).length
     const { name, role, datacenter } = pool.gossip.self
+    const joinErrors = [
+      ...pool.joinErrors().map((failure) => ({ ...failure, wan: false })),
+      ...(this.datacenters.joinErrors?.() ?? []).map((failure) => ({ ...failure, wan: true }))
+    ]
     return {
       id: pool.id,
       name,
@@ -69,6 +73,7 @@ export class LocalAgent implements Agent {
       bootstrapMode: this.#mode,
       waitingFor: pool.waitingFor(),
       ...(this.#parts.openApis && { openApis: this.#parts.openApis }),
+      ...(joinErrors.length > 0 && { joinErrors }),
       members: members.length,
       failed: count('failed'),
       left: count('left')

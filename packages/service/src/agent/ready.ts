@@ -9,6 +9,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
 import { describeQuorum } from '../consensus/quorum-report.ts'
 import { StartError } from '../errors.ts'
+import { nameOfPeer } from '../peer-names.ts'
 import type { AbortOptions, Logger } from '../ports.ts'
 import type { OpResult } from '../state/ops.ts'
 
@@ -135,7 +136,7 @@ export class Readiness {
       return `there is no leader. ${describeQuorum(config, connected())}${this.obstacle()}`
     }
     return config.voters.includes(this.#init.name)
-      ? `the leader is ${peerOf(leader)}, this peer is still loading the state.`
-      : `the leader is ${peerOf(leader)}; this peer is a learner until it has caught up.`
+      ? `the leader is ${nameOfPeer(peerOf(leader))}, this peer is still loading the state.`
+      : `the leader is ${nameOfPeer(peerOf(leader))}; this peer is a learner until it has caught up.`
   }
 }

@@ -20,7 +20,7 @@ import { noteMembers } from '../ipfs/swarm-news.ts'
 import type { Pool } from '../members/pool.ts'
 import { createMetricStore } from '../monitor/metric-store.ts'
 import type { Network } from '../network/network.ts'
-import type { AbortOptions, Logger, Member, PinRecordReader, StoredToken } from '../ports.ts'
+import type { AbortOptions, Agent, Logger, Member, PinRecordReader, StoredToken } from '../ports.ts'
 import { retry } from '../retry.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { encodeTokenRecord } from '../state/access-token.ts'
@@ -42,6 +42,7 @@ export interface ClientInit {
   readonly network: Network
   /** The nodes that this one knows by gossip. */
   readonly pool: Pool
+  readonly agent?: Agent
   readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
   readonly clusterId: string
   /** The servers that the client knows from its join or its last run. */
@@ -96,6 +97,7 @@ export async function startClient(init: ClientInit): Promise<Client> {
     config,
     network,
     clusterId: init.clusterId,
+    agent: init.agent,
     members,
     servers: managed,
     isRemoved: () => wasRemoved,

@@ -28,6 +28,7 @@ import { createServicesInformer, SERVICES_METRIC } from '../monitor/informers/se
 import { createTagsInformer } from '../monitor/informers/tags.ts'
 import { createMetricStore, type MetricStore } from '../monitor/metric-store.ts'
 import type { Network } from '../network/network.ts'
+import { knowNames } from '../peer-names.ts'
 import { Copies } from '../pins/add/copies.ts'
 import { Candidates } from '../pins/allocation/candidates.ts'
 import { type PinMover, QuorateClusterPeer } from '../pins/cluster-peer.ts'
@@ -36,6 +37,7 @@ import { Repair } from '../pins/repair.ts'
 import { createWantedPins, noteCluster } from '../pins/wanted-pins.ts'
 import type {
   AbortOptions,
+  Agent,
   ClusterEvents,
   ClusterHealth,
   ClusterPeer,
@@ -49,6 +51,7 @@ import type {
 } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { createTracker, type LocalPinTracker } from '../tracker/tracker.ts'
+import { createChecks } from './checks.ts'
 import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
 import { serveMetrics } from './metrics.ts'
@@ -243,6 +246,7 @@ export interface NodeInit {
   readonly config: ServiceConfig
   readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'>
   readonly clusterId: string
+  readonly agent?: Agent | undefined
   readonly members: Members
   readonly servers: Servers
   /** See `ClusterPeerInit`. */
@@ -357,7 +361,9 @@ export function createNode(init: NodeInit): Node {
     id
   )
   const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
+  const checks = createChecks(init, tracker)
   const health = new PeerHealth({
+    checks: (options, call) => checks.run(options, call),
     id,
     members,
     report: init.report,
@@ -367,7 +373,8 @@ export function createNode(init: NodeInit): Node {
     rpc
   })
   const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
-  const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, logger: logger('cluster') }, id)
+  const obstacleTo = checks.obstacleTo.bind(checks)
+  const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, obstacleTo, logger: logger('cluster') }, id)
   const peer = new QuorateClusterPeer(
     {
       health,
@@ -401,6 +408,7 @@ export function createNode(init: NodeInit): Node {
     tracker,
     async start() {
       await using parts = new AsyncDisposableStack()
+      parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))
       if (connector.setOwner !== undefined) {
         await noteCluster(folders.ipfs, clusterId).catch((error: unknown) =>
           logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')

@@ -38,6 +38,7 @@ const NEEDS = new Map<string, Need | undefined>([
   ['/peers/raft', 'identity'],
   ['/health/alerts', 'role'],
   ['/health/bandwidth', 'role'],
+  ['/health/checks', 'role'],
   ['/health/graph', 'role']
 ])
 

@@ -1,0 +1,26 @@
+/** Creates the checks that a node makes for `doctor` and `add`. Called by `start-peer.ts`. */
+
+import { FAR_NODES_METRIC, readFarNodes } from '../datacenters/far-nodes.ts'
+import { Checks } from '../monitor/checks.ts'
+import { PortChecks } from '../monitor/port-checks.ts'
+import { PortProbe } from '../network/port-probe.ts'
+import type { LocalPinTracker } from '../tracker/tracker.ts'
+import type { NodeInit } from './start-peer.ts'
+
+export function createChecks(
+  { network: { id, rpc }, members, agent, ipfs: { swarm, connector }, monitor }: NodeInit,
+  tracker: Pick<LocalPinTracker, 'stalledPins'>
+): Checks {
+  const ports = new PortChecks({
+    id,
+    members,
+    gossiped: () => agent?.members() ?? [],
+    wideArea: () => agent?.datacenters.members() ?? [],
+    farNodes: () => monitor.latest(FAR_NODES_METRIC).flatMap(({ value }) => readFarNodes(value)),
+    swarm,
+    connector,
+    probe: new PortProbe()
+  })
+  const stalledPins = () => tracker.stalledPins()
+  return new Checks({ id, members, rpc, ports, datacenters: agent?.datacenters, stalledPins })
+}
