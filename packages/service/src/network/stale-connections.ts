@@ -68,7 +68,8 @@ export class StaleConnections {
       const fresh = await this.#libp2p.dial(peer, { force: true, signal: dialling }).catch(() => undefined)
       await this.#wait(patienceMs, signal)
       if (fresh === undefined) continue
-      for (const connection of signal.aborted ? [fresh] : old) connection.abort(new Error('the connection was replaced by one that answers'))
+      for (const connection of signal.aborted ? [fresh] : old)
+        connection.abort(new Error('the connection was replaced by one that answers'))
       return
     }
   }
