@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { checkDatacenters, eventually, members } from '../support/cluster-check.ts'
+import { addText, checkDatacenters, eventually, members } from '../support/cluster-check.ts'
 import { inlineCid } from '../support/content.ts'
 import { secret } from '../support/daemon.ts'
 import { joined, pinsOf, untilMembers } from '../support/guide-steps.ts'
@@ -99,7 +99,7 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
   })
 
   it('mirror a file with its content, and its removal', async () => {
-    const cid = (await dc1[0].run('echo Hello, other datacenter. > a.txt && quorate-ctl add -Q a.txt')).trim()
+    const cid = await addText(dc1[0], 'Hello, other datacenter.')
     await eventually('dc2 has the content', async () => {
       assert.equal((await dc2[3].run(`quorate-ctl status ${cid}`)).match(/: PINNED/g)?.length, 4)
     })

@@ -59,7 +59,8 @@ export async function checkDatacenters(datacenters: Readonly<Record<string, Node
   )
   try {
     await Promise.all(nodes.map((node) => checkDiscovery(node, nodes)))
-    const files = await Promise.all(nodes.map((node) => addFile(node, Object.keys(datacenters).length > 1)))
+    const files: AddedFile[] = []
+    for (const node of nodes) files.push(await addFile(node, Object.keys(datacenters).length > 1))
     await Promise.all(nodes.map(({ host }) => checkCopies(host, files)))
   } catch (cause) {
     const logs = nodes.map(({ host }) => `--- ${host.name}\n${host.daemon.log.slice(-4000)}`)
@@ -112,9 +113,19 @@ interface AddedFile {
   readonly origin: string
 }
 
+/** Adds a file with one line. On a busy machine, the leader may not answer in time, which is the only failure after which this tries again. @returns the CID */
+export async function addText(host: Host, text: string): Promise<string> {
+  const { code, stdout, stderr } = await until(`${host.name} reaches its leader`, async () => {
+    const finished = await host.attempt(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)
+    return !`${finished.stdout}${finished.stderr}`.includes('no quorum could be reached in time') && finished
+  })
+  assert.equal(code, 0, `add on ${host.name} failed: ${stdout}${stderr}`)
+  return stdout.trim()
+}
+
 async function addFile({ host }: Node, isForAllDatacenters: boolean): Promise<AddedFile> {
   const text = randomUUID()
-  const cid = (await host.run(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)).trim()
+  const cid = await addText(host, text)
   // The manual says to repeat this command until it succeeds.
   if (isForAllDatacenters) {
     await eventually('all datacenters have the pin', () => host.run(`quorate-ctl --dc all pin add --no-status ${cid}`))
