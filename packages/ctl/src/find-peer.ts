@@ -13,9 +13,8 @@ export async function findPeer({ client, signal }: Context, text: string): Promi
     const found = new Set<string>()
     try {
       for await (const { id, peername } of client.peers({ signal })) if (text !== '' && peername === text) found.add(id)
-      // Gossip gives a node another name if its own is taken.
-      if (found.size === 0)
-        for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
+      // Gossip also has the names of members that do not answer.
+      for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
     } catch {
       throw error
     }

@@ -14,6 +14,8 @@ const addressSettings: Readonly<Record<PortCheck['network'], string>> = {
 interface Attempt extends PortCheck {
   /** The name of the node that has dialled. */
   readonly from: string
+  /** It has dialled itself. */
+  readonly isOwn: boolean
 }
 
 /** All attempts to connect. A node's check of itself counts only if no other node has checked the same port. */
@@ -66,7 +68,7 @@ function adviceFor(failed: Attempt, from: string, attempts: readonly Attempt[], 
   const reaching = attempts.filter((other) => other.peer === peer && other.state === 'open').map((other) => other.from)
   if (reaching.length > 0)
     return `${listNames(reaching)} can. Let ${from} connect to ${port} of ${name}: check the firewalls of both, and the route`
-  const own = attempts.filter((other) => other.from === from)
+  const own = attempts.filter((other) => other.from === from && !other.isOwn)
   if (own.length > 1 && own.every(({ state }) => state !== 'open'))
     return `${from} reaches no node on this port. If they run, let ${from} open connections to ${port}`
   const runs = checks.some(({ id, state }) => id === peer && state !== 'silent')

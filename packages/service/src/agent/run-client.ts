@@ -66,6 +66,7 @@ export async function runClient(context: Context, agent: LocalAgent, version: st
       config,
       network,
       pool,
+      agent,
       endpoints,
       version,
       stats: options.stats,

@@ -84,7 +84,7 @@ export class PeerDirectory {
         rpcProtocolVersion: '',
         error: errorMessage(error),
         ipfs: { id: undefined, addresses: [], error: '' },
-        peername: this.#parts.members.list().find(({ id }) => id === peer)?.peername ?? ''
+        peername: ''
       }
     }
   }
