@@ -10,8 +10,9 @@ import { Daemon, freePort, secret, until } from './support/daemon.ts'
 
 async function add({ client }: Daemon): Promise<{ cid: string; content: Buffer }> {
   const content = randomBytes(1000)
-  const [added] = await Array.fromAsync(client.add([{ path: 'file', content }]))
-  return { cid: added!.cid, content }
+  let cid = ''
+  for await (const added of client.add([{ path: 'file', content }])) cid = added.cid
+  return { cid, content }
 }
 
 it('a private datacenter gives content to one that may read, and not to one in which it may read itself', async () => {

@@ -331,6 +331,10 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     const folder = await temporaryFolder()
     const dags = Array.from({ length: 30 }, () => randomDag(20, 5000))
     for (const dag of dags) await source.connector.putBlocks(streamOf(dag.blocks))
+    // The source serves only the nodes that it knows.
+    const pinner = await embeddedNode({ folder })
+    await source.connector.connectSwarm([`/p2p/${(await pinner.connector.id()).id}`])
+    await pinner.connector.stop()
     const { addresses } = await source.connector.id()
     const script = new URL('./pin-until-killed.ts', import.meta.url).pathname
     const args = [folder, addresses[0] ?? '', ...dags.map(({ root }) => root)]
