@@ -4,7 +4,7 @@ import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { loadConfig } from '../config/load.ts'
 import { withOwnHostNames } from '../config/own-host-names.ts'
-import { objectAt, type ServiceConfig, sections } from '../config/schema.ts'
+import type { ServiceConfig } from '../config/schema.ts'
 import { StartError } from '../errors.ts'
 
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
@@ -15,8 +15,8 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
     files: configFiles,
     flags,
     inWideArea: options.createFolder,
-    onFile: (document) => {
-      isIpfsAddressSet ||= Boolean(objectAt(document, sections.embedded.path)?.listen_multiaddress)
+    onIpfsAddress: () => {
+      isIpfsAddressSet = true
     }
   })
   if (options.createFolder && config.cluster.secret === undefined) {

@@ -65,8 +65,8 @@ export interface LoadOptions {
   readonly flags?: readonly ConfigFlag[]
   /** Whether the node listens for other datacenters even if the configuration does not mention any. @default false */
   readonly inWideArea?: boolean
-  /** Gets the content of each of the further files. */
-  readonly onFile?: (document: JsonObject) => void
+  /** Called if one of the further files sets the address on which the embedded IPFS node listens. */
+  readonly onIpfsAddress?: () => void
 }
 
 /**
@@ -92,7 +92,8 @@ export async function loadConfig(folder: string, env: Environment, options: Load
   const further: { where: string; document: JsonObject }[] = []
   for (const path of files)
     further.push({ where: path, document: parse(await readFurtherFile(path, onGuess(path)), path) })
-  for (const { document } of further) options.onFile?.(document)
+  if (further.some(({ document }) => objectAt(document, sections.embedded.path)?.listen_multiaddress))
+    options.onIpfsAddress?.()
   const read = (document: JsonObject, where: string): ServiceConfig => {
     const { documents, registrations } = takeRegistrations([{ where, document }, ...further])
     const merged = documents.map(withJoinKeysInPlace).reduce(mergeDocuments)
