@@ -11,7 +11,7 @@ import { Daemon, freePort, secret, until } from './support/daemon.ts'
 async function add({ client }: Daemon): Promise<{ cid: string; content: Buffer }> {
   const content = randomBytes(1000)
   let cid = ''
-  for await (const added of client.add([{ path: 'file', content }])) cid = added.cid
+  for await (const added of client.add([{ path: 'file', content }])) cid = added.cid ?? cid
   return { cid, content }
 }
 
