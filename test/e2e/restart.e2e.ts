@@ -185,6 +185,8 @@ describe('members that are restarted with the options of their first start', () 
     const exited = invited.exited()
     assert.deepEqual(await invited.ctl('leave'), { code: 0, stdout: 'Graceful leave complete\n', stderr: '' })
     assert.equal(await exited, 0)
+    // A member that has missed the leave would contact it, and it would join again.
+    await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
     await logged(invited.start(['--server'], env), 'no known peers')
     assert.match(invited.log, /this server has left its cluster, or was removed/)
     assert.doesNotMatch(invited.log, /lost its data/)
@@ -224,8 +226,8 @@ describe('a peer that is restarted without a majority', () => {
   })
 
   it('names the missing peers to writers and to a health check', async () => {
-    const missing = /1 of 3 voters reachable, 2 needed\. Missing: \w+.*, \w+/
-    await assert.rejects(a.client.pin(absentCid(), {}), { message: missing })
+    const missing = /1 of 3 voters reachable, 2 needed\. Missing: [bc], [bc]\./
+    await Promise.all([a, client].map((peer) => assert.rejects(peer.client.pin(absentCid(), {}), { message: missing })))
     await assert.rejects(a.client.ready(), { status: 503, message: missing })
     assert.equal((await ask(a.apiPort, '/health')).status, 204)
   })

@@ -210,7 +210,7 @@ class Libp2pGossip implements Gossip {
     clearInterval(this.#ticker)
     clearTimeout(this.#saving)
     await this.#links.stop()
-    if (this.#record.departure !== 'permanent') await this.#save()
+    await this.#save()
   }
 
   // --- the core ---------------------------------------------------------------------------------------------------------------
@@ -483,7 +483,8 @@ class Libp2pGossip implements Gossip {
   }
 
   async #save(): Promise<void> {
-    if (this.#file === undefined) return
+    // After a permanent leave, a save that was scheduled would bring back the members that this node has forgotten.
+    if (this.#file === undefined || this.#record.departure === 'permanent') return
     const peers = this.members()
       .filter(({ peerId, status }) => peerId !== this.#record.peerId && status !== 'left')
       .map(({ peerId, addresses }) => ({ peerId, addresses }))

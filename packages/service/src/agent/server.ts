@@ -19,6 +19,7 @@ import { answerStrangers } from '../members/introductions.ts'
 import { type MembershipLoss, MembershipWatch } from '../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../members/peer-record.ts'
 import { RaftMembers } from '../members/raft-members.ts'
+import { knowNames } from '../peer-names.ts'
 import { type AllocatePin, LocalPins } from '../pins/local-pins.ts'
 import type { AccessTokens, Agent, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -103,6 +104,8 @@ export async function startServer(init: ServerInit): Promise<Server> {
     },
     { id, peername: config.cluster.peername }
   )
+  // After a restart, gossip does not know the members that are down.
+  parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
   const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
   const servers = new Leadership({ raft, rpc: network.rpc, consensus, peernameOf }, id)
   const expiry = new Expiry(

@@ -91,7 +91,8 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
     await caughtUp(0, signal)
     checkApplicant(components.admission, self, peer, request)
     await components.membership.refuseDuplicateIdentity({ peer, session: process })
-    await raft.readBarrier({ signal })
+    // Without a majority, this fails with the missing peers before the client gives up.
+    await consensus.withLeader('open a session', { signal }, (_leader, signal) => raft.readBarrier({ signal }))
     if (namesOf(raft.status().config, peer).length > 0) {
       const advice = 'Remove it first: quorate-ctl peers rm'
       throw new ApiError(

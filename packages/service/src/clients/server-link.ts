@@ -155,8 +155,9 @@ export class ServerLink {
         } catch (error) {
           signal?.throwIfAborted()
           if (!isOfServer(error)) throw asThrownThere(error)
-          failure = error
           const { name } = error as Error
+          // The answer of a server, such as the missing voters, says more than the silence of another.
+          if (name === 'RpcRemoteError' || (failure as Error | undefined)?.name !== 'RpcRemoteError') failure = error
           if (name === 'RpcUnreachableError' && server === current) this.leave(server, error)
           else if (name !== ServerChangedError.name) passed++
         }
