@@ -113,14 +113,9 @@ interface AddedFile {
   readonly origin: string
 }
 
-/** Adds a file with one line. On a busy machine, the leader may not answer in time, which is the only failure after which this tries again. @returns the CID */
+/** Adds a file with one line. @returns the CID */
 export async function addText(host: Host, text: string): Promise<string> {
-  const { code, stdout, stderr } = await until(`${host.name} reaches its leader`, async () => {
-    const finished = await host.attempt(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)
-    return !`${finished.stdout}${finished.stderr}`.includes('no quorum could be reached in time') && finished
-  })
-  assert.equal(code, 0, `add on ${host.name} failed: ${stdout}${stderr}`)
-  return stdout.trim()
+  return (await host.run(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)).trim()
 }
 
 async function addFile({ host }: Node, isForAllDatacenters: boolean): Promise<AddedFile> {

@@ -395,6 +395,7 @@ export function createNode(init: NodeInit): Node {
       version,
       isRemoved: init.isRemoved,
       followerMode: config.cluster.followerMode,
+      waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
       repinGraceMs: repinGraceMs(config),
       onCollected: () => exchange.refresh(config.informer.disk?.metricType ?? '')
     }

@@ -105,6 +105,8 @@ export interface ClusterPeerInit extends ClusterStatusInit {
   readonly version: string
   /** Rejects all calls that change the cluster. */
   readonly followerMode: boolean
+  /** How long an upload waits for a leader before it begins. @default as long as a read */
+  readonly waitForLeaderMs?: number
   /** Called when garbage was collected on this peer, so that it reports its free space before new pins are allocated. */
   readonly onCollected: () => void
   /** Whether a leader has confirmed that this peer is not a member any more. @default never */
@@ -447,9 +449,9 @@ export class QuorateClusterPeer implements ClusterPeer {
     // `local`: this peer is the first choice for a copy.
     const options = asked.local ? { ...asked, userAllocations: [this.id, ...asked.userAllocations] } : asked
     if (options.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
-    const { connector, pins, copies } = this.#parts
+    const { connector, copies } = this.#parts
     const files = inTurns(entries)
-    await Promise.all([this.#askIpfs(call), options.noPin ? undefined : pins.refresh('linearizable', call)])
+    await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
       yield* this.#sharded.add(files, options, call)
       return
@@ -570,6 +572,16 @@ export class QuorateClusterPeer implements ClusterPeer {
     if (this.#init.followerMode) {
       throw new ApiError('read-only', errorCodes['read-only'].message)
     }
+  }
+
+  /** An upload is a write, so it waits for an election as other writes do. */
+  async #awaitLeader(call: AbortOptions): Promise<void> {
+    await retry(() => this.#parts.pins.refresh('linearizable', call), {
+      ...call,
+      firstPauseMs: 100,
+      timeoutMs: this.#init.waitForLeaderMs ?? 0,
+      isTemporary: (error) => (error as Error).name === 'ConsensusUnavailableError'
+    })
   }
 }
 

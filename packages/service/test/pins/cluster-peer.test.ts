@@ -628,6 +628,22 @@ describe('an upload', () => {
     }
   })
 
+  it('waits for an election that takes longer than a read may, but not for ever', async () => {
+    const putBlocks: IpfsConnector['putBlocks'] = async (blocks) => {
+      for await (const _block of blocks);
+      return { release: () => undefined }
+    }
+    const upload = (failures: number, waitForLeaderMs: number) => {
+      const readBarrier = async () => {
+        if (failures-- > 0) throw new ConsensusUnavailableError('no quorum')
+      }
+      const { peer } = setUp({ connector: { putBlocks }, consensus: { readBarrier }, init: { waitForLeaderMs } })
+      return collect(peer.add(listOf({ ...file, content: listOf(Buffer.from('hello')) }), defaultAddOptions))
+    }
+    assert.equal((await upload(2, 60_000)).length, 1)
+    await assert.rejects(upload(Number.POSITIVE_INFINITY, 150), { message: 'no quorum' })
+  })
+
   it('is released if it cannot be pinned, is aborted, or should not be pinned', async () => {
     let held = 0
     const putBlocks: IpfsConnector['putBlocks'] = async (blocks) => {
