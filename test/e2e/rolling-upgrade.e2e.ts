@@ -1,4 +1,4 @@
-/** Upgrades a cluster of the release b79663d2 under load, one peer at a time. The release is built from the git history. */
+/** Upgrades a cluster of an earlier release under load, one peer at a time. The release is built from the git history. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -13,8 +13,10 @@ import { fileURLToPath } from 'node:url'
 import { allocationsOf, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, type Programs, until } from './support/daemon.ts'
 import { makeLeader } from './support/released-folders.ts'
+import { tier } from './support/tier.ts'
 
-const RELEASE = 'b79663d2'
+/** The latest release is tested with each change, and the oldest one that can share a cluster with this one before each release. */
+const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : { commit: '2cbf294b', version: '0.2.0' }
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -22,7 +24,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 /** Builds the sources of the release with the libraries of this checkout, which needs no registry. */
 function buildRelease(folder: string): Programs {
   const archive = join(folder, 'release.tar')
-  execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE])
+  execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE.commit])
   execFileSync('tar', ['-xf', archive, '-C', folder])
   mkdirSync(join(folder, 'node_modules/@quorate'), { recursive: true })
   for (const name of readdirSync(join(root, 'node_modules'))) {
@@ -84,7 +86,7 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
   const { version } = await first.client.id()
   await until('`members` shows both versions', async () => {
     const { stdout } = await first.ctl('members')
-    return stdout.includes(' 0.1.0') && stdout.includes(` ${version}`) && version !== '0.1.0'
+    return stdout.includes(` ${RELEASE.version}`) && stdout.includes(` ${version}`) && version !== RELEASE.version
   })
   await restart(second, defaultPrograms)
   await makeLeader(first, peers)

@@ -63,7 +63,7 @@ const peerInfo: PeerInfo = {
   addresses: [address],
   clusterPeers: [peer],
   clusterPeersAddresses: [address],
-  version: '0.2.0',
+  version: '0.3.0',
   commit: '',
   rpcProtocolVersion: '/quorate/rpc/1',
   error: '',
