@@ -89,7 +89,7 @@ describe('the IPFS nodes of the members', () => {
     const { keeper, connected } = setUp(context, async () => idOf('x'))
     await keeper.start(() => undefined)
     keeper.setPeer('b', ['/b'])
-    keeper.stop()
+    await keeper.stop()
     keeper.setPeer('c', ['/c'])
     context.mock.timers.tick(60_000)
     await turn()
