@@ -124,11 +124,13 @@ async function answer(
     body: typeof request.body === 'string' ? request.body : '',
     isFromOutside: senderOf(request.raw)?.datacenter !== undefined,
     signal: AbortSignal.any([gone.signal, stopping]),
-    setHeader: (name, value) => void reply.header(name, value)
+    setHeader: (name, value) => void reply.header(name, value),
+    setStatus: (status) => void reply.code(status)
   })
   // It may have waited minutes for a change.
   if (query.has('index')) checkStillAdmitted(senderOf(request.raw))
   if (value === undefined) return reply.send()
+  if (value instanceof Uint8Array) return reply.send(value)
   const text = JSON.stringify(value, undefined, query.has('pretty') ? 4 : undefined)
   return reply.header('Content-Type', 'application/json').send(Buffer.from(text))
 }

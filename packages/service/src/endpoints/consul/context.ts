@@ -27,8 +27,10 @@ export interface ConsulCall {
   /** Aborts when the client disconnects or the node stops. */
   readonly signal: AbortSignal
   setHeader(name: string, value: string): void
+  /** For an answer whose status is not 200, and that is no error. */
+  setStatus(status: number): void
 }
 
-/** Answers with the JSON of what the function returns; undefined: with an empty body. */
+/** Answers with the JSON of what the function returns; undefined: with an empty body. Bytes are sent as they are, and the route sets their type. */
 export type ConsulRoute = (call: ConsulCall) => Promise<unknown>
 export type ConsulRoutes = Readonly<Record<`${'GET' | 'PUT'} /v1/${string}`, ConsulRoute>>
