@@ -16,6 +16,7 @@ import {
   type Shape,
   type Values
 } from './field.ts'
+import { lookupLabel } from './join-lookup.ts'
 import { isObject } from './schema.ts'
 
 /** The problems and warnings found while a document is read. */
@@ -96,9 +97,11 @@ function parseField(
   return field.finish === undefined ? result.data : field.finish(result.data, context)
 }
 
-/** A value as JSON, of at most 120 characters. */
+/** A value as JSON, of at most 120 characters. A lookup of `retry_join` is shown without its secrets, also under a wrong key. */
 export function show(value: JsonValue): string {
-  const text = JSON.stringify(value)
+  const text = JSON.stringify(value, (_, item: unknown) =>
+    typeof item === 'string' && /provider|exec|access_key|session_token/i.test(item) ? lookupLabel(item) : item
+  )
   return text.length > 120 ? `${text.slice(0, 117)}...` : text
 }
 

@@ -4,7 +4,9 @@
  */
 
 import { decodeText } from '@quorate/client/api'
-import { ConfigFolderError } from './errors.ts'
+import { ConfigError, ConfigFolderError } from './errors.ts'
+import type { JsonObject, JsonValue } from './field.ts'
+import { isLookup, lookupLabel, ONLY_LOCAL } from './join-lookup.ts'
 
 const timeoutMs = 30_000
 /** A configuration has a few kilobytes. A larger response is something else. */
@@ -41,5 +43,24 @@ export async function fetchSource(address: string, options: { readonly signal?: 
     options.signal?.throwIfAborted()
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : String(error)
     throw refuse(timeout.aborted ? `no answer within ${timeoutMs / 1000} s` : cause, error)
+  }
+}
+
+/**
+ * The server of a source must not run commands on this machine, or choose where its credentials are sent. This looks below every key that names
+ * `retry_join`, because a document can spell and place that key in several ways.
+ *
+ * @throws {ConfigError} if the fetched document has `provider=` or `exec=`
+ */
+export function refuseFetchedLookups(document: JsonObject, address: string): void {
+  const open: { key: string | undefined; value: JsonValue }[] = [{ key: undefined, value: document }]
+  for (const { key, value } of open) {
+    if (key !== undefined && typeof value === 'string' && isLookup(value)) {
+      const reason = `${ONLY_LOCAL}, and not in a configuration that was fetched`
+      throw new ConfigError(address, [{ path: key, value: JSON.stringify(lookupLabel(value)), reason }])
+    }
+    if (typeof value !== 'object' || value === null) continue
+    for (const [name, inner] of Object.entries(value))
+      open.push({ key: key ?? (/retry.?join/i.test(name) ? name : undefined), value: inner })
   }
 }

@@ -145,6 +145,11 @@ export const clusterShape = {
     'Join other nodes with the same secret without any address: those on the local network by mDNS, and all others through the DHT of the IPFS network. There this node announces its addresses, under a key that only nodes with the secret can compute.',
     { omit: true }
   ),
+  autoJoinName: text(
+    '',
+    'Keeps clusters with the same secret apart: `auto_join` joins only nodes with the same name, or only nodes without one if it is empty.',
+    { omit: true, fallbackText: 'none' }
+  ),
   autoJoinBootstrap: addresses(
     [],
     'The nodes through which `auto_join` reaches the DHT, each ending in `/p2p/<peer ID>`. `[]`: those of the public IPFS network.',
