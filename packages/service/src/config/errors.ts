@@ -19,6 +19,7 @@ export class ConfigError extends Error {
   override readonly name = 'ConfigError'
   readonly code = 'BAD_CONFIG'
   readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly string[]
 
   /**
    * @param where the file or address that was read
@@ -28,6 +29,7 @@ export class ConfigError extends Error {
     const besides = warnings.length === 0 ? [] : ['and besides:', ...warnings.map((warning) => `  ${warning}`)]
     super([`cannot use the configuration in ${where}:`, ...problems.map(line), ...besides].join('\n'))
     this.problems = problems
+    this.warnings = warnings
   }
 }
 

@@ -6,11 +6,14 @@
  */
 
 import { join, resolve } from 'node:path'
+import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './config-files.ts'
+import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul-files.ts'
 import { applyEnvironment, type Environment } from './environment.ts'
-import { ConfigError, ConfigFolderError, type ConfigProblem, errorMessage } from './errors.ts'
+import { ConfigError, ConfigFolderError, type ConfigProblem } from './errors.ts'
 import { exists } from './exists.ts'
 import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
-import { configFilesIn, mergeDocuments, withJoinKeysInPlace } from './merge.ts'
+import { fileFault } from './file-fault.ts'
+import { mergeDocuments } from './merge.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
 import { takeRegistrations } from './registrations.ts'
 import { fetchSource } from './remote-source.ts'
@@ -25,7 +28,7 @@ import {
   type ServiceConfig,
   sections
 } from './schema.ts'
-import { jsonFault, plainJson, readTextFile, repeatedKeys } from './text-file.ts'
+import { readTextFile } from './text-file.ts'
 
 export const configFileName = 'service.json'
 
@@ -39,7 +42,11 @@ const crdtAdvice =
  * @throws {ConfigFolderError} `NO_CONFIG` when there is no configuration in it
  */
 export async function requireConfig(folder: string): Promise<void> {
-  if (!(await exists(join(resolve(folder), configFileName)))) throw noConfig(folder)
+  const file = join(resolve(folder), configFileName)
+  const isThere = await exists(file).catch((cause: unknown) => {
+    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${file}: ${fileFault(cause)}`, { cause })
+  })
+  if (!isThere) throw noConfig(folder)
 }
 
 const noConfig = (folder: string, options?: ErrorOptions): ConfigFolderError =>
@@ -67,6 +74,8 @@ export interface LoadOptions {
   readonly inWideArea?: boolean
   /** Called if one of the further files sets the address on which the embedded IPFS node listens. */
   readonly onIpfsAddress?: () => void
+  /** Called with the keys of Consul in the further files. Those that stand for options have no effect on the result. */
+  readonly onConsulKeys?: (consul: ConsulFiles) => void
 }
 
 /**
@@ -78,42 +87,41 @@ export interface LoadOptions {
 export async function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
   const file = join(resolve(folder), configFileName)
   const aboutText: string[] = []
-  const onGuess = (path: string) => (): void =>
-    void aboutText.push(`${path} is not UTF-8 or UTF-16, and was read as Windows-1252. Save it as UTF-8`)
-  const parse = (written: string, where: string): JsonObject => {
-    const text = plainJson(written)
-    const document = parseJson(text, where)
-    for (const { key, line } of repeatedKeys(text))
-      aboutText.push(`${where} has the key ${key} twice in one object, and the value in line ${line} counts`)
-    return document
-  }
-  const local = parse(await readConfigFile(folder, file, onGuess(file)), file)
-  const files = await configFilesIn(options.files ?? [])
-  const further: { where: string; document: JsonObject }[] = []
-  for (const path of files)
-    further.push({ where: path, document: parse(await readFurtherFile(path, onGuess(path)), path) })
+  const own = parseJsonFile(await readConfigFile(folder, file, () => aboutText.push(notUnicode(file))), file, aboutText)
+  const local = own.document
+  const further = await readConfigFiles(options.files ?? [], aboutText)
   if (further.some(({ document }) => objectAt(document, sections.embedded.path)?.listen_multiaddress))
     options.onIpfsAddress?.()
-  const read = (document: JsonObject, where: string): ServiceConfig => {
-    const { documents, registrations } = takeRegistrations([{ where, document }, ...further])
-    const merged = documents.map(withJoinKeysInPlace).reduce(mergeDocuments)
-    const config = readDocument(merged, folder, env, [where, ...files].join(', '), options)
-    return { ...config, ...registrations, warnings: [...aboutText, ...config.warnings] }
+  const consul = readConsulKeys(further)
+  options.onConsulKeys?.(consul)
+  const read = (first: ConfigFile): ServiceConfig => {
+    const files = [withMovedKeys(first), ...consul.files]
+    const { documents, registrations } = takeRegistrations(files)
+    const where = files.map((each) => each.where).join(', ')
+    try {
+      const config = readDocument(documents.reduce(mergeDocuments), folder, env, where, options)
+      return { ...config, ...registrations, warnings: [...aboutText, ...consul.warnings, ...config.warnings] }
+    } catch (error) {
+      if (!(error instanceof ConfigError)) throw error
+      const problems = error.problems.map((problem) => withPlace(problem, consul))
+      throw new ConfigError(where, problems, [...consul.warnings, ...error.warnings])
+    }
   }
   const source = local.source
-  if (source === undefined || source === null || source === '') return read(local, file)
+  if (source === undefined || source === null || source === '') return read(own)
   if (typeof source !== 'string') {
     throw new ConfigError(file, [
       { path: 'source', value: show(source), reason: 'it must be an http or https address' }
     ])
   }
-  const fetched = parse(await fetchSource(source, options), source)
+  const remote = parseJsonFile(await fetchSource(source, options), source, aboutText)
+  const fetched = remote.document
   if (fetched.source !== undefined && fetched.source !== null && fetched.source !== '') {
     throw new ConfigError(source, [
       { path: 'source', value: show(fetched.source), reason: 'a source that was fetched must not name another' }
     ])
   }
-  const config = read(fetched, source)
+  const config = read(remote)
   const ignored = Object.keys(local).filter((key) => key !== 'source')
   if (ignored.length === 0) return { ...config, source }
   const warning = `${file} names a source, so its other keys are ignored: ${ignored.join(', ')}`
@@ -125,29 +133,15 @@ async function readConfigFile(folder: string, file: string, onGuess: () => void)
     return await readTextFile(file, onGuess)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') throw noConfig(folder, { cause: error })
-    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${file}: ${errorMessage(error)}`, { cause: error })
+    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${file}: ${fileFault(error)}`, { cause: error })
   }
 }
 
-async function readFurtherFile(path: string, onGuess: () => void): Promise<string> {
-  try {
-    return await readTextFile(path, onGuess)
-  } catch (error) {
-    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${path}: ${errorMessage(error)}`, { cause: error })
-  }
-}
-
-function parseJson(text: string, where: string): JsonObject {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${where}: ${jsonFault(text)}`)
-  }
-  if (!isObject(value)) {
-    throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${where}: it is not a JSON object`)
-  }
-  return value
+/** Adds the line of the further file that has the invalid value, and names the key as it is written there. */
+function withPlace(problem: ConfigProblem, { files, origins }: ConsulFiles): ConfigProblem {
+  const file = files.findLast(({ lines }) => lines.has(problem.path))
+  if (file !== undefined) return { ...problem, reason: `${problem.reason} (${placeOf(file, problem.path)})` }
+  return { ...problem, path: origins.get(problem.path) ?? problem.path }
 }
 
 /**

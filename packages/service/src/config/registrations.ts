@@ -5,14 +5,9 @@
 
 import { DefinitionError, readCheck, readService } from '../catalog/read-definition.ts'
 import type { CheckDefinition, Definitions, ServiceDefinition } from '../catalog/types.ts'
+import type { ConfigFile } from './config-files.ts'
 import { ConfigFolderError } from './errors.ts'
-import type { JsonObject } from './field.ts'
-
-interface ConfigFile {
-  /** Its path or address, for messages. */
-  readonly where: string
-  readonly document: JsonObject
-}
+import type { JsonObject, JsonValue } from './field.ts'
 
 /**
  * @returns the documents without these keys, and the definitions
@@ -30,23 +25,37 @@ export function takeRegistrations(files: readonly ConfigFile[]): {
     if (other !== undefined) throw new DefinitionError(`${kind} ${JSON.stringify(id)} is also defined in ${other}`)
     placeOf.set(`${kind} ${id}`, where)
   }
-  const documents = files.map(({ where, document }) => {
-    const { service, services: more, check, checks: moreChecks, ...rest } = document
+  const documents = files.map((file) => {
+    const { service, services: more, check, checks: moreChecks, ...rest } = file.document
+    const { where, lines } = file
+    let line: number | undefined
+    function* itemsOf(lists: Record<string, JsonValue | undefined>): Generator<JsonValue> {
+      for (const [key, value] of Object.entries(lists)) {
+        for (const [index, item] of [value ?? []].flat().entries()) {
+          line = lines.get(Array.isArray(value) ? `${key}.${index}` : key)
+          yield item
+        }
+      }
+    }
     try {
-      for (const json of [service ?? [], more ?? []].flat()) {
+      for (const json of itemsOf({ service, services: more })) {
         const definition = readService(json)
         claim('service', definition.service.id, where)
         for (const { id } of definition.checks) claim('check', id, where)
         services.push(definition)
       }
-      for (const json of [check ?? [], moreChecks ?? []].flat()) {
+      for (const json of itemsOf({ check, checks: moreChecks })) {
         const definition = readCheck(json)
         claim('check', definition.id, where)
         checks.push(definition)
       }
     } catch (error) {
       if (!(error instanceof DefinitionError)) throw error
-      throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot use ${where}: ${error.message}`, { cause: error })
+      throw new ConfigFolderError(
+        'CONFIG_UNREADABLE',
+        `cannot use ${where}: ${error.message}${line === undefined ? '' : ` (the definition begins in line ${line})`}`,
+        { cause: error }
+      )
     }
     return rest
   })

@@ -69,3 +69,30 @@ export function repeatedKeys(text: string): readonly { readonly key: string; rea
   }
   return repeated
 }
+
+/**
+ * The line of each key, and of each object in a list, by its path, such as `ports.http` or `services.0`. Paths have at most four parts.
+ *
+ * @param text - valid JSON
+ */
+export function jsonLines(text: string): ReadonlyMap<string, number> {
+  const lines = new Map<string, number>()
+  // The current key of each open object, and the current index of each open list.
+  const path: (string | number)[] = []
+  let line = 1
+  const note = (): void => void (path.length <= 4 && lines.set(path.join('.'), line))
+  for (const { 0: token, 1: key } of text.matchAll(/("(?:[^"\\]|\\.)*")(?=\s*:)|"(?:[^"\\]|\\.)*"|[{}[\],\n]/g)) {
+    const last = path.at(-1)
+    if (token === '\n') line++
+    else if (token === '{' || token === '[') {
+      if (typeof last === 'number') note()
+      path.push(token === '{' ? '' : 0)
+    } else if (token === '}' || token === ']') path.pop()
+    else if (token === ',' && typeof last === 'number') path[path.length - 1] = last + 1
+    else if (key !== undefined) {
+      path[path.length - 1] = JSON.parse(key) as string
+      note()
+    }
+  }
+  return lines
+}
