@@ -13,7 +13,7 @@ import * as z from 'zod'
 import { errorMessage } from './errors.ts'
 import type { Field, FieldContext, FieldOptions, JsonObject, JsonValue } from './field.ts'
 import { isHost, joinAddressFault } from './join-address.ts'
-import { isLookup, ONLY_LOCAL, splitJoinList } from './join-lookup.ts'
+import { isLookup, lookupFault, ONLY_LOCAL, splitJoinList } from './join-lookup.ts'
 import { peerIdOf } from './peer-address.ts'
 
 const isEmptyText = (value: JsonValue) => value === ''
@@ -281,13 +281,21 @@ export function addresses(
 }
 
 /** Nodes to join, as `join-address.ts` reads them. The file may contain a single one as a string. */
-export function joinAddresses(meaning: string, options: FieldOptions = {}): Field<readonly string[]> {
+export const joinAddresses = (meaning: string): Field<readonly string[]> => joinList(meaning, () => ONLY_LOCAL)
+
+/** The same, and the entries of `join-lookup.ts`. */
+export const joinAddressesOrLookups = (meaning: string): Field<readonly string[]> => ({
+  ...joinList(meaning, lookupFault),
+  allowed: 'a list of host names, IP addresses, multiaddresses, `provider=aws …` or `exec=COMMAND`'
+})
+
+function joinList(meaning: string, faultOfLookup: (text: string) => string | undefined): Field<readonly string[]> {
   const item = z.string().superRefine((value, context) => {
-    const fault = isLookup(value) ? ONLY_LOCAL : joinAddressFault(value)
+    const fault = isLookup(value) ? faultOfLookup(value) : joinAddressFault(value)
     if (fault !== undefined) context.addIssue({ code: 'custom', message: fault })
   })
   return {
-    ...texts([], meaning, { omit: true, ...options }),
+    ...texts([], meaning, { omit: true }),
     schema: z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item)).readonly(),
     fromText: splitJoinList,
     allowed: 'a list of host names, IP addresses or multiaddresses'

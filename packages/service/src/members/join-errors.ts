@@ -1,18 +1,19 @@
 /** Remembers why the addresses of `retry_join` did not answer, so that `doctor` can name a port that was blocked from the start. */
 
 import type { JoinOutcome } from '@quorate/client/api'
+import { lookupLabel } from '../config/join-lookup.ts'
 
 /** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
 const PATIENCE_MS = 3_000
 
 export class JoinErrors {
-  /** By configured address. Undefined: it has answered. */
+  /** By configured address, or by the label of a lookup. Undefined: it has answered. */
   readonly #errors: Map<string, string | undefined>
   readonly #beganMs = performance.now()
 
   /** @param configured - other addresses are ignored, because the caller of `join` gets their errors */
   constructor(configured: readonly string[]) {
-    this.#errors = new Map(configured.map((address) => [address, 'no answer so far']))
+    this.#errors = new Map(configured.map((address) => [lookupLabel(address), 'no answer so far']))
   }
 
   /** @returns the same outcome */

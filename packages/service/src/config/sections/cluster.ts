@@ -11,6 +11,7 @@ import {
   host,
   integer,
   joinAddresses,
+  joinAddressesOrLookups,
   peerIdsOrAll,
   requiredPath,
   text,
@@ -18,6 +19,7 @@ import {
 } from '../field-types.ts'
 import { tcpRule } from '../listen-options.ts'
 import { mirrorRules } from '../mirror-rules.ts'
+import { nodeMeta } from '../node-meta.ts'
 
 /** Peers reject longer names from each other. */
 export const MAX_PEERNAME_BYTES = 120
@@ -70,6 +72,7 @@ export const clusterShape = {
     ),
     finish: (name: string) => name.toLowerCase()
   },
+  nodeMeta,
   wan: group({
     listenMultiaddress: addresses(
       ['/ip4/0.0.0.0/tcp/9196'],
@@ -96,7 +99,7 @@ export const clusterShape = {
     startJoin: joinAddresses(
       'Servers of other datacenters. This server joins them when it starts, and stops if none answers.'
     ),
-    retryJoin: joinAddresses('As `start_join`, but this server keeps trying until one answers.'),
+    retryJoin: joinAddressesOrLookups('As `start_join`, but this server keeps trying until one answers.'),
     retryIntervalMs: duration('30s', 'The pause between two attempts to join the servers in `retry_join`.', {
       omit: true
     }),
@@ -122,7 +125,7 @@ export const clusterShape = {
   startJoin: joinAddresses(
     'Other nodes of the cluster: host names, IP addresses or multiaddresses. This peer joins them when it starts, and stops if none answers. See [agents.md](agents.md#join).'
   ),
-  retryJoin: joinAddresses(
+  retryJoin: joinAddressesOrLookups(
     'As `start_join`, but this peer keeps trying until a node answers. Host names are resolved again each time.'
   ),
   retryIntervalMs: duration('30s', 'The pause between two attempts to join the nodes in `retry_join`.', { omit: true }),
