@@ -153,6 +153,6 @@ describe('two agents', () => {
     await until('both are found', async () => areEqual(await portsOf(one, 'api'), both))
     await two.daemon.stop('SIGKILL')
     await until('one is left', async () => areEqual(await portsOf(one, 'api'), [one.daemon.apiPort]))
-    await assert.rejects(one.resolver.resolve4('agent-two.node.quorate'), { code: 'ENOTFOUND' })
+    assert.deepEqual(await one.resolver.resolve4('agent-two.node.quorate'), ['127.0.0.1'])
   })
 })

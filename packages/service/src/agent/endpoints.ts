@@ -38,7 +38,12 @@ export class Endpoints implements AsyncDisposable {
     const { config, logger } = init
     this.#init = init
     const file = folderLayout(config.folder).services
-    this.registry = new ServiceRegistry({ configured: config, file, logger: logger('services') })
+    this.registry = new ServiceRegistry({
+      configured: config,
+      nodeMeta: config.cluster.nodeMeta,
+      file,
+      logger: logger('services')
+    })
   }
 
   /** Multiaddrs of the REST API. */

@@ -20,6 +20,8 @@ export interface CatalogNode {
   readonly role: GroupMember['role']
   readonly status: GroupMember['status']
   readonly tags: Readonly<Record<string, string>>
+  /** What its operator has set. See `nodeMeta`. */
+  readonly meta?: Readonly<Record<string, string>> | undefined
   readonly ip4: string | undefined
   readonly ip6: string | undefined
   /** Set if `ip6` is the best address of the node. */
@@ -104,7 +106,7 @@ export class Catalog {
 export const snapshotOf = (nodes: readonly CatalogNode[], self: PeerIdString): CatalogSnapshot => ({
   self: nodes.find(({ id }) => id === self),
   nodes,
-  // Of nodes with the same name, the one that is alive.
+  // Of nodes with the same name, the one that is alive, or else the one that has failed.
   named: new Map(nodes.toSorted(leftFirst).map((node) => [node.name.toLowerCase(), node])),
   services: instancesOf(nodes)
 })
@@ -119,7 +121,9 @@ export function seenFromOutside(catalog: CatalogSnapshot): CatalogSnapshot {
     return {
       ...node,
       services: node.services.map((service) =>
-        isBuiltIn(service) && service.address === node.ip4 && family !== 6 ? { ...service, address: '' } : service
+        isBuiltIn(service) && service.address === node.ip4 && family !== 6
+          ? { ...service, address: '' }
+          : atWanAddress(service)
       ),
       ip4: family === 4 ? host : undefined,
       ip6: family === 6 ? host : undefined,
@@ -129,8 +133,17 @@ export function seenFromOutside(catalog: CatalogSnapshot): CatalogSnapshot {
   return snapshotOf(nodes, catalog.self?.id ?? '')
 }
 
-const leftFirst = (a: CatalogNode, b: CatalogNode): number =>
-  Number(a.status === 'alive') - Number(b.status === 'alive')
+function atWanAddress(service: Service): Service {
+  const { address = '', port = 0 } = service.taggedAddresses?.wan ?? {}
+  return { ...service, address: address || service.address, port: port || service.port }
+}
+
+const rank = { left: 0, failed: 1, alive: 2 } as const
+const leftFirst = (a: CatalogNode, b: CatalogNode): number => rank[a.status] - rank[b.status]
+
+/** The metadata of a node as DNS and Consul's API show it: its peer ID, its tags, and `cluster.node_meta`. */
+export const nodeMeta = ({ id, tags, meta }: CatalogNode): Readonly<Record<string, string>> =>
+  Object.assign({ peer_id: id, ...tags, ...meta }, { peer_id: id })
 
 function instancesOf(nodes: readonly CatalogNode[]): ReadonlyMap<string, readonly ServiceInstance[]> {
   const services = new Map<string, ServiceInstance[]>()
@@ -172,6 +185,7 @@ export function nodeOf(member: GroupMember, on: NodeServices = { services: [], c
     role,
     status,
     tags,
+    ...(on.meta !== undefined && { meta: on.meta }),
     ip4: hosts.find(isIPv4),
     ip6: hosts.find(isIPv6),
     ...(isIPv6(hosts[0] ?? '') && { prefersIp6: true }),

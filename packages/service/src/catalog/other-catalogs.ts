@@ -8,7 +8,7 @@ import { errorMessage } from '@quorate/wire'
 import * as z from 'zod'
 import type { Datacenters, Logger } from '../ports.ts'
 import { type CatalogSnapshot, snapshotOf } from './catalog.ts'
-import { checkStatuses } from './types.ts'
+import { checkSchema, metaSchema, serviceSchema } from './schema.ts'
 
 /** The route of Consul's API that answers with the nodes of this catalog. Consul does not have it. */
 export const SNAPSHOT_PATH = '/v1/catalog/snapshot'
@@ -20,7 +20,6 @@ const MAX_BYTES = 16 * 1024 * 1024
 /** Names in queries may be invented. */
 const MAX_CATALOGS = 128
 
-const texts = z.record(z.string(), z.string())
 const nodes = z.array(
   z.object({
     id: z.string(),
@@ -28,31 +27,14 @@ const nodes = z.array(
     datacenter: z.string(),
     role: z.enum(['server', 'client']),
     status: z.enum(['alive', 'left', 'failed']),
-    tags: texts,
+    tags: z.record(z.string(), z.string()),
+    meta: metaSchema.optional(),
     ip4: z.string().optional(),
     ip6: z.string().optional(),
     hostname: z.string().optional(),
     port: z.number(),
-    services: z.array(
-      z.object({
-        id: z.string(),
-        name: z.string(),
-        tags: z.array(z.string()),
-        meta: texts,
-        address: z.string(),
-        port: z.number()
-      })
-    ),
-    checks: z.array(
-      z.object({
-        id: z.string(),
-        name: z.string(),
-        status: z.enum(checkStatuses),
-        notes: z.string(),
-        output: z.string(),
-        serviceId: z.string()
-      })
-    )
+    services: z.array(serviceSchema),
+    checks: z.array(checkSchema)
   })
 )
 

@@ -1,30 +1,25 @@
 /**
- * Reads definitions of services and checks in the JSON of Consul: `read_timeout` as in configuration files and `ReadTimeout` as in requests are the same
- * key. Called by `config/registrations.ts` and Consul's HTTP API.
+ * Reads definitions of services and checks in the JSON of Consul, from files and from requests. Called by `config/registrations.ts` and Consul's HTTP API.
  *
- * Keys that have no effect here are refused, so that a definition never promises more than it does.
+ * Keys that have an effect in Consul and none here are refused, so that a definition never promises more than it does.
  */
 
 import { isIP } from 'node:net'
-import { parseDuration } from '@quorate/client/api'
+import { blockOf, DefinitionError, isUnset, Keys, show } from './definition-keys.ts'
 import type { CheckDefinition, CheckStatus, Probe, Service, ServiceDefinition } from './types.ts'
-import { checkStatuses } from './types.ts'
+import { checkStatuses, MAX_PUBLISHED_TEXT } from './types.ts'
+
+export { DefinitionError }
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const MIN_INTERVAL_MS = 100
-const MAX_DURATION_MS = 24 * 60 * 60 * 1000
-const MAX_TEXT = 256
-const MAX_ITEMS = 64
-
-/** A definition is invalid. The message names the key and the value. */
-export class DefinitionError extends Error {
-  static override readonly name = 'DefinitionError'
-  override readonly name = 'DefinitionError'
-}
+const MAX_CHECKS = 64
+const MAX_UINT16 = 65_535
 
 /** @throws {DefinitionError} */
 export function readService(json: unknown): ServiceDefinition {
   const keys = new Keys(json, 'service')
+  keys.refuse(['connect', 'proxy', 'kind'], 'Quorate has no service mesh')
   const name = keys.text('name')
   if (name === '') throw new DefinitionError('service: the key name is missing')
   if (!/^[\w.-]{1,63}$/.test(name)) {
@@ -37,13 +32,18 @@ export function readService(json: unknown): ServiceDefinition {
     id,
     name,
     tags: keys.texts('tags'),
-    meta: keys.textMap('meta'),
-    address: readAddress(keys.text('address')),
-    port: keys.integer('port', 0, 65_535)
+    meta: keys.textMap('meta', MAX_PUBLISHED_TEXT),
+    ...readPlace(keys, 'service'),
+    ...readWeights(keys),
+    ...readTaggedAddresses(keys),
+    ...(keys.boolean('enable_tag_override') && { enableTagOverride: true })
   }
-  const checks = [keys.take('check') ?? [], keys.take('checks') ?? []].flat()
+  const checks = [keys.take('check') ?? [], keys.take('checks') ?? []].flat().filter((check) => !isUnset(check))
+  // It lets Consul's agent write to the catalog. A node needs no permission to publish its own services.
+  keys.take('token')
   keys.end()
-  if (checks.length > MAX_ITEMS) throw new DefinitionError(`service ${show(name)} has ${checks.length} checks`)
+  if (checks.length > MAX_CHECKS)
+    throw new DefinitionError(`service ${show(name)} has ${checks.length} checks, and may have ${MAX_CHECKS}`)
   return {
     service,
     checks: checks.map((check, at) => {
@@ -53,162 +53,107 @@ export function readService(json: unknown): ServiceDefinition {
   }
 }
 
+function readPlace(keys: Keys, what: string): Pick<Service, 'address' | 'port'> {
+  const address = keys.text('address')
+  if (address !== '' && isIP(address) === 0 && !/^[a-z\d_-]{1,63}(?:\.[a-z\d_-]{1,63})*$/i.test(address))
+    throw new DefinitionError(`${what}: address is ${show(address)}: it must be an IP address or a host name`)
+  return { address, port: keys.integer('port', 0, MAX_UINT16) }
+}
+
+function readWeights(service: Keys): Pick<Service, 'weights'> {
+  const json = Object.fromEntries(service.entries('weights'))
+  if (Object.keys(json).length !== 1 && isUnset(json)) return {}
+  const keys = new Keys(json, 'service: weights')
+  const [passing, warning] = [keys.integer('passing', 1, MAX_UINT16), keys.integer('warning', 0, MAX_UINT16, 1)]
+  keys.end()
+  return passing === 1 && warning === 1 ? {} : { weights: { passing, warning } }
+}
+
+function readTaggedAddresses(service: Keys): Pick<Service, 'taggedAddresses'> {
+  const entries = service.entries('tagged_addresses').map(([tag, json]) => {
+    const what = `service: tagged address ${show(tag)}`
+    const keys = new Keys(blockOf(json), what)
+    const place = readPlace(keys, what)
+    keys.end()
+    return [tag, place] as const
+  })
+  return entries.length === 0 ? {} : { taggedAddresses: Object.fromEntries(entries) }
+}
+
 /** @param defaults - for a check that is defined together with a service */
 export function readCheck(
   json: unknown,
   defaults?: { readonly id: string; readonly name: string; readonly serviceId: string }
 ): CheckDefinition {
   const keys = new Keys(json, 'check')
+  keys.refuse(['args', 'script', 'script_args', 'docker_container_id'], 'checks run no commands. Use http, tcp or ttl')
+  keys.refuse(
+    ['grpc', 'h2ping', 'udp', 'os_service', 'alias_service', 'alias_node'],
+    'Quorate lacks this kind of check. Use http, tcp or ttl'
+  )
   const name = keys.text('name') || (defaults?.name ?? '')
   if (name === '') throw new DefinitionError('check: the key name is missing')
-  const id = keys.text('checkid') || keys.text('id') || (defaults?.id ?? name)
-  const serviceId = keys.text('serviceid') || (defaults?.serviceId ?? '')
-  const notes = keys.text('notes')
+  const id = [keys.text('check_id'), keys.text('id')].find(Boolean) ?? defaults?.id ?? name
+  const serviceId = keys.text('service_id') || (defaults?.serviceId ?? '')
+  const notes = keys.text('notes', MAX_PUBLISHED_TEXT)
   const status = keys.text('status') || 'critical'
   if (!isStatus(status))
     throw new DefinitionError(
       `check ${show(name)}: status is ${show(status)}: it must be one of ${checkStatuses.join(', ')}`
     )
-  const deregisterAfterMs = keys.duration('deregistercriticalserviceafter', 0)
+  const deregisterAfterMs = keys.duration('deregister_critical_service_after', 3650)
+  const outputMaxSize = keys.integer('output_max_size', 0, 2 ** 31)
+  const limits = { ...readThresholds(keys), ...(outputMaxSize > 0 && { outputMaxSize }) }
   const probe = readProbe(keys)
+  keys.take('token')
   keys.end()
-  return { id, name, serviceId, notes, probe, initialStatus: status, deregisterAfterMs }
+  return { id, name, serviceId, notes, probe, initialStatus: status, deregisterAfterMs, ...limits }
 }
 
 export const isStatus = (text: string): text is CheckStatus => checkStatuses.some((status) => status === text)
 
+function readThresholds(keys: Keys): Pick<CheckDefinition, 'thresholds'> {
+  const passing = keys.integer('success_before_passing', 0, MAX_UINT16)
+  const critical = keys.integer('failures_before_critical', 0, MAX_UINT16)
+  const warning = keys.integer('failures_before_warning', 0, Math.max(critical, 1)) || critical
+  return passing > 1 || critical > 1 ? { thresholds: { passing, warning, critical } } : {}
+}
+
+/** As in Consul, a check may have keys that only another kind of check uses. */
 function readProbe(keys: Keys): Probe {
-  const [http, tcp, ttl] = [keys.text('http', 2048), keys.text('tcp'), keys.duration('ttl', 0)]
-  if ([http !== '', tcp !== '', ttl > 0].filter(Boolean).length !== 1)
+  const [http, tcp, ttlMs] = [keys.text('http', 2048), keys.text('tcp'), keys.duration('ttl')]
+  if ([http !== '', tcp !== '', ttlMs > 0].filter(Boolean).length !== 1)
     throw new DefinitionError('check: it must have exactly one of http, tcp and ttl')
-  if (ttl > 0) return { type: 'ttl', ttlMs: ttl }
-  const times = {
-    intervalMs: keys.duration('interval', 0),
-    timeoutMs: keys.duration('timeout', 0) || DEFAULT_TIMEOUT_MS
+  const times = { intervalMs: keys.duration('interval'), timeoutMs: keys.duration('timeout') || DEFAULT_TIMEOUT_MS }
+  const request = readRequest(keys)
+  if (ttlMs > 0) {
+    if (times.intervalMs > 0) throw new DefinitionError('check: it cannot have both ttl and interval')
+    return { type: 'ttl', ttlMs }
   }
   if (times.intervalMs < MIN_INTERVAL_MS)
     throw new DefinitionError(`check: interval must be ${MIN_INTERVAL_MS}ms or more, such as "10s"`)
   if (tcp !== '') {
-    const [, host = '', port] = /^\[?([^\]]+)\]?:(\d{1,5})$/.exec(tcp) ?? []
-    if (host === '' || Number(port) > 65_535)
+    const [, host, port] = /^\[?([^\]]*)\]?:(\d{1,5})$/.exec(tcp) ?? []
+    if (host === undefined || Number(port) > MAX_UINT16)
       throw new DefinitionError(`check: tcp is ${show(tcp)}: it must be host:port`)
-    return { type: 'tcp', host, port: Number(port), ...times }
+    return { type: 'tcp', host: host || 'localhost', port: Number(port), ...times }
   }
   const url = URL.parse(http)
   if (url === null || !/^https?:$/.test(url.protocol))
     throw new DefinitionError(`check: http is ${show(http)}: it must be an http or https address`)
+  return { type: 'http', url: http, ...request, ...times }
+}
+
+function readRequest(keys: Keys) {
   const method = keys.text('method') || 'GET'
   if (!/^[A-Z]+$/.test(method)) throw new DefinitionError(`check: method is ${show(method)}: it must be as in "GET"`)
+  const serverName = keys.text('tls_server_name')
   return {
-    type: 'http',
-    url: http,
     method,
     headers: keys.headers('header'),
     body: keys.text('body', 4096),
-    skipVerify: keys.boolean('tlsskipverify'),
-    ...times
+    skipVerify: keys.boolean('tls_skip_verify'),
+    ...(serverName !== '' && { serverName }),
+    ...(keys.boolean('disable_redirects') && { disableRedirects: true })
   }
 }
-
-function readAddress(address: string): string {
-  if (address === '' || isIP(address) > 0 || /^[a-z\d_-]{1,63}(?:\.[a-z\d_-]{1,63})*$/i.test(address)) return address
-  throw new DefinitionError(`service: address is ${show(address)}: it must be an IP address or a host name`)
-}
-
-/** Takes the keys of an object one by one. Afterwards none may be left. */
-class Keys {
-  readonly #values = new Map<string, { readonly key: string; readonly value: unknown }>()
-  readonly #what: string
-
-  constructor(json: unknown, what: string) {
-    this.#what = what
-    if (typeof json !== 'object' || json === null || Array.isArray(json))
-      throw new DefinitionError(`${what}: it must be an object`)
-    for (const [key, value] of Object.entries(json))
-      if (!isZero(value)) this.#values.set(key.toLowerCase().replaceAll('_', ''), { key, value })
-  }
-
-  /** Undefined if the key is missing, or has the empty value that some clients send for a missing one. */
-  take(name: string): unknown {
-    const entry = this.#values.get(name)
-    this.#values.delete(name)
-    return entry?.value
-  }
-
-  text(name: string, maxLength = MAX_TEXT): string {
-    const value = this.take(name) ?? ''
-    if (typeof value === 'string' && value.length <= maxLength) return value
-    throw this.#fault(name, value, `a text of at most ${maxLength} characters`)
-  }
-
-  boolean(name: string): boolean {
-    const value = this.take(name) ?? false
-    if (typeof value === 'boolean') return value
-    throw this.#fault(name, value, 'true or false')
-  }
-
-  integer(name: string, min: number, max: number): number {
-    const value = this.take(name) ?? min
-    if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value
-    throw this.#fault(name, value, `a whole number from ${min} to ${max}`)
-  }
-
-  duration(name: string, fallback: number): number {
-    const value = this.take(name)
-    if (value === undefined) return fallback
-    try {
-      const ms = parseDuration(value as string)
-      if (ms >= 0 && ms <= MAX_DURATION_MS) return ms
-    } catch {
-      // The message below is better.
-    }
-    throw this.#fault(name, value, 'a duration of at most a day, such as "10s"')
-  }
-
-  texts(name: string): readonly string[] {
-    const value = this.take(name) ?? []
-    if (Array.isArray(value) && value.length <= MAX_ITEMS && value.every(isShortText)) return value
-    throw this.#fault(name, value, `a list of at most ${MAX_ITEMS} texts`)
-  }
-
-  textMap(name: string): Readonly<Record<string, string>> {
-    const value = this.take(name) ?? {}
-    const entries = typeof value === 'object' && !Array.isArray(value) ? Object.entries(value as object) : undefined
-    if (entries !== undefined && entries.length <= MAX_ITEMS && entries.flat().every(isShortText))
-      return Object.fromEntries(entries) as Record<string, string>
-    throw this.#fault(name, value, `at most ${MAX_ITEMS} texts by name`)
-  }
-
-  headers(name: string): Readonly<Record<string, readonly string[]>> {
-    const value = this.take(name) ?? {}
-    const entries = typeof value === 'object' && !Array.isArray(value) ? Object.entries(value as object) : undefined
-    const isValid = ([key, list]: [string, unknown]): boolean =>
-      /^[\w-]+$/.test(key) &&
-      Array.isArray(list) &&
-      list.every((item) => isShortText(item) && /^[\x20-\x7e]*$/.test(item))
-    if (entries !== undefined && entries.length <= MAX_ITEMS && entries.every(isValid))
-      return Object.fromEntries(entries) as Record<string, string[]>
-    throw this.#fault(name, value, 'lists of texts by name')
-  }
-
-  end(): void {
-    const [left] = this.#values.values()
-    if (left !== undefined) throw new DefinitionError(`${this.#what}: the key ${show(left.key)} is not supported`)
-  }
-
-  #fault(name: string, value: unknown, allowed: string): DefinitionError {
-    return new DefinitionError(`${this.#what}: ${name} is ${show(value)}: it must be ${allowed}`)
-  }
-}
-
-const isShortText = (value: unknown): value is string => typeof value === 'string' && value.length <= MAX_TEXT
-
-const isZero = (value: unknown): boolean =>
-  value === null ||
-  value === undefined ||
-  value === '' ||
-  value === 0 ||
-  value === false ||
-  (typeof value === 'object' && Object.keys(value).length === 0)
-
-const show = (value: unknown): string => (JSON.stringify(value) ?? String(value)).slice(0, 100)

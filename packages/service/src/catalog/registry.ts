@@ -9,8 +9,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '@quorate/wire'
 import { replaceFile } from '../config/atomic-file.ts'
 import type { Logger, Startable } from '../ports.ts'
+import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
 import { readRegistered } from './registered-file.ts'
-import { type ProbeResult, runProbe } from './run-probe.ts'
+import { RunningCheck } from './running-check.ts'
 import type {
   Check,
   CheckDefinition,
@@ -23,7 +24,6 @@ import type {
 
 /** Limit of all definitions, because each node knows the services of all others. */
 const MAX_DEFINED_CHARACTERS = 32 * 1024
-const MAX_OUTPUT_CHARACTERS = 200
 const OWN_INTERVAL_MS = 1_000
 
 /** A request that this node cannot carry out. */
@@ -50,18 +50,11 @@ export interface OwnService {
 export interface RegistryInit {
   /** From the configuration. */
   readonly configured: Definitions
+  /** Published together with the services. */
+  readonly nodeMeta?: Readonly<Record<string, string>>
   /** Has what clients registered. */
   readonly file: string
   readonly logger: Logger
-}
-
-interface RunningCheck {
-  readonly definition: CheckDefinition
-  status: CheckStatus
-  output: string
-  criticalSinceMs: number | undefined
-  readonly stopping: AbortController
-  timer: NodeJS.Timeout | undefined
 }
 
 export class ServiceRegistry implements Startable {
@@ -82,6 +75,8 @@ export class ServiceRegistry implements Startable {
   /** @throws {Error} if the file cannot be opened. It stays as it is then */
   async start(): Promise<void> {
     this.#registered = await readRegistered(this.#init.file, this.#init.logger)
+    const size = this.#size(this.#registered)
+    if (size > MAX_DEFINED_CHARACTERS) this.#init.logger.warn(`${tooLarge(size)}. Other nodes may not list them`)
     this.#isStarted = true
     this.#update()
   }
@@ -89,16 +84,24 @@ export class ServiceRegistry implements Startable {
   async stop(): Promise<void> {
     this.#isStarted = false
     clearInterval(this.#ownTimer)
-    for (const check of this.#running.values()) stopCheck(check)
+    for (const check of this.#running.values()) check.stop()
     this.#running.clear()
     await this.#writing
   }
 
   /** What runs on this node. The same object until something changes. */
   current(): NodeServices {
-    this.#current ??= {
-      services: [...this.#services().map(({ service }) => service), ...this.#own.map(({ service }) => service)],
-      checks: [...[...this.#running.values()].map(checkOf), ...this.#own.map(ownCheck)]
+    if (this.#current !== undefined) return this.#current
+    const { nodeMeta = {} } = this.#init
+    const services = [...this.#services(), ...this.#own].map(({ service }) => service)
+    // A service in maintenance may have been removed from the configuration.
+    const isShown = (check: Check): boolean =>
+      !isMaintenance(check) || check.serviceId === '' || services.some(({ id }) => id === check.serviceId)
+    const checks = [...this.#running.values()].map((check) => check.current()).filter(isShown)
+    this.#current = {
+      services,
+      checks: [...checks, ...this.#own.map(ownCheck)],
+      ...(Object.keys(nodeMeta).length > 0 && { meta: nodeMeta })
     }
     return this.#current
   }
@@ -106,11 +109,16 @@ export class ServiceRegistry implements Startable {
   /** What the other nodes are told. */
   published(): NodeServices {
     const hidden = new Set(this.#own.filter(({ isLocal }) => isLocal).map(({ service }) => service.id))
-    const { services, checks } = this.current()
+    const { services, checks, ...rest } = this.current()
     return {
+      ...rest,
       services: services.filter(({ id }) => !hidden.has(id)),
       checks: checks.filter(({ serviceId }) => !hidden.has(serviceId))
     }
+  }
+
+  ttlCheckCount(): number {
+    return [...this.#running.values()].filter(({ definition }) => definition.probe.type === 'ttl').length
   }
 
   /** Calls `listener` when a service or the status of a check has changed. */
@@ -172,15 +180,33 @@ export class ServiceRegistry implements Startable {
     })
   }
 
+  /** Makes a service critical, or with an empty ID the node, until `endMaintenance`. Resolves when it is on disk. @throws {RegistryError} */
+  async startMaintenance(serviceId: string, reason: string): Promise<void> {
+    const check = maintenanceCheck(serviceId, reason)
+    await this.#store((registered) => {
+      this.#expectService(serviceId)
+      // As in Consul, the first reason stays.
+      if (registered.checks.some(({ id }) => id === check.id)) return registered
+      return { ...registered, checks: [...registered.checks, check] }
+    })
+  }
+
+  /** @throws {RegistryError} */
+  async endMaintenance(serviceId: string): Promise<void> {
+    this.#expectService(serviceId)
+    await this.#store((registered) => withoutCheck(registered, maintenanceId(serviceId)))
+  }
+
+  #expectService(id: string): void {
+    if (id !== '' && !this.current().services.some((service) => service.id === id)) throw this.#notRegistered(id)
+  }
+
   /** A service reports its own status. @throws {RegistryError} if there is no such check with a `ttl` */
   report(id: string, status: CheckStatus, output: string): void {
     const check = this.#running.get(id)
     if (check === undefined) throw unknownCheck(id)
-    const { probe } = check.definition
-    if (probe.type !== 'ttl')
+    if (!check.report({ status, output }))
       throw new RegistryError('invalid', `CheckID ${JSON.stringify(id)} does not have associated TTL`)
-    this.#setResult(check, { status, output })
-    this.#expectReport(check, probe.ttlMs)
   }
 
   #notRegistered(id: string): RegistryError {
@@ -204,17 +230,21 @@ export class ServiceRegistry implements Startable {
     const stored = this.#writing.then(async () => {
       if (!this.#isStarted) throw new RegistryError('invalid', 'this node is starting or stopping')
       const next = change(this.#registered)
-      const size = JSON.stringify([next, this.#init.configured]).length
-      if (size > MAX_DEFINED_CHARACTERS) {
-        const reason = `the services of this node would take ${size} characters, and may have ${MAX_DEFINED_CHARACTERS}`
-        throw new RegistryError('invalid', reason)
-      }
+      const size = this.#size(next)
+      // The configuration may have grown past the limit, and removing a service must still work then.
+      if (size > MAX_DEFINED_CHARACTERS && size > this.#size(this.#registered))
+        throw new RegistryError('invalid', tooLarge(size))
       await replaceFile(this.#init.file, `${JSON.stringify(next)}\n`, { mode: 0o600 })
       this.#registered = next
       if (this.#isStarted) this.#update()
     })
     this.#writing = stored.catch(() => undefined)
     await stored
+  }
+
+  #size(registered: Definitions): number {
+    const { configured, nodeMeta } = this.#init
+    return JSON.stringify([registered, configured.services, configured.checks, nodeMeta]).length
   }
 
   /** Starts the checks that are new, and stops those that are gone. */
@@ -228,62 +258,26 @@ export class ServiceRegistry implements Startable {
     )
     for (const [id, check] of this.#running) {
       if (JSON.stringify(wanted.get(id)) === JSON.stringify(check.definition)) continue
-      stopCheck(check)
+      check.stop()
       this.#running.delete(id)
     }
-    for (const [id, definition] of wanted) {
-      if (this.#running.has(id)) continue
-      const status = definition.initialStatus
-      const check: RunningCheck = {
-        definition,
-        status,
-        output: '',
-        criticalSinceMs: status === 'critical' ? performance.now() : undefined,
-        stopping: new AbortController(),
-        timer: undefined
-      }
-      this.#running.set(id, check)
-      const { probe } = definition
-      if (probe.type === 'ttl') this.#expectReport(check, probe.ttlMs)
-      else void this.#repeat(check, probe)
-    }
+    for (const [id, definition] of wanted) if (!this.#running.has(id)) this.#running.set(id, this.#run(definition))
     this.#changed()
   }
 
-  async #repeat(check: RunningCheck, probe: Parameters<typeof runProbe>[0]): Promise<void> {
-    const { signal } = check.stopping
-    const result = await runProbe(probe, signal)
-    if (signal.aborted) return
-    this.#setResult(check, result)
-    check.timer = setTimeout(() => void this.#repeat(check, probe), probe.intervalMs).unref()
+  #run(definition: CheckDefinition): RunningCheck {
+    return new RunningCheck(definition, {
+      onResult: ({ id, status, output }, isNew) => {
+        this.#current = undefined
+        if (!isNew) return
+        this.#init.logger.info({ check: id, status }, `the status of a check changed: ${output}`)
+        this.#changed()
+      },
+      onCriticalTooLong: () => this.#removeCritical(definition.serviceId)
+    })
   }
 
-  #expectReport(check: RunningCheck, ttlMs: number): void {
-    clearTimeout(check.timer)
-    check.timer = setTimeout(() => {
-      this.#setResult(check, { status: 'critical', output: 'TTL expired' })
-      this.#expectReport(check, ttlMs)
-    }, ttlMs).unref()
-  }
-
-  #setResult(check: RunningCheck, { status, output }: ProbeResult): void {
-    const isNew = check.status !== status
-    check.status = status
-    check.output = output.slice(0, MAX_OUTPUT_CHARACTERS)
-    this.#current = undefined
-    if (status !== 'critical') check.criticalSinceMs = undefined
-    else check.criticalSinceMs ??= performance.now()
-    if (isNew) {
-      this.#init.logger.info({ check: check.definition.id, status }, `the status of a check changed: ${check.output}`)
-      this.#changed()
-    }
-    this.#removeIfGone(check)
-  }
-
-  #removeIfGone({ definition, criticalSinceMs }: RunningCheck): void {
-    const { serviceId, deregisterAfterMs } = definition
-    if (criticalSinceMs === undefined || deregisterAfterMs === 0) return
-    if (performance.now() - criticalSinceMs < deregisterAfterMs) return
+  #removeCritical(serviceId: string): void {
     const { logger } = this.#init
     this.deregister(serviceId).then(
       () => logger.info({ service: serviceId }, 'removed a service that was critical for too long'),
@@ -308,15 +302,8 @@ const unknownCheck = (id: string): RegistryError =>
     `Unknown check ID ${JSON.stringify(id)}. Ensure that the check ID is passed, not the check name.`
   )
 
-function stopCheck(check: RunningCheck): void {
-  clearTimeout(check.timer)
-  check.stopping.abort()
-}
-
-function checkOf({ definition, status, output }: RunningCheck): Check {
-  const { id, name, notes, serviceId } = definition
-  return { id, name, status, notes, output, serviceId }
-}
+const tooLarge = (size: number): string =>
+  `the services and the metadata of this node would take ${size} characters, and may have ${MAX_DEFINED_CHARACTERS}`
 
 function ownCheck({ service, failure }: OwnService): Check {
   return {

@@ -6,7 +6,7 @@ import { readCheck, readService } from '../../src/catalog/read-definition.ts'
 import { ServiceRegistry } from '../../src/catalog/registry.ts'
 import { createServicesInformer, createServicesReader } from '../../src/monitor/informers/services.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
-import { silent } from '../consensus/fakes.ts'
+import { silent, until } from '../consensus/fakes.ts'
 
 async function open(context: TestContext, file: string, configured: object[] = []): Promise<ServiceRegistry> {
   const services = configured.map(readService)
@@ -74,4 +74,50 @@ it('the other nodes read what a node publishes, without what only its machine ca
   )
   value = '{"services": [{"id": 7}], "checks": []}'
   assert.equal(read('a'), undefined)
+})
+
+it('maintenance lasts over a restart, and ends when its service is removed', async (context) => {
+  const file = join(await temporaryFolder(context), 'services.json')
+  const first = await open(context, file, [{ name: 'db' }])
+  await first.register(readService({ name: 'web' }))
+  for (const id of ['', 'web', 'db']) await first.startMaintenance(id, `reason ${id}`)
+  const again = await open(context, file)
+  const checks = () => again.current().checks.map(({ id, status, notes }) => [id, status, notes])
+  const node = ['_node_maintenance', 'critical', 'reason ']
+  assert.deepEqual(checks(), [node, ['_service_maintenance:web', 'critical', 'reason web']])
+  await again.deregister('web')
+  assert.deepEqual(checks(), [node])
+})
+
+it('a file without weights and thresholds, as release 0.2.0 writes it, is read', async (context) => {
+  const file = join(await temporaryFolder(context), 'services.json')
+  const service = { id: 'web', name: 'web', tags: ['v1'], meta: {}, address: '', port: 80 }
+  const check = { id: 'service:web', name: 'web', serviceId: 'web', notes: '' }
+  const checks = [{ ...check, probe: { type: 'ttl', ttlMs: 60_000 }, initialStatus: 'passing', deregisterAfterMs: 0 }]
+  await writeFile(file, JSON.stringify({ services: [{ service, checks }], checks: [] }))
+  const registry = await open(context, file)
+  registry.report('service:web', 'warning', 'slow')
+  assert.deepEqual(registry.current().services, [service])
+  assert.deepEqual(registry.current().checks, [{ ...check, status: 'warning', output: 'slow' }])
+})
+
+it('a service is removed when it was critical for its time, also between two runs of its check', async (context) => {
+  const registry = await open(context, join(await temporaryFolder(context), 'services.json'))
+  await registry.register(readService({ name: 'web', check: { ttl: '1h', deregister_critical_service_after: '20ms' } }))
+  await until(() => names(registry).length === 0)
+})
+
+it('the other nodes get long tags, weights and metadata, and no text that earlier releases refuse', async () => {
+  const { service } = readService({
+    name: 'web',
+    tags: ['a', 'x'.repeat(3000), 'b'],
+    weights: { passing: 5, warning: 0 },
+    tagged_addresses: { wan: { address: '203.0.113.7', port: 80 } },
+    enable_tag_override: true
+  })
+  const published = { services: [service], checks: [], meta: { rack: 'r7' } }
+  const [metric] = await createServicesInformer({ published: () => published }, 1000).measure()
+  assert.deepEqual(createServicesReader(() => metric!.value)('a'), published)
+  // They read `tags`, and drop all services of a node if one tag has more than 1024 characters.
+  assert.deepEqual(JSON.parse(metric!.value).services[0].tags, ['a', 'b'])
 })

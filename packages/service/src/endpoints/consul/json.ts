@@ -1,10 +1,10 @@
 /** Writes the catalog as the JSON of Consul's HTTP API. Keys that Consul has for features that Quorate lacks are left out, unless clients need them. */
 
 import { createHash } from 'node:crypto'
-import { isIPv4 } from 'node:net'
-import type { CatalogNode, ServiceInstance } from '../../catalog/catalog.ts'
+import { isIP, isIPv4 } from 'node:net'
+import { type CatalogNode, nodeMeta, type ServiceInstance } from '../../catalog/catalog.ts'
 import type { Revision, Revisions } from '../../catalog/revisions.ts'
-import type { Check, Service } from '../../catalog/types.ts'
+import { type Check, DEFAULT_WEIGHTS, type Service } from '../../catalog/types.ts'
 
 /** The version of the protocol by which members find each other. */
 const PROTOCOL = 1
@@ -26,8 +26,6 @@ export function hostAndPort(node: CatalogNode): string {
   const address = addressOf(node)
   return address === '' ? '' : `${address.includes(':') ? `[${address}]` : address}:${node.port}`
 }
-
-const nodeMeta = (node: CatalogNode) => ({ peer_id: node.id, ...node.tags })
 
 const indexes = ({ created, modified }: Revision) => ({ CreateIndex: created, ModifyIndex: modified })
 
@@ -71,7 +69,16 @@ export const memberJson = (node: CatalogNode) => ({
   DelegateCur: PROTOCOL
 })
 
-const WEIGHTS = { Passing: 1, Warning: 1 }
+const weightsJson = ({ weights = DEFAULT_WEIGHTS }: Service) => ({ Passing: weights.passing, Warning: weights.warning })
+
+/** Consul adds two for a service that has an IP address of its own. Undefined if there are none, so that the key is left out. */
+function serviceAddresses({ address, port, taggedAddresses }: Service) {
+  const family = isIP(address)
+  const own = family === 0 ? {} : { [`lan_ipv${family}`]: { address, port }, [`wan_ipv${family}`]: { address, port } }
+  const all = Object.entries({ ...own, ...taggedAddresses })
+  if (all.length === 0) return undefined
+  return Object.fromEntries(all.map(([tag, place]) => [tag, { Address: place.address, Port: place.port }]))
+}
 
 export const serviceJson = (service: Service) => ({
   ID: service.id,
@@ -80,8 +87,9 @@ export const serviceJson = (service: Service) => ({
   Meta: service.meta,
   Port: service.port,
   Address: service.address,
-  Weights: WEIGHTS,
-  EnableTagOverride: false
+  TaggedAddresses: serviceAddresses(service),
+  Weights: weightsJson(service),
+  EnableTagOverride: service.enableTagOverride === true
 })
 
 export const instanceJson = ({ node, service }: ServiceInstance, revisions: Revisions) => ({
@@ -93,12 +101,13 @@ export const instanceJson = ({ node, service }: ServiceInstance, revisions: Revi
   ServiceAddress: service.address,
   ServicePort: service.port,
   ServiceMeta: service.meta,
-  ServiceWeights: WEIGHTS,
-  ServiceEnableTagOverride: false,
+  ServiceTaggedAddresses: serviceAddresses(service),
+  ServiceWeights: weightsJson(service),
+  ServiceEnableTagOverride: service.enableTagOverride === true,
   ...indexes(revisions.of(node.id))
 })
 
-export function checkJson(node: CatalogNode, check: Check, revision: Revision | undefined) {
+export function checkJson(node: Pick<CatalogNode, 'name' | 'services'>, check: Check, revision: Revision | undefined) {
   const service = node.services.find(({ id }) => id === check.serviceId)
   return {
     Node: node.name,

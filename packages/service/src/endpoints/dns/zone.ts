@@ -5,11 +5,12 @@
  * - `[TAG.]NAME.service[.DATACENTER].DOMAIN` and `_NAME._TAG.service[.DATACENTER].DOMAIN`: the instances of a service
  * - `0a000001.addr.DOMAIN`: an address in hexadecimal, for `SRV` records of services that are not at the address of their node
  *
- * Nodes that have failed or left are not found. Called by `dns-server.ts` for each query.
+ * A node that has failed is found, because an operator wants to log in to it. Its services are not. Called by `dns-server.ts` for each query.
  */
 
 import { isIPv6 as isAnyIPv6, isIPv4 } from 'node:net'
-import type { CatalogNode, CatalogSnapshot } from '../../catalog/catalog.ts'
+import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../catalog/catalog.ts'
+import { DEFAULT_WEIGHTS } from '../../catalog/types.ts'
 import { type DnsRecord, type Query, type Response, rcodes } from './message.ts'
 
 export interface ZoneInit {
@@ -25,6 +26,8 @@ const isIPv6 = (address: string): boolean => isAnyIPv6(address) && !address.incl
 type Found = { readonly records: readonly DnsRecord[]; readonly additionals?: readonly DnsRecord[] } | undefined
 
 const NAME_SERVERS = 3
+/** A `TXT` record consists of parts of at most this size. */
+const TEXT_PART_BYTES = 255
 /** The parts of a domain under which there are names. */
 const kinds = ['node', 'service', 'addr'] as const
 
@@ -82,7 +85,8 @@ function lookUp(zone: Zone, name: string): Found {
   switch (kind) {
     case 'node': {
       const node = zone.catalog.named.get(rest.join('.'))
-      return node?.status === 'alive' && isKnown(node) ? { records: nodeRecords(node, zone.type) } : undefined
+      if (node === undefined || node.status === 'left' || !isKnown(node)) return undefined
+      return { records: nodeRecords(node, zone.type) }
     }
     case 'service':
       return serviceRecords(zone, rest, datacenter)
@@ -139,12 +143,18 @@ function nodeRecords(node: CatalogNode, type: string): readonly DnsRecord[] {
   const own = [...addressRecords(node.ip4), ...addressRecords(node.ip6)]
   const addresses = own.length > 0 ? own : addressRecords(node.hostname)
   if (type === 'A' || type === 'AAAA') return addresses
-  const texts = Object.entries({ peer_id: node.id, ...node.tags }).map(([key, value]) => ({
-    type: 'TXT' as const,
-    // A text has at most 255 bytes.
-    data: [Buffer.from(`${key}=${value}`).subarray(0, 255)]
-  }))
+  // As in Consul, a key with this prefix gives a record that has only the value.
+  const texts = Object.entries(nodeMeta(node)).map(([key, value]) =>
+    textRecord(key.toLowerCase().startsWith('rfc1035-') ? value : `${key}=${value}`)
+  )
   return [...addresses, ...texts]
+}
+
+function textRecord(text: string): DnsRecord {
+  const bytes = Buffer.from(text)
+  const length = Math.max(Math.ceil(bytes.length / TEXT_PART_BYTES), 1)
+  const part = (at: number): Buffer => bytes.subarray(at * TEXT_PART_BYTES, (at + 1) * TEXT_PART_BYTES)
+  return { type: 'TXT', data: Array.from({ length }, (_, at) => part(at)) }
 }
 
 function addressRecords(address: string | undefined): readonly DnsRecord[] {
@@ -166,13 +176,14 @@ function serviceRecords(zone: Zone, labels: readonly string[], datacenter: strin
   const addresses = new Map<unknown, DnsRecord>()
   const services: DnsRecord[] = []
   const additionals: DnsRecord[] = []
-  for (const { node, service } of shuffled(instances, zone.random)) {
-    const { address, port } = service
+  for (const { node, service, status } of shuffled(instances, zone.random)) {
+    const { address, port, weights = DEFAULT_WEIGHTS } = service
+    const weight = status === 'warning' ? weights.warning : weights.passing
     const own = address === '' ? [node.ip4, node.ip6].flatMap(addressRecords) : addressRecords(address)
     for (const record of own) addresses.set(record.data, record)
     const target = targetOf(zone, node, address)
     if (target === undefined) continue
-    services.push({ type: 'SRV', data: { priority: 1, weight: 1, port, target: target.name } })
+    services.push({ type: 'SRV', data: { priority: 1, weight, port, target: target.name } })
     additionals.push(...target.additionals)
   }
   // A name has one `CNAME` record at most, and none beside addresses.
@@ -220,7 +231,7 @@ const isDnsName = (name: string): boolean =>
 
 function reverse(zone: Zone, address: string): Found {
   const nodes = zone.catalog.nodes.filter(
-    ({ status, ip4, ip6, name }) => status === 'alive' && (ip4 === address || ip6 === address) && isDnsName(name)
+    ({ status, ip4, ip6, name }) => status !== 'left' && (ip4 === address || ip6 === address) && isDnsName(name)
   )
   if (nodes.length === 0) return undefined
   return {

@@ -5,36 +5,41 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import { checkStatuses, type NodeServices } from '../../catalog/types.ts'
+import { checkSchema, metaSchema, serviceSchema } from '../../catalog/schema.ts'
+import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../catalog/types.ts'
 import type { Informer } from '../../ports.ts'
 
 export const SERVICES_METRIC = 'services'
 /** The maximum size of a metric that nodes accept. */
 const MAX_CHARACTERS = 64 * 1024
 
-const text = z.string().max(1024)
+/** Tags that earlier releases would refuse travel in a key that they ignore, each with its position among all tags. */
+const longTagsSchema = z.array(z.tuple([z.int().min(0), z.string()])).optional()
+
 const schema = z.object({
   services: z.array(
-    z.object({
-      id: text,
-      name: text,
-      tags: z.array(text),
-      meta: z.record(z.string(), text),
-      address: text,
-      port: z.int().min(0).max(65_535)
+    serviceSchema.extend({ longTags: longTagsSchema }).transform(({ longTags = [], ...service }) => {
+      for (const [at, tag] of longTags) service.tags.splice(at, 0, tag)
+      return service
     })
   ),
-  checks: z.array(
-    z.object({ id: text, name: text, status: z.enum(checkStatuses), notes: text, output: text, serviceId: text })
-  )
+  checks: z.array(checkSchema),
+  meta: metaSchema.optional()
 })
+
+function withLongTagsApart(service: Service): object {
+  const isLong = (tag: string): boolean => tag.length > MAX_PUBLISHED_TEXT
+  const longTags = [...service.tags.entries()].filter(([, tag]) => isLong(tag))
+  return longTags.length === 0 ? service : { ...service, tags: service.tags.filter((tag) => !isLong(tag)), longTags }
+}
 
 export function createServicesInformer(source: { published(): NodeServices }, ttlMs: number): Informer {
   return {
     name: SERVICES_METRIC,
     ttlMs,
     measure: async () => {
-      const all = source.published()
+      const published = source.published()
+      const all = { ...published, services: published.services.map(withLongTagsApart) }
       const full = JSON.stringify(all)
       const withoutOutput = { ...all, checks: all.checks.map((check) => ({ ...check, output: '' })) }
       const value = full.length > MAX_CHARACTERS ? JSON.stringify(withoutOutput) : full

@@ -12,6 +12,7 @@ import { ApiError, type GroupMember } from '@quorate/client/api'
 import Consul from 'consul'
 import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
 import { Catalog } from '../../../src/catalog/catalog.ts'
+import { readService } from '../../../src/catalog/read-definition.ts'
 import { registerBuiltIn } from '../../../src/catalog/register-built-in.ts'
 import { ServiceRegistry } from '../../../src/catalog/registry.ts'
 import type { NodeServices } from '../../../src/catalog/types.ts'
@@ -360,9 +361,10 @@ describe('a service of this node', async () => {
   for (const [definition, reason] of [
     [{}, 'service: the key name is missing'],
     [{ Name: 'a b' }, 'service: name is "a b", and may have at most 63 letters'],
-    [{ Name: 'x', Connect: { Native: true } }, 'service: the key "Connect" is not supported'],
+    [{ Name: 'x', Connect: { Native: true } }, 'service: the key "Connect" is not supported, because'],
     [{ Name: 'x', Port: 70_000 }, 'service: port is 70000: it must be a whole number from 0 to 65535'],
-    [{ Name: 'x', Check: { Args: ['rm'], Interval: '1s' } }, 'check: it must have exactly one of http, tcp and ttl'],
+    [{ Name: 'x', Check: { Args: ['rm'], Interval: '1s' } }, 'check: the key "Args" is not supported, because'],
+    [{ Name: 'x', Check: { Interval: '1s' } }, 'check: it must have exactly one of http, tcp and ttl'],
     [{ Name: 'x', Check: { HTTP: 'file:///etc/passwd', Interval: '1s' } }, 'it must be an http or https address']
   ] as const) {
     it(`is refused: ${reason}`, async () => {
@@ -371,6 +373,69 @@ describe('a service of this node', async () => {
       assert.ok((await answer.text()).includes(reason))
     })
   }
+})
+
+describe('the health of the services of this node', async () => {
+  const { consul, get, registry } = await serve([one])
+  const put = (path: string) => get(`agent/${path}`, { method: 'PUT' })
+  const text = async (pending: Promise<Response>): Promise<string> => {
+    const answer = await pending
+    return `${answer.status} ${await answer.text()}`
+  }
+  const health = (path: string) => text(get(`agent/health/service/${path}?format=text`))
+  const long = `jobs/${'x'.repeat(120)}`
+  for (const id of ['web1', long])
+    await registry.register(readService({ name: 'web', id, check: { ttl: '1h', status: 'passing' } }))
+
+  it('is the status code, which by name is that of the worst instance', async () => {
+    assert.equal(await health('name/web'), '200 passing')
+    await put(`check/warn/service:${long}`)
+    assert.deepEqual([await health('name/web'), await health('id/web1')], ['429 warning', '200 passing'])
+    await put(`check/fail/service:${long}`)
+    const answer = await get(`agent/health/service/id/${long}`)
+    const { AggregatedStatus, Service, Checks } = JSON.parse(await answer.text())
+    assert.deepEqual([answer.status, AggregatedStatus, Service.ID, Checks.length], [503, 'critical', long, 1])
+    assert.equal(await health('id/web'), '404 ServiceId web not found')
+    assert.equal(await text(get('agent/health/service/name/db')), '404 []')
+    assert.equal(await health('name/'), '400 Missing service Name')
+    assert.equal(await text(put(`service/deregister/${long}`)), '200 ')
+  })
+
+  for (const [path, id] of [
+    ['maintenance', '_node_maintenance'],
+    ['service/maintenance/web1', '_service_maintenance:web1']
+  ] as const) {
+    it(`is critical during ${path}`, async () => {
+      await put(`${path}?enable=true&reason=new+disk`)
+      assert.equal(await health('name/web'), '503 maintenance')
+      assert.equal((await consul.agent.check.list())[id]?.Notes, 'new disk')
+      assert.deepEqual(await consul.health.service({ service: 'web', passing: true }), [])
+      for (const _ of ['once', 'again']) assert.equal(await text(put(`${path}?enable=false`)), '200 ')
+      assert.equal(await health('name/web'), '200 passing')
+      assert.equal(await text(put(path)), '400 Missing value for enable')
+      assert.equal(await text(put(`${path}?enable=maybe`)), '400 Invalid value for enable: "maybe"')
+    })
+  }
+
+  it('has no maintenance for an unknown service', async () => {
+    assert.match(await text(put('service/maintenance/db?enable=true')), /^404 Unknown service ID "db"/)
+  })
+})
+
+it('the metadata of a node is shown, and selects nodes, services and checks', async () => {
+  const { get, state } = await serve([one, two])
+  const service = { id: 'web', name: 'web', tags: [], meta: {}, address: '', port: 80 }
+  const check = { id: 'up', name: 'up', status: 'passing', notes: '', output: '', serviceId: 'web' } as const
+  state.published.set('b', { services: [service], checks: [check], meta: { zone: 'a:1', peer_id: 'other' } })
+  const read = async (path: string) => JSON.parse(await (await get(path)).text())
+  const meta = { peer_id: 'b', rack: 'r7', zone: 'a:1' }
+  assert.deepEqual((await read('catalog/node/agent-two')).Node.Meta, meta)
+  assert.deepEqual((await read('catalog/service/web'))[0].NodeMeta, meta)
+  for (const path of ['catalog/nodes', 'catalog/service/web', 'health/service/web', 'health/checks/web']) {
+    assert.equal((await read(`${path}?node-meta=zone:a:1`)).length, 1, path)
+    assert.deepEqual(await read(`${path}?node-meta=zone:b`), [], path)
+  }
+  assert.deepEqual(await read('health/state/any?node-meta=zone:b'), [])
 })
 
 it('other datacenters get the address that a node has for them', async () => {

@@ -9,6 +9,7 @@ import { after, describe, it } from 'node:test'
 import type { GroupMember } from '@quorate/client/api'
 import { type DecodedPacket, decode, encode, type Packet, type RecordType, streamEncode } from 'dns-packet'
 import { Catalog } from '../../../src/catalog/catalog.ts'
+import type { NodeServices } from '../../../src/catalog/types.ts'
 import { DnsServer, type DnsServerComponents } from '../../../src/endpoints/dns/dns-server.ts'
 import type { Logger } from '../../../src/ports.ts'
 import { silent } from '../../consensus/fakes.ts'
@@ -23,7 +24,8 @@ const members = [
   member('c', 'agent.three', '/ip4/172.20.20.12/tcp/9096'),
   member('d', 'named', '/dns4/host.example/tcp/9096', { role: 'client' }),
   member('e', 'down', '/ip4/172.20.20.13/tcp/9096', { status: 'failed' }),
-  member('f', 'gone', '/ip4/172.20.20.14/tcp/9096', { status: 'left' })
+  member('f', 'gone', '/ip4/172.20.20.14/tcp/9096', { status: 'left' }),
+  member('g', 'down', '/ip4/172.20.20.15/tcp/9096', { status: 'left' })
 ]
 
 const noServices = { services: [], checks: [] }
@@ -33,6 +35,13 @@ const oddServices = ['fe80::1%eth0', '::ffff:1.2.3.4', 'a'.repeat(300), 'a..b', 
   ...{ id: `odd${at}`, name: 'odd', tags: [], meta: {}, address, port: 1 }
 }))
 
+const weighted = { name: 'web', tags: [], meta: {}, address: '', weights: { passing: 10, warning: 3 } }
+const published: NodeServices = {
+  services: [...oddServices, { ...weighted, id: 'well', port: 1 }, { ...weighted, id: 'slow', port: 2 }],
+  checks: [{ id: 'load', name: 'load', status: 'warning', notes: '', output: '', serviceId: 'slow' }],
+  meta: { rack: 'r7', 'rfc1035-text': 'only this', long: 'x'.repeat(300) }
+}
+
 async function serve(
   list: readonly GroupMember[],
   address = '/ip4/127.0.0.1/udp/0',
@@ -40,7 +49,7 @@ async function serve(
   others?: DnsServerComponents['others']
 ) {
   const catalog = new Catalog(
-    { agent: { members: () => list }, own: () => noServices, published: () => ({ services: oddServices, checks: [] }) },
+    { agent: { members: () => list }, own: () => noServices, published: () => published },
     'a'
   )
   const server = new DnsServer(
@@ -105,15 +114,29 @@ describe('a node', () => {
     assert.deepEqual(await resolver.resolveTxt('agent-one.node.quorate'), [['peer_id=a'], ['build=1.2.3']])
   })
 
+  it('says its metadata in TXT records', async () => {
+    assert.deepEqual(await resolver.resolveTxt('agent-two.node.quorate'), [
+      ['peer_id=b'],
+      ['rack=r7'],
+      ['only this'],
+      [`long=${'x'.repeat(250)}`, 'x'.repeat(50)]
+    ])
+  })
+
   it('is found by its address', async () => {
     assert.deepEqual(await resolver.reverse('172.20.20.11'), ['Agent-Two.node.dc1.quorate'])
     assert.deepEqual(await resolver.reverse('fd00::11'), ['Agent-Two.node.dc1.quorate'])
   })
 
-  it('is not found after it has failed or left, or in another datacenter', async () => {
-    for (const name of ['down.node.quorate', 'gone.node.quorate', 'nobody.node.quorate', 'agent-one.node.dc2.quorate'])
+  it('is found after it has failed', async () => {
+    assert.deepEqual(await resolver.resolve4('down.node.consul'), ['172.20.20.13'])
+    assert.deepEqual(await resolver.reverse('172.20.20.13'), ['down.node.dc1.quorate'])
+  })
+
+  it('is not found after it has left, or in another datacenter', async () => {
+    for (const name of ['gone.node.quorate', 'nobody.node.quorate', 'agent-one.node.dc2.quorate'])
       assert.equal(rcode(await ask(name)), 'NXDOMAIN', name)
-    await assert.rejects(resolver.reverse('172.20.20.13'), { code: 'ENOTFOUND' })
+    await assert.rejects(resolver.reverse('172.20.20.14'), { code: 'ENOTFOUND' })
   })
 })
 
@@ -171,6 +194,12 @@ describe('the servers', () => {
     ])
     assert.equal((await resolver.resolveSoa('quorate')).hostmaster, 'hostmaster.quorate')
   })
+})
+
+it('SRV records have the weight for the status of the instance, and none leads to a failed node', async () => {
+  const found = await resolver.resolveSrv('web.service.consul')
+  assert.deepEqual(new Set(found.map(({ port, weight }) => `${port} ${weight}`)), new Set(['1 10', '2 3']))
+  assert.ok(!found.some(({ name }) => name.startsWith('down.')))
 })
 
 it('addresses of services that no resolver takes are left out', async () => {

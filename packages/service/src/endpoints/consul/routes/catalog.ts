@@ -1,7 +1,7 @@
 /** `/v1/catalog/…`: nodes and services. Nodes that have failed are listed, and nodes that have left are not. */
 
 import { listed } from '../../../catalog/built-in.ts'
-import type { CatalogNode, CatalogSnapshot } from '../../../catalog/catalog.ts'
+import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../../catalog/catalog.ts'
 import { SNAPSHOT_PATH } from '../../../catalog/other-catalogs.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { badRequest } from '../catalog-reads.ts'
@@ -66,8 +66,5 @@ export function nodeMetaFilter(query: URLSearchParams): (node: CatalogNode) => b
     if (at < 1) throw badRequest(`node-meta ${JSON.stringify(text.slice(0, 80))} must be key:value`)
     return [text.slice(0, at), text.slice(at + 1)] as const
   })
-  return ({ id, tags }) =>
-    wanted.every(
-      ([key, value]) => (key === 'peer_id' ? id : Object.hasOwn(tags, key) ? tags[key] : undefined) === value
-    )
+  return (node) => wanted.every(([key, value]) => nodeMeta(node)[key] === value)
 }

@@ -17,15 +17,19 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
         const node = findNode(catalog, call.params.node)
         return node === undefined ? [] : json(node, node.checks)
       }),
-    'GET /v1/health/checks/:service': (call) =>
-      reads.read(call, (catalog) =>
-        (catalog.services.get(call.params.service?.toLowerCase() ?? '') ?? []).flatMap(({ node, service, checks }) =>
-          json(
-            node,
-            checks.filter(({ serviceId }) => serviceId === service.id)
+    'GET /v1/health/checks/:service': (call) => {
+      const matches = nodeMetaFilter(call.query)
+      return reads.read(call, (catalog) =>
+        (catalog.services.get(call.params.service?.toLowerCase() ?? '') ?? [])
+          .filter(({ node }) => matches(node))
+          .flatMap(({ node, service, checks }) =>
+            json(
+              node,
+              checks.filter(({ serviceId }) => serviceId === service.id)
+            )
           )
-        )
-      ),
+      )
+    },
     'GET /v1/health/service/:service': (call) => {
       const { query, params } = call
       const matches = nodeMetaFilter(query)
@@ -46,13 +50,16 @@ export function healthRoutes({ reads, revisions }: ConsulContext): ConsulRoutes 
       const { state = '' } = call.params
       if (state !== 'any' && !checkStatuses.some((status) => status === state))
         throw badRequest(`state ${JSON.stringify(state.slice(0, 80))} is none of any, ${checkStatuses.join(', ')}`)
+      const matches = nodeMetaFilter(call.query)
       return reads.read(call, (catalog) =>
-        present(catalog).flatMap((node) =>
-          json(
-            node,
-            node.checks.filter(({ status }) => state === 'any' || status === state)
+        present(catalog)
+          .filter(matches)
+          .flatMap((node) =>
+            json(
+              node,
+              node.checks.filter(({ status }) => state === 'any' || status === state)
+            )
           )
-        )
       )
     }
   }

@@ -1,0 +1,165 @@
+/**
+ * Reads the values of one object of a definition, for `read-definition.ts`. `read_timeout` as in configuration files and `ReadTimeout` as in requests are
+ * the same key. Clients send empty values for the keys that their user did not set, so these count as missing.
+ */
+
+import { parseDuration } from '@quorate/client/api'
+
+const MAX_TEXT = 256
+const MAX_ITEMS = 64
+/** Timers of Node.js last at most 2^31 ms. */
+const MAX_DAYS = 24
+const DAY_MS = 24 * 60 * 60 * 1000
+
+/** A definition is invalid. The message names the key and the value. */
+export class DefinitionError extends Error {
+  static override readonly name = 'DefinitionError'
+  override readonly name = 'DefinitionError'
+}
+
+/** Takes the keys of an object one by one. Afterwards only empty ones may be left. */
+export class Keys {
+  readonly #values = new Map<string, { readonly key: string; readonly value: unknown }>()
+  readonly #what: string
+
+  constructor(json: unknown, what: string) {
+    this.#what = what
+    if (!isObject(json)) throw new DefinitionError(`${what}: it must be an object`)
+    for (const [key, value] of Object.entries(json))
+      if (value === 0 || !isZero(value)) this.#values.set(plain(key), { key, value })
+  }
+
+  /** Undefined if the key is missing or empty. */
+  take(name: string): unknown {
+    const value = this.#remove(name)
+    return value === 0 ? undefined : value
+  }
+
+  text(name: string, maxLength = MAX_TEXT): string {
+    const value = this.take(name) ?? ''
+    if (isText(value, maxLength)) return value
+    throw this.#fault(name, value, `a text of at most ${maxLength} characters`)
+  }
+
+  boolean(name: string): boolean {
+    const value = this.take(name) ?? false
+    if (typeof value === 'boolean') return value
+    throw this.#fault(name, value, 'true or false')
+  }
+
+  integer(name: string, min: number, max: number, fallback = min): number {
+    const value = this.#remove(name) ?? fallback
+    if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value
+    throw this.#fault(name, value, `a whole number from ${min} to ${max}`)
+  }
+
+  /** In milliseconds; 0 if it is missing. A number counts nanoseconds, as Go writes a duration. */
+  duration(name: string, maxDays = MAX_DAYS): number {
+    const value = this.take(name) ?? '0'
+    try {
+      const ms = typeof value === 'number' && value >= 1e6 ? value / 1e6 : parseDuration(value as string)
+      if (ms >= 0 && ms <= maxDays * DAY_MS) return Math.ceil(ms)
+    } catch {
+      // The message below is better.
+    }
+    throw this.#fault(name, value, `a duration of at most ${maxDays} days, such as "10s"`)
+  }
+
+  /** Only the size of all definitions of a node limits these. */
+  texts(name: string): readonly string[] {
+    const value = this.take(name) ?? []
+    if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value
+    throw this.#fault(name, value, 'a list of texts')
+  }
+
+  /** The members of an object. HCL has a list of blocks in its place. */
+  entries(name: string): readonly (readonly [string, unknown])[] {
+    const value = this.take(name) ?? {}
+    const entries = entriesOf(value)
+    if (entries !== undefined && entries.length <= MAX_ITEMS && entries.every(([key]) => isText(key, MAX_TEXT)))
+      return entries
+    throw this.#fault(name, value, `an object of at most ${MAX_ITEMS} keys with at most ${MAX_TEXT} characters each`)
+  }
+
+  textMap(name: string, maxLength: number): Readonly<Record<string, string>> {
+    const entries = this.entries(name).map(([key, value]) => {
+      if (isText(value, maxLength)) return [key, value] as const
+      throw this.#fault(`${name}.${key}`, value, `a text of at most ${maxLength} characters`)
+    })
+    return Object.fromEntries(entries)
+  }
+
+  headers(name: string): Readonly<Record<string, readonly string[]>> {
+    const entries = this.entries(name).map(([key, value]) => {
+      const list = [value ?? []].flat()
+      if (/^[\w.-]+$/.test(key) && list.every(isHeaderValue)) return [key, list] as const
+      throw this.#fault(name, { [key]: value }, 'lists of ASCII texts by name')
+    })
+    return Object.fromEntries(entries)
+  }
+
+  /** @throws {DefinitionError} with the reason if one of these keys is set */
+  refuse(names: readonly string[], reason: string): void {
+    for (const name of names) {
+      const entry = this.#values.get(plain(name))
+      if (entry !== undefined && !isUnset(entry.value))
+        throw new DefinitionError(`${this.#what}: the key ${show(entry.key)} is not supported, because ${reason}`)
+    }
+  }
+
+  end(): void {
+    const left = this.#values.values().find(({ value }) => !isUnset(value))
+    if (left !== undefined) throw new DefinitionError(`${this.#what}: the key ${show(left.key)} is not supported`)
+  }
+
+  #remove(name: string): unknown {
+    const entry = this.#values.get(plain(name))
+    this.#values.delete(plain(name))
+    return entry?.value
+  }
+
+  #fault(name: string, value: unknown, allowed: string): DefinitionError {
+    return new DefinitionError(`${this.#what}: ${name} is ${show(value)}: it must be ${allowed}`)
+  }
+}
+
+/** The object that a block of HCL stands for. Any other value is returned as it is. */
+export function blockOf(value: unknown): unknown {
+  const entries = entriesOf(value)
+  return entries === undefined ? value : Object.fromEntries(entries)
+}
+
+function entriesOf(value: unknown): (readonly [string, unknown])[] | undefined {
+  const blocks = [value].flat()
+  return blocks.every(isObject) ? blocks.flatMap((block) => Object.entries(block)) : undefined
+}
+
+/** Whether a value has only empty values in it, as a struct of Go has that its user did not fill. */
+export function isUnset(value: unknown, depth = 4): boolean {
+  if (isZero(value) || value === '0s') return true
+  if (typeof value !== 'object' || depth === 0) return false
+  // An empty `sidecar_service` asks for a proxy with the default settings.
+  return Object.entries(value as object).every(([key, inner]) =>
+    plain(key) === 'sidecarservice' ? inner === null : isUnset(inner, depth - 1)
+  )
+}
+
+const plain = (key: string): string => key.toLowerCase().replaceAll('_', '')
+
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+const isText = (value: unknown, maxLength: number): value is string =>
+  typeof value === 'string' && value.length <= maxLength
+
+const isHeaderValue = (value: unknown): value is string => typeof value === 'string' && /^[\x20-\x7e]*$/.test(value)
+
+const isZero = (value: unknown): boolean =>
+  value === null ||
+  value === undefined ||
+  value === '' ||
+  value === 0 ||
+  value === false ||
+  (typeof value === 'object' && Object.keys(value).length === 0)
+
+export const show = (value: unknown): string => (JSON.stringify(value) ?? String(value)).slice(0, 100)
