@@ -42,7 +42,11 @@ const members = Array.from({ length: 100 }, (_, at) => ({
   },
   ...{ status: 'alive' as const, build: '', protocol: '', datacenter: 'dc1', tags: {} }
 }))
-const agent = { members: () => members, datacenters: { local: 'dc1' } } as unknown as Agent
+const agent = {
+  members: () => members,
+  info: () => ({}),
+  datacenters: { local: 'dc1', members: () => [] }
+} as unknown as Agent
 const noServices = { services: [], checks: [] }
 const catalog = new Catalog({ agent, own: () => noServices, published: () => undefined }, 'peer0')
 
@@ -59,7 +63,8 @@ await dns.start()
 after(() => dns.stop())
 const dnsPort = dns.addresses()[0]!.port
 
-const components = { catalog, agent, logger, leader: () => 'peer0', version: '' }
+const registry = { current: () => noServices, ttlCheckCount: () => 0 }
+const components = { catalog, agent, registry, logger, ownRaft: () => undefined, leader: () => 'peer0', version: '' }
 const consulApi = createConsulApi(components as unknown as ConsulApiComponents, api.consul!)
 await consulApi.start()
 after(() => consulApi.stop())

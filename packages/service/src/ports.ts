@@ -119,6 +119,14 @@ export interface Servers {
   transfer(to: PeerIdString | undefined, options?: AbortOptions): Promise<PeerIdString>
 }
 
+/** The consensus state of this server, with details that other peers are not told. */
+export interface OwnRaftState extends RaftPeer {
+  /** The term of the last entry of the log. */
+  readonly lastTerm: number
+  /** The index of the entry that has set the voters and learners. */
+  readonly configIndex: number
+}
+
 // --- pins -------------------------------------------------------------------------------------------------------------------
 
 /** Reads the pinset as this node knows it. */

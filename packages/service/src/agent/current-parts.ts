@@ -40,6 +40,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
     connector: forwardTo(() => role().connector),
     asksServer: () => progress.role?.asksServer === true,
     leader: () => progress.role?.leader(),
+    ownRaft: () => progress.role?.ownRaft?.(),
     servicesOf: (peer: PeerIdString) => progress.role?.servicesOf(peer),
     refreshServices: () => progress.role?.refreshServices?.(),
     notReady: () => progress.reason('pinset'),

@@ -7,12 +7,13 @@ import { OtherCatalogs } from '../catalog/other-catalogs.ts'
 import type { ServiceRegistry } from '../catalog/registry.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { HttpApiSection } from '../config/sections/api.ts'
+import type { ConsulApiComponents } from '../endpoints/consul/context.ts'
 import type { HttpListener } from '../endpoints/http-listener.ts'
 import type { Gated } from '../endpoints/start-gate.ts'
 import { createServicesReader } from '../monitor/informers/services.ts'
 import type { AccessTokens, Agent, AnswerRequest, Logger, Pins } from '../ports.ts'
 
-export interface DiscoveryInit extends Gated {
+export interface DiscoveryInit extends Gated, Pick<ConsulApiComponents, 'peer' | 'ownRaft'> {
   readonly config: Pick<ServiceConfig, 'api'>
   /** This node. */
   readonly id: PeerIdString

@@ -8,6 +8,7 @@ import { errorMessage } from '@quorate/wire'
 import type { ServiceRegistry } from '../catalog/registry.ts'
 import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
+import { ownRaftState } from '../consensus/leadership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import { FarNodes } from '../datacenters/far-nodes.ts'
 import { roleOfDatacenter } from '../datacenters/policy.ts'
@@ -170,6 +171,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
       tokens: server.tokens,
       connector: ipfs.connector,
       leader,
+      ownRaft: () => ownRaftState(server.raft.status()),
       notReady: () => server.readiness.reason(),
       refusal: () => server.readiness.refusal(),
       ipfsFailure: () => ipfs.swarm.failure()

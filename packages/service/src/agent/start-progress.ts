@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
 import type { Need, StartGate } from '../endpoints/start-gate.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, IpfsConnector, Pins } from '../ports.ts'
+import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, IpfsConnector, OwnRaftState, Pins } from '../ports.ts'
 
 /** How long a request waits for the start. An election is much shorter. */
 const HOLD_MS = 5_000
@@ -38,6 +38,8 @@ export interface Role {
   readonly tokens: AccessTokens
   readonly connector: IpfsConnector
   readonly leader: () => PeerIdString | undefined
+  /** Missing on a client. */
+  readonly ownRaft?: () => OwnRaftState
   /** Why the peer is not READY; undefined once it was. */
   readonly notReady: () => string | undefined
   /** Why the peer cannot answer requests about pins, not even with stale ones; undefined when it can. */

@@ -16,7 +16,7 @@ import {
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
 import { errorMessage } from '@quorate/wire'
 import { nameOfPeer } from '../peer-names.ts'
-import type { AbortOptions, Servers } from '../ports.ts'
+import type { AbortOptions, OwnRaftState, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
@@ -214,6 +214,13 @@ function voiceOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: Nod
   if (voters.some(isIt)) return 'voter'
   return outgoing.some(isIt) ? 'leaving' : ''
 }
+
+/** Answers from memory. The name of the peer is left empty. */
+export const ownRaftState = (status: CoreStatus): OwnRaftState => ({
+  ...describePeer(status, peerOf(status.id), ''),
+  lastTerm: status.lastTerm,
+  configIndex: status.configIndex
+})
 
 /** Converts a node's status to the format of the API. */
 function describePeer(status: CoreStatus, id: PeerIdString, peername: string): RaftPeer {

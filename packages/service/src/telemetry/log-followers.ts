@@ -8,12 +8,17 @@ const MAX_WAITING_LINES = 1_000
 const levels = { debug: 20, info: 30, warn: 40, error: 50 } as const
 
 export class LogFollowers {
-  readonly #followers = new Set<(record: string) => void>()
+  /** With the lowest level of each. */
+  readonly #followers = new Map<(record: string) => void, number>()
 
   /** Takes a record of pino. */
   readonly publish = (record: string): void => {
-    for (const follower of this.#followers) follower(record)
+    for (const follower of this.#followers.keys()) follower(record)
   }
+
+  /** Whether a client wants the lines of this level. */
+  readonly isFollowed = (level: LogQuery['level']): boolean =>
+    this.#followers.size > 0 && this.#followers.values().some((lowest) => lowest <= levels[level])
 
   /** Yields the lines from now on until the signal aborts. */
   async *follow(level: LogQuery['level'], signal: AbortSignal): AsyncIterable<LogLine> {
@@ -27,7 +32,7 @@ export class LogFollowers {
       wake()
     }
     const onAbort = (): void => wake()
-    this.#followers.add(take)
+    this.#followers.set(take, levels[level])
     signal.addEventListener('abort', onAbort)
     try {
       while (!signal.aborted) {

@@ -5,6 +5,7 @@
  * Callers must not log secrets. As an additional protection, fields with the names of secrets are redacted.
  */
 
+import { type LogQuery, logLevels } from '@quorate/client/api'
 import { type DestinationStream, pino } from 'pino'
 import type { Logger } from '../ports.ts'
 import { type LogLevels, parseLogLevels } from './levels.ts'
@@ -19,6 +20,8 @@ export interface LoggingInit {
   readonly write?: ((line: string) => void) | undefined
   /** Called for each record of pino: a line of JSON. */
   readonly onRecord?: ((record: string) => void) | undefined
+  /** While this is true, `onRecord` also gets the records of a level that is too low to be written. */
+  readonly isFollowed?: ((level: LogQuery['level']) => boolean) | undefined
 }
 
 export interface Logging {
@@ -46,20 +49,25 @@ export function createLogging(init: LoggingInit = {}): Logging {
       init.onRecord?.(record)
     }
   }
-  const root = pino(
-    {
-      // The child loggers filter by level, so the root must accept all levels.
-      level: 'debug',
-      base: null,
-      // Pino itself does this only for `err`. Without it, the message of an error is lost.
-      serializers: { error: pino.stdSerializers.err },
-      redact: { paths: secretNames.flatMap((name) => [name, `*.${name}`]), censor: '[hidden]' }
-    },
-    destination
-  )
+  const options = {
+    // The child loggers filter by level, so the root must accept all levels.
+    level: 'debug',
+    base: null,
+    // Pino itself does this only for `err`. Without it, the message of an error is lost.
+    serializers: { error: pino.stdSerializers.err },
+    redact: { paths: secretNames.flatMap((name) => [name, `*.${name}`]), censor: '[hidden]' }
+  }
+  const root = pino(options, destination)
+  const unwritten = pino(options, { write: (record) => init.onRecord?.(record) })
   return {
     logger(component) {
-      return root.child({ component }, { level: levels.components.get(component) ?? levels.base })
+      const child = root.child({ component }, { level: levels.components.get(component) ?? levels.base })
+      for (const level of logLevels.filter((level) => !child.isLevelEnabled(level))) {
+        child[level] = (fields: unknown, message?: string) => {
+          if (init.isFollowed?.(level) === true) unwritten.child({ component })[level](fields, message)
+        }
+      }
+      return child
     }
   }
 }

@@ -38,3 +38,22 @@ it('leaves out lines for a client that is too slow, and says how many', async ()
   stop.abort()
   assert.equal((await lines.next()).done, true)
 })
+
+it('yields lines below the level of the log, which are not written, and hides their secrets', async () => {
+  const followers = new LogFollowers()
+  const written: string[] = []
+  const { publish: onRecord, isFollowed } = followers
+  const log = createLogging({ write: (line) => written.push(line), onRecord, isFollowed }).logger('raft')
+  const stop = new AbortController()
+  const lines = followers.follow('debug', stop.signal)[Symbol.asyncIterator]()
+  const first = lines.next()
+  log.debug({ secret: 'abc' }, 'with fields')
+  log.debug('alone')
+  log.info('written')
+  assert.match((await first).value.line, /\tDEBUG\traft\twith fields secret="\[hidden]"$/)
+  assert.match((await lines.next()).value.line, /\tDEBUG\traft\talone$/)
+  assert.equal(written.length, 1)
+  stop.abort()
+  await lines.next()
+  assert.equal(isFollowed('debug'), false)
+})

@@ -113,5 +113,5 @@ const digest = (value: unknown): string =>
 
 export const badRequest = (message: string): ApiError => new ApiError('bad-request', message)
 
-const noLeader = (cause?: unknown): ApiError =>
+export const noLeader = (cause?: unknown): ApiError =>
   new ApiError('no-leader', 'No cluster leader', { status: 500, ...(cause === undefined ? {} : { cause }) })

@@ -1,15 +1,18 @@
 /** What the routes of Consul's HTTP API get and return. */
 
-import type { PeerIdString } from '@quorate/client/api'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { Catalog } from '../../catalog/catalog.ts'
 import type { ServiceRegistry } from '../../catalog/registry.ts'
-import type { AccessTokens, Agent, Logger, Pins } from '../../ports.ts'
+import type { AccessTokens, Agent, ClusterPeer, Logger, OwnRaftState, Pins } from '../../ports.ts'
 
 export interface ConsulApiComponents {
   readonly catalog: Catalog
   readonly agent: Agent
   readonly registry: ServiceRegistry
   readonly pins: Pick<Pins, 'refresh'>
+  readonly peer: Pick<ClusterPeer, 'peersRaft' | 'peerRemove'>
+  /** Undefined on a client, and on a server whose consensus does not run. */
+  readonly ownRaft: () => OwnRaftState | undefined
   readonly leader: () => PeerIdString | undefined
   readonly version: string
   readonly tokens?: AccessTokens
@@ -33,4 +36,16 @@ export interface ConsulCall {
 
 /** Answers with the JSON of what the function returns; undefined: with an empty body. Bytes are sent as they are, and the route sets their type. */
 export type ConsulRoute = (call: ConsulCall) => Promise<unknown>
-export type ConsulRoutes = Readonly<Record<`${'GET' | 'PUT'} /v1/${string}`, ConsulRoute>>
+export type ConsulRoutes = Readonly<Record<`${'GET' | 'PUT' | 'DELETE'} /v1/${string}`, ConsulRoute>>
+
+/** An answer of plain text that is sent as it comes, and only as fast as the client reads. */
+export class TextStream {
+  readonly parts: AsyncIterable<string>
+
+  constructor(parts: AsyncIterable<string>) {
+    this.parts = parts
+  }
+}
+
+/** Consul answers most failures with this status. The code keeps them out of the log, because they are no faults of this node. */
+export const failure = (message: string): ApiError => new ApiError('peer-unreachable', message, { status: 500 })

@@ -3,19 +3,24 @@
 import type { ConsulContext } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
 import { hostAndPort } from '../json.ts'
+import { readRaftServers } from '../raft-servers.ts'
 
-export function statusRoutes({ catalog, leader }: ConsulContext): ConsulRoutes {
+export function statusRoutes(context: ConsulContext): ConsulRoutes {
+  const { catalog, leader } = context
   return {
     'GET /v1/status/leader': async () => {
       const id = leader()
       const node = id === undefined ? undefined : catalog.read().nodes.find((node) => node.id === id)
       return node === undefined ? '' : hostAndPort(node)
     },
-    'GET /v1/status/peers': async () => {
-      return catalog
-        .read()
-        .nodes.filter(({ role, status }) => role === 'server' && status !== 'left')
-        .map(hostAndPort)
+    'GET /v1/status/peers': async ({ signal }) => {
+      // A client without a leader may reach no server that it could ask, so it names those that gossip lists.
+      if (context.ownRaft() === undefined && leader() === undefined) {
+        const { self, nodes } = catalog.read()
+        const servers = nodes.filter(({ role, status }) => role === 'server' && status !== 'left')
+        return self?.role === 'client' ? servers.map(hostAndPort) : []
+      }
+      return (await readRaftServers(context, signal)).map(({ address }) => address)
     }
   }
 }
