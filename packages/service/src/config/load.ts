@@ -16,7 +16,7 @@ import { fileFault } from './file-fault.ts'
 import { mergeDocuments } from './merge.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
 import { takeRegistrations } from './registrations.ts'
-import { fetchSource } from './remote-source.ts'
+import { fetchSource, refuseFetchedLookups } from './remote-source.ts'
 import {
   type IpfsConnectorSection,
   ignoredPlaces,
@@ -116,6 +116,7 @@ export async function loadConfig(folder: string, env: Environment, options: Load
   }
   const remote = parseJsonFile(await fetchSource(source, options), source, aboutText)
   const fetched = remote.document
+  refuseFetchedLookups(fetched, source)
   if (fetched.source !== undefined && fetched.source !== null && fetched.source !== '') {
     throw new ConfigError(source, [
       { path: 'source', value: show(fetched.source), reason: 'a source that was fetched must not name another' }
