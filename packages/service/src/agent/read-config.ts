@@ -2,6 +2,9 @@
 
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
 import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
+import { withConsulAddresses } from '../config/consul-addresses.ts'
+import { readConsulKeys } from '../config/consul-files.ts'
+import { checkConsulKeys } from '../config/consul-settings.ts'
 import { loadConfig } from '../config/load.ts'
 import { withOwnHostNames } from '../config/own-host-names.ts'
 import type { ServiceConfig } from '../config/schema.ts'
@@ -10,23 +13,31 @@ import { StartError } from '../errors.ts'
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
   const { folder, configFiles, flags } = options
   let isIpfsAddressSet = Boolean(process.env.CLUSTER_EMBEDDED_LISTENMULTIADDRESS)
+  let consul = readConsulKeys([])
   const config = await loadConfig(folder, process.env, {
     signal,
     files: configFiles,
     flags,
-    inWideArea: options.createFolder,
+    inWideArea: options.createFolder || ('inWideArea' in options && options.inWideArea === true),
+    onConsulKeys: (found) => {
+      consul = found
+    },
     onIpfsAddress: () => {
       isIpfsAddressSet = true
     }
   })
+  const { tolerated } = await checkConsulKeys(consul, folder)
   if (options.createFolder && config.cluster.secret === undefined) {
     throw new StartError(
       'there is no secret, and any node could connect. Make one for the cluster with `openssl rand -hex 32`, and give it to each agent: ' +
-        'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir'
+        'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir. ' +
+        'A gossip key of Consul works too, as -encrypt or encrypt. To try one node without a secret, use -dev'
     )
   }
+  const api = withConsulAddresses(listenForClients(config.api, options.clientAddress), consul.settings)
   return {
     ...chooseAddresses(config, { ...options, isIpfsAddressSet }),
-    api: withOwnHostNames(listenForClients(config.api, options.clientAddress), config.cluster.datacenter)
+    api: withOwnHostNames(api, config.cluster.datacenter),
+    consulKeys: { settings: consul.settings, tolerated }
   }
 }

@@ -12,11 +12,12 @@ import { folderLayout, makePrivateFolder } from './paths.ts'
 /**
  * Sets no secret unless `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.
  *
+ * @param name - how the user has named the folder, such as `-data-dir`
  * @returns whether a configuration was written
  */
-export async function prepareAgentFolder(folder: string, env: Environment): Promise<boolean> {
+export async function prepareAgentFolder(folder: string, env: Environment, name = 'the data folder'): Promise<boolean> {
   const layout = folderLayout(folder)
-  await makePrivateFolder(folder)
+  await makePrivateFolder(folder, name)
   const isNew = !(await exists(layout.config))
   if (isNew) {
     const document = defaultDocument({ kind: 'embedded' })

@@ -3,13 +3,23 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceConfig } from './schema.ts'
 
-const notSettings: ReadonlySet<string> = new Set(['folder', 'source', 'warnings', 'advertised'])
+const notSettings: ReadonlySet<string> = new Set(['folder', 'source', 'warnings', 'advertised', 'consulKeys'])
 
 /** The keys with different values, as they are written in `service.json`, such as `cluster.retry_join`. */
 export function changedKeys(before: ServiceConfig, after: ServiceConfig): readonly string[] {
-  return Object.keys(after)
+  const own = Object.keys(after)
     .filter((key) => !notSettings.has(key))
     .flatMap((key) => differences(key, before[key as keyof ServiceConfig], after[key as keyof ServiceConfig]))
+  return [...own, ...changedConsulKeys(before, after), ...changedConsulKeys(after, before)].filter(
+    (key, at, all) => all.indexOf(key) === at
+  )
+}
+
+/** Consul's keys that stand for options are read once, so a change does not show in the other values. */
+function changedConsulKeys(one: ServiceConfig, other: ServiceConfig): readonly string[] {
+  return [...(one.consulKeys?.settings ?? [])]
+    .filter(([option, { value }]) => !isDeepStrictEqual(value, other.consulKeys?.settings.get(option)?.value))
+    .map(([, { key }]) => key)
 }
 
 const isSection = (value: unknown): value is Readonly<Record<string, unknown>> =>

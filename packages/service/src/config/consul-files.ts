@@ -39,9 +39,7 @@ export interface ConsulFiles {
   readonly settings: ReadonlyMap<string, Setting>
   /** Where the keys of `movedKeys` were written, by their path in `service.json`. */
   readonly origins: ReadonlyMap<string, string>
-  /** Values of the wrong type. */
-  readonly problems: readonly ConfigProblem[]
-  /** Settings that Quorate must not ignore, by key. */
+  /** Settings that Quorate must not ignore, and values of the wrong type, by key. */
   readonly refusals: ReadonlyMap<string, ConfigProblem>
   readonly warnings: readonly string[]
 }
@@ -117,7 +115,6 @@ function collect(file: ConfigFile, path: string[], place: string, value: JsonVal
 
 function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' | 'origins'> {
   const settings = new Map<string, Setting>()
-  const problems: ConfigProblem[] = []
   const refusals = new Map<string, ConfigProblem>()
   const warnings = new Map<string, string>()
   const known = [...optionKeys.keys(), ...addressKeys, ...movedKeys.keys(), ...ownKeys]
@@ -128,13 +125,14 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
     const shown = /token|encrypt$/.test(key) ? 'the value (not shown)' : show(value)
     if (option !== undefined && type !== undefined) {
       const converted = convert(type, value)
-      if (converted === undefined) problems.push({ path: origin, value: shown, reason: `it must be ${ALLOWED[type]}` })
+      if (converted === undefined)
+        refusals.set(key, { path: origin, value: shown, reason: `it must be ${ALLOWED[type]}` })
       else if (converted === '' || (type === 'count' && converted === '0')) settings.delete(option)
       else settings.set(option, { key, value: converted, origin })
       continue
     }
     if (BLOCKS.has(key) && !isTurnedOff(key, value)) {
-      problems.push({ path: origin, value: shown, reason: 'it must be a block' })
+      refusals.set(key, { path: origin, value: shown, reason: 'it must be a block' })
       continue
     }
     const refused = ruleFor(refusedKeys, key)
@@ -149,7 +147,7 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
     if (warnings.has(name)) continue
     warnings.set(name, rule === undefined ? unknownKey(origin, name, known) : `${origin} is ignored. ${rule.advice}`)
   }
-  return { settings, problems, refusals, warnings: [...warnings.values()] }
+  return { settings, refusals, warnings: [...warnings.values()] }
 }
 
 /** Blocks with keys that are used or refused. Another value there, as in `acl = true`, must not pass as harmless. */

@@ -28,6 +28,7 @@ export const optionKeys: ReadonlyMap<string, readonly [option: string, type: Val
   ['ports.serf_wan', ['serf-wan-port', 'port']],
   ['encrypt', ['encrypt', 'text']],
   ['log_level', ['loglevel', 'text']],
+  ['log_json', ['log-json', 'boolean']],
   ['ui', ['ui', 'boolean']],
   ['ui_config.enabled', ['ui', 'boolean']],
   ['domain', ['domain', 'text']],
@@ -124,8 +125,8 @@ export const ignoredKeys: readonly KeyRule[] = [
     advice: 'Quorate runs no scripts for checks, watches or remote commands'
   },
   {
-    keys: words('log_file log_json log_rotate_* enable_syslog syslog_facility'),
-    advice: 'The log goes to standard error, and `QUORATE_LOG_FORMAT` chooses its format'
+    keys: words('log_file log_rotate_* enable_syslog syslog_facility'),
+    advice: 'The log goes to standard error'
   },
   { keys: words('telemetry'), advice: '`observations.metrics` serves metrics for Prometheus' },
   {

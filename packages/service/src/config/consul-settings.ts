@@ -7,15 +7,16 @@
  */
 
 import { resolve } from 'node:path'
-import { readConfigFiles } from './config-files.ts'
+import { placeOf, readConfigFiles } from './config-files.ts'
 import { type ConsulFiles, type OptionValue, readConsulKeys, type Setting } from './consul-files.ts'
 import { addressKeys } from './consul-keys.ts'
 import type { Environment } from './environment.ts'
-import { ConfigError } from './errors.ts'
+import { ConfigError, type ConfigProblem } from './errors.ts'
 import { exists } from './exists.ts'
-import { describeStart, readLastStart, roleIn, toleratedIn } from './last-start.ts'
+import { isSame, KEPT_OPTIONS, keptValues, readLastStart, roleIn, toleratedIn } from './last-start.ts'
 import { loadConfig } from './load.ts'
 import { configFolder, folderLayout } from './paths.ts'
+import { objectAt } from './schema.ts'
 
 export interface ConsulSettings {
   /** By long name. It lacks the options that the command line has, except for `node-meta`. */
@@ -26,10 +27,12 @@ export interface ConsulSettings {
   readonly warnings: string[]
 }
 
+type Given = Readonly<Record<string, unknown>>
+
 export interface CommandLine {
   readonly env?: Environment
   /** The options that the user typed, by long name. */
-  readonly given?: Readonly<Record<string, unknown>>
+  readonly given?: Given
   /** Whether the command creates its folder. @default true */
   readonly isAgent?: boolean
 }
@@ -69,6 +72,7 @@ export async function readConsulSettings(
   const consul = readConsulKeys(await readConfigFiles(paths, []))
   const choice: Choice = { settings: new Map(consul.settings), warnings: [] }
   yieldToCommandLine(choice, given, env)
+  yieldToSecret(choice, consul)
   // `-dev` has no folder that could contradict.
   const folder = given.dev === true ? undefined : await chooseFolder(choice, given, env, isAgent)
   const role = folder === undefined ? undefined : await roleIn(folder)
@@ -91,32 +95,31 @@ export async function readConsulSettings(
 
 /**
  * @returns the refused keys that do not stop the node of this folder, and a warning for each
- * @throws {ConfigError} for the other refused keys, and for invalid values
+ * @throws {ConfigError} for the other refused keys
  */
 export async function checkConsulKeys(
-  { files, problems, refusals }: ConsulFiles,
+  { files, refusals }: ConsulFiles,
   folder: string | undefined
 ): Promise<{ readonly tolerated: readonly string[]; readonly warnings: readonly string[] }> {
   const tolerated = folder === undefined ? [] : await toleratedIn(folder, [...refusals.keys()])
-  const faults = [...problems]
+  const faults: ConfigProblem[] = []
   const warnings: string[] = []
   for (const [key, problem] of refusals) {
     if (!tolerated.includes(key)) faults.push(problem)
-    else warnings.push(`${problem.path} has no effect, and would keep a new node from starting. ${problem.reason}`)
+    else warnings.push(`${problem.path} has no effect, and would keep a new node from starting: ${problem.reason}`)
   }
   if (faults.length > 0) throw new ConfigError(files.map(({ where }) => where).join(', '), faults)
   return { tolerated, warnings }
 }
 
-function yieldToCommandLine({ settings, warnings }: Choice, given: Required<CommandLine>['given'], env: Environment) {
+function yieldToCommandLine({ settings, warnings }: Choice, given: Given, env: Environment) {
   // yargs gives false for a switch that is absent.
   const has = (option: string): boolean => given[option] !== undefined && given[option] !== false
   const drop = (options: readonly string[]): void => {
     for (const option of options) settings.delete(option)
   }
-  if (has('client') || has('bootstrap')) drop(SERVER_OPTIONS)
-  if (BOOTSTRAP_OPTIONS.some(has) || has('dev')) drop(SERVER_OPTIONS.filter((name) => name !== 'server' || has('dev')))
-  if (BOOTSTRAP_OPTIONS.some(has) && settings.get('server')?.value === false) drop(['server'])
+  if (['client', 'bootstrap', 'dev'].some(has)) drop(SERVER_OPTIONS)
+  if (BOOTSTRAP_OPTIONS.some(has)) drop(settings.get('server')?.value ? BOOTSTRAP_OPTIONS : SERVER_OPTIONS)
   if (has('config') || has('dev')) drop(['data-dir'])
   for (const [option, { origin }] of settings) {
     const variable = VARIABLES[option]
@@ -130,7 +133,7 @@ function yieldToCommandLine({ settings, warnings }: Choice, given: Required<Comm
 
 async function chooseFolder(
   { settings, warnings }: Choice,
-  given: Required<CommandLine>['given'],
+  given: Given,
   env: Environment,
   isAgent: boolean
 ): Promise<string> {
@@ -163,35 +166,39 @@ function keepRole({ settings, warnings }: Choice, folder: string, role: 'server'
   )
 }
 
+const NOUNS = { datacenter: 'datacenter', node: 'name', 'serf-lan-port': 'port' } as const
+
 async function keepIdentity(choice: Choice, folder: string, files: readonly string[], env: Environment): Promise<void> {
   const { settings, warnings } = choice
-  const kept = [
-    ['datacenter', 'datacenter'],
-    ['node', 'name'],
-    ['serf-lan-port', 'port']
-  ] as const
-  if (!settings.has('encrypt') && !kept.some(([option]) => settings.has(option))) return
-  // The start itself reports an invalid configuration.
-  const own = await loadConfig(folder, env, { files }).then(
-    (config) => describeStart(config, []),
-    () => undefined
-  )
-  const last = (await readLastStart(folder)) ?? own
-  if (last === undefined) return
-  for (const [option, field] of kept) {
+  if (!['encrypt', ...KEPT_OPTIONS].some((option) => settings.has(option))) return
+  // The configuration without Consul's keys. The start itself reports if it is invalid.
+  const own = await loadConfig(folder, env, { files }).catch(() => undefined)
+  if (own === undefined) return
+  const last = await readLastStart(folder)
+  for (const option of KEPT_OPTIONS) {
     const setting = settings.get(option)
-    if (setting === undefined || String(setting.value).toLowerCase() === last[field].toLowerCase()) continue
-    if (last[field] === own?.[field]) settings.delete(option)
-    else settings.set(option, { ...setting, value: last[field] })
+    const kept = (last?.inUse ?? keptValues(own))[option]
+    if (setting === undefined || isSame(setting.value, kept) || isSame(setting.value, last?.followed[option])) continue
+    if (kept === keptValues(own)[option]) settings.delete(option)
+    else settings.set(option, { ...setting, value: kept })
     warnings.push(
-      `${setting.origin} is "${setting.value}", but the node in ${folder} has the ${field} "${last[field]}", and keeps it. ` +
+      `${setting.origin} is "${setting.value}", but the node in ${folder} has the ${NOUNS[option]} "${kept}", and keeps it. ` +
         `To change it, start the node once with --${option}`
     )
   }
   const encrypt = settings.get('encrypt')
-  if (encrypt === undefined || own === undefined || own.secret === '' || own.secret !== last.secret) return
+  if (encrypt === undefined || own.cluster.secret === undefined || last?.usedEncrypt) return
   settings.delete('encrypt')
   warnings.push(
     `${encrypt.origin} is ignored: the node in ${folder} is in its cluster with cluster.secret, and keeps that secret`
   )
+}
+
+/** A `cluster.secret` beside `encrypt` also counts on new nodes. Otherwise they could not join the nodes that have ignored `encrypt`. */
+function yieldToSecret({ settings, warnings }: Choice, { files }: ConsulFiles): void {
+  const encrypt = settings.get('encrypt')
+  const file = files.findLast(({ document }) => objectAt(document, ['cluster'])?.secret)
+  if (encrypt === undefined || file === undefined) return
+  settings.delete('encrypt')
+  warnings.push(`${encrypt.origin} is ignored, because cluster.secret is set in ${placeOf(file, 'cluster.secret')}`)
 }

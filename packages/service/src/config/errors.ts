@@ -41,6 +41,7 @@ function line({ path, value, reason }: ConfigProblem): string {
 export type ConfigFolderErrorCode =
   | 'NO_CONFIG'
   | 'CONFIG_UNREADABLE'
+  | 'FOLDER_UNUSABLE'
   | 'BAD_IDENTITY'
   | 'NO_IDENTITY'
   | 'LOCKED'

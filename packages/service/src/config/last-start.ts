@@ -1,52 +1,61 @@
 /**
- * `last-start.json` says under which name, in which datacenter and with which secret a node last started. Options and files outside the folder may set
- * these, so nothing else in the folder knows them. `consul-settings.ts` reads the file, and `agent/read-config.ts` writes it.
+ * `last-start.json` says under which name, in which datacenter and on which port a node last started. Options and files outside the folder may set
+ * these, so nothing else in the folder knows them. `consul-settings.ts` reads the file, and `agent/run.ts` writes it.
  *
  * A member without this file last ran without Consul's keys. A damaged file counts as missing.
  */
 
-import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 import { readClientFile } from '../clients/client-file.ts'
 import { readChecked, readMembership, writeChecked } from '../members/group-file.ts'
+import type { ConfigFlag } from './load.ts'
 import type { ServiceConfig } from './schema.ts'
 
 const FILE = 'last-start.json'
 
+/** The settings that a member keeps, by the long name of their option. */
+export const KEPT_OPTIONS = ['datacenter', 'node', 'serf-lan-port'] as const
+
 const schema = z.object({
-  datacenter: z.string(),
-  name: z.string(),
-  /** The result of `fingerprint`. */
-  secret: z.string(),
-  /** The port of the cluster network. */
-  port: z.string(),
-  /** Keys of `refusedKeys` that the node had already when a release ignored them. They do not stop it. */
+  inUse: z.record(z.enum(KEPT_OPTIONS), z.string()),
+  /** The value of Consul's key when it was last in use. It counts again after a start with another option. */
+  followed: z.partialRecord(z.enum(KEPT_OPTIONS), z.string()),
+  /** Whether the secret was ever derived from a gossip key. */
+  usedEncrypt: z.boolean(),
+  /** Refused keys that the node had already when a release ignored them. They do not stop it. */
   tolerated: z.array(z.string())
 })
 
-export type LastStart = z.infer<typeof schema>
+type LastStart = z.infer<typeof schema>
 
 export const readLastStart = (folder: string): Promise<LastStart | undefined> =>
   readChecked(join(folder, FILE), schema).catch(() => undefined)
 
-export async function saveLastStart(config: ServiceConfig, tolerated: readonly string[]): Promise<void> {
-  const record = describeStart(config, tolerated)
-  if (!isDeepStrictEqual(record, await readLastStart(config.folder))) await writeChecked(config.folder, FILE, record)
+/** Writes the file if it has changed. The caller must hold the lock of the folder. */
+export async function saveLastStart(config: ServiceConfig, flags: readonly ConfigFlag[]): Promise<void> {
+  const last = await readLastStart(config.folder)
+  const inUse = keptValues(config)
+  const followed = { ...last?.followed }
+  for (const option of KEPT_OPTIONS) {
+    const value = config.consulKeys?.settings.get(option)?.value
+    if (isSame(value, inUse[option])) followed[option] = inUse[option]
+  }
+  const usedEncrypt = last?.usedEncrypt === true || flags.some(({ variable }) => variable === 'CLUSTER_SECRET')
+  const record: LastStart = { inUse, followed, usedEncrypt, tolerated: [...(config.consulKeys?.tolerated ?? [])] }
+  if (!isDeepStrictEqual(record, last)) await writeChecked(config.folder, FILE, record)
 }
 
-export const describeStart = ({ cluster }: ServiceConfig, tolerated: readonly string[]): LastStart => ({
+export const keptValues = ({ cluster }: ServiceConfig): LastStart['inUse'] => ({
   datacenter: cluster.datacenter,
-  name: cluster.peername,
-  secret: fingerprint(cluster.secret),
-  port: cluster.listenMultiaddress[0]?.split('/').at(-1) ?? '',
-  tolerated: [...tolerated]
+  node: cluster.peername,
+  'serf-lan-port': cluster.listenMultiaddress[0]?.split('/').at(-1) ?? ''
 })
 
-/** Tells secrets apart, and is too short to confirm a guess. */
-const fingerprint = (secret: Uint8Array | undefined): string =>
-  secret === undefined ? '' : createHash('sha256').update(secret).digest('hex').slice(0, 8)
+/** The case of a name does not matter, as in DNS. */
+export const isSame = (value: unknown, kept: string | undefined): boolean =>
+  typeof value === 'string' && value.toLowerCase() === kept?.toLowerCase()
 
 /** What the node of this folder is in its cluster. Undefined if it is in none. The start itself reports damaged files. */
 export async function roleIn(folder: string): Promise<'server' | 'client' | undefined> {

@@ -2,10 +2,12 @@
  * The paths of the files of a peer. The command line finds the configuration folder here, and the daemon its contents.
  */
 
-import { mkdir } from 'node:fs/promises'
+import { access, constants, mkdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Environment } from './environment.ts'
+import { ConfigFolderError } from './errors.ts'
+import { fileFault } from './file-fault.ts'
 
 /**
  * The configuration folder, absolute: `--config`, else `$QUORATE_PATH`, else `$IPFS_CLUSTER_PATH`, else `~/.quorate`.
@@ -51,7 +53,17 @@ export function folderLayout(folder: string): FolderLayout {
   }
 }
 
-/** Creates a folder that only its owner can access, and missing parent folders. An existing folder is not changed. */
-export async function makePrivateFolder(folder: string): Promise<void> {
-  await mkdir(folder, { recursive: true, mode: 0o700 })
+/**
+ * Creates a folder that only its owner can access, and missing parent folders. An existing folder is not changed.
+ *
+ * @param name - how the user has named the folder, such as `-data-dir`
+ * @throws {ConfigFolderError} `FOLDER_UNUSABLE` if it cannot be created, or this user cannot write in it
+ */
+export async function makePrivateFolder(folder: string, name = 'the folder'): Promise<void> {
+  try {
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+    await access(folder, constants.W_OK | constants.X_OK)
+  } catch (cause) {
+    throw new ConfigFolderError('FOLDER_UNUSABLE', `cannot use ${name} ${folder}: ${fileFault(cause)}`, { cause })
+  }
 }

@@ -6,6 +6,7 @@
  */
 
 import type { Definitions } from '../catalog/types.ts'
+import type { ConsulFiles } from './consul-files.ts'
 import type { JsonObject, Shape } from './field.ts'
 import { tcpRule } from './listen-options.ts'
 import {
@@ -66,6 +67,8 @@ export interface ServiceConfig extends Definitions {
   readonly ipfsConnector: IpfsConnectorSection
   /** Set by `bind-address.ts`. It is not a key of the file. */
   readonly advertised?: Advertised
+  /** Set by `agent/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
+  readonly consulKeys?: Pick<ConsulFiles, 'settings'> & { readonly tolerated: readonly string[] }
   readonly pinTracker: { readonly stateless: StatelessSection }
   readonly monitor: { readonly pubsubmon: PubsubmonSection }
   readonly allocator: { readonly balanced: BalancedSection }

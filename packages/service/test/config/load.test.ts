@@ -409,7 +409,7 @@ it('the errors for a missing and for an unreadable configuration differ', async 
   await writeFile(join(folder, 'service.json'), '[]')
   await assert.rejects(loadConfig(folder, {}), { name: 'ConfigFolderError', code: 'CONFIG_UNREADABLE' })
   await symlink('loop', join(folder, 'loop'))
-  await assert.rejects(requireConfig(join(folder, 'loop')), { code: 'ELOOP' })
+  await assert.rejects(requireConfig(join(folder, 'loop')), /service.json: its symbolic links form a loop/)
 })
 
 describe('further configuration files', () => {
