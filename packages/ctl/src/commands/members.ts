@@ -25,6 +25,11 @@ const detailedRow = (member: GroupMember): string[] => {
   return [member.name, member.address, member.status, text]
 }
 
+const NO_POOL_ON_CLIENT = 'This node is a client, and only servers are in the wide-area pool. Ask a server.'
+const NO_POOL_ON_SERVER =
+  'This server is not in the wide-area pool. Join it with `quorate-ctl join --wan <address>`, or set cluster.datacenter and restart it. ' +
+  'If that is set, its port is taken or turned off: see its log.'
+
 /** Servers first, then sorted by name. */
 const order = (a: GroupMember, b: GroupMember): number =>
   a.role === b.role ? (a.name < b.name ? -1 : 1) : a.role === 'server' ? -1 : 1
@@ -39,9 +44,13 @@ export const members: Command = {
   run: likeConsul('retrieving members', async (args, context) => {
     const { client, signal } = context
     const pattern = parseOption('--status', args.text('status'), (text) => new RegExp(text))
-    const found: GroupMember[] = []
-    for await (const member of client.members({ signal, wan: args.flag('wan') }))
-      if (pattern.test(member.status)) found.push(member)
+    const all: GroupMember[] = []
+    for await (const member of client.members({ signal, wan: args.flag('wan') })) all.push(member)
+    if (all.length === 0 && args.flag('wan')) {
+      const { role } = await client.agent({ signal })
+      await context.io.writeErr(`${role === 'client' ? NO_POOL_ON_CLIENT : NO_POOL_ON_SERVER}\n`)
+    }
+    const found = all.filter(({ status }) => pattern.test(status))
     if (found.length === 0) throw new QuietExit(exitCodes.refused)
     found.sort(order)
     if (args.flag('detailed'))

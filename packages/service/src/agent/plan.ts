@@ -30,6 +30,8 @@ export interface Found {
   readonly bootstrap: readonly string[]
   /** `--bootstrap-single`: start a cluster alone, without asking the peers of the peerstore. */
   readonly bootstrapSingle: boolean
+  /** How the user wrote that option. @default '--bootstrap-single' */
+  readonly singleName?: string | undefined
   /** `raft.init_peerset` of the configuration. */
   readonly initPeerset: readonly string[]
   /** A server that starts no cluster by itself: it was started with `--server`, `--bootstrap-expect` or nodes to join. */
@@ -62,6 +64,7 @@ export type Plan =
 export function planStart(found: Found): Plan {
   const { group, membership, bootstrap } = found
   const lost = found.lost ?? group?.quarantined
+  const single = singleOption(found)
   if (bootstrap.length > 0) {
     return { type: 'join', addresses: bootstrap, current: lost === undefined ? group : undefined }
   }
@@ -106,7 +109,7 @@ export function planStart(found: Found): Plan {
     return {
       type: 'refuse',
       reason:
-        'this server has agreed with other servers to form a cluster, so --bootstrap-single could start a second one. Start it without that option, ' +
+        `this server has agreed with other servers to form a cluster, so ${single} could start a second one. Start it without that option, ` +
         'or remove its folder raft first if the others have no cluster'
     }
   }
@@ -117,9 +120,11 @@ export function planStart(found: Found): Plan {
   if (voters.length === 1) return { type: 'form', voters, asks: false }
   return {
     type: 'refuse',
-    reason: `--bootstrap-single starts a cluster of this peer alone, but init_peerset names ${voters.length} peers: remove one of the two settings`
+    reason: `${single} starts a cluster of this peer alone, but init_peerset names ${voters.length} peers: remove one of the two settings`
   }
 }
+
+const singleOption = ({ singleName }: Found): string => singleName ?? '--bootstrap-single'
 
 /** The cluster of which this peer is a member, as far as its folder says. */
 export function clusterOf({ group, membership, logIsEmpty }: Found): string | undefined {
@@ -167,7 +172,7 @@ function isOfOtherVoters(group: Group, found: Found): boolean {
 /** A warning about options that have no effect, because the peer is already in a cluster. */
 function noteOf(group: Group, found: Found): string | undefined {
   if (found.logIsEmpty) return undefined
-  if (found.bootstrapSingle) return '--bootstrap-single has no effect: this peer is already in a cluster'
+  if (found.bootstrapSingle) return `${singleOption(found)} has no effect: this peer is already in a cluster`
   const voters = votersOf(found)
   const isKnown = clusterIdOfPeerset(voters) === group.clusterId || voters.join() === [...found.members].sort().join()
   if (found.initPeerset.length === 0 || isKnown) return undefined

@@ -16,12 +16,13 @@ import { type Network, openNetwork } from '../network/network.ts'
 import type { AbortOptions } from '../ports.ts'
 import { RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'
-import { joinDatacenters, openWideArea } from './datacenters.ts'
+import { WideAreaLink } from './datacenters.ts'
 import { LocalAgent } from './local-agent.ts'
 import { wasMember } from './own-cluster.ts'
 import { readConfig } from './read-config.ts'
 import { isClient, runClient } from './run-client.ts'
 import { runServer } from './run-server.ts'
+import { serverCountWarning } from './server-count.ts'
 import type { Hangups } from './signals.ts'
 import { type Context, type Outcome, startMode } from './starting.ts'
 
@@ -66,24 +67,36 @@ export async function runNode(
   const founding = await Founding.open({ id, rpc, logger: logger('cluster') }, config.consensus.raft.dataFolder)
   const role = (await isClient(base)) ? 'client' : 'server'
   const { peername } = config.cluster
-  const isChosen = mode !== 'auto' || options.flags.some((flag) => flag.name === '--node')
+  const isChosen = mode !== 'auto' || options.flags.some((flag) => flag.variable === 'CLUSTER_PEERNAME')
   // Several peers of IPFS Cluster may have the same name. The other nodes need different ones.
   const names = { name: peername, ...(isChosen ? {} : { alternativeName: `${peername}-${id.slice(-6)}` }) }
-  const wideArea = role === 'server' ? await openWideArea({ config, privateKey, ...names, version, logger }) : undefined
-  parts.defer(() => wideArea?.close())
+  const wideArea = new WideAreaLink(
+    { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort },
+    options,
+    base.stop
+  )
+  parts.defer(() => wideArea.close())
+  if (role === 'server') await wideArea.open()
   const pool = await Pool.open({
     config,
     network,
     role,
     ...names,
     version,
-    wideAreaAddresses: wideArea?.addresses() ?? [],
+    joinPort: options.clusterPort,
+    wideAreaAddresses: wideArea.addresses(),
     expect: mode === 'expect' ? config.consensus.raft.bootstrapExpect : 0,
     logger
   })
   parts.defer(() => pool.close())
   const isMember = await wasMember(config)
-  const { datacenters, failed: wideAreaFailed } = await joinDatacenters(wideArea, network, pool, isMember, parts)
+  const { bootstrapExpect, initPeerset } = config.consensus.raft
+  // A member may have more servers than its options say. A peer without any of these options may get them by `--bootstrap`.
+  const first =
+    mode === 'single' ? 1 : bootstrapExpect || (initPeerset.length > 0 ? new Set([...initPeerset, id]).size : 0)
+  const tooFew = role === 'server' && !isMember ? serverCountWarning(first) : undefined
+  if (tooFew !== undefined) log.warn(tooFew)
+  const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, parts)
   let joining: Joining | undefined
   let inUse = config
   const reload = async ({ signal = base.stop }: AbortOptions): Promise<ReloadOutcome> => {
@@ -116,7 +129,9 @@ export async function runNode(
   )
   parts.use(await endpoints.serveNode({ agent, info: () => describeNode(network, pool, version) }))
   // Not earlier, because a member refuses nodes of other clusters only once it has read its data.
-  joining = parts.adopt(keepJoined(pool, inUse.cluster, logger('cluster'), isMember), (running) => running.stop())
+  const former = options.rejoin === true && !isMember ? known.addresses : []
+  const toJoin = { ...inUse.cluster, retryJoin: [...inUse.cluster.retryJoin, ...former] }
+  joining = parts.adopt(keepJoined(pool, toJoin, logger('cluster'), isMember), (running) => running.stop())
   if (config.cluster.autoJoin) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
   const failed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const stop = AbortSignal.any([base.stop, failed])
@@ -131,7 +146,7 @@ export async function runNode(
     throw error
   } finally {
     if (outcome === undefined || 'exitCode' in outcome) await endpoints[Symbol.asyncDispose]()
-    if (base.stop.aborted) await Promise.all([pool.leave(), wideArea?.leave()])
+    if (base.stop.aborted) await Promise.all([pool.leave(), wideArea.leave()])
   }
 }
 

@@ -10,6 +10,7 @@
  * If the peer learns that its data is outdated or incomplete, it repeats these steps without that data. The listeners stay open.
  */
 
+import { randomBytes } from 'node:crypto'
 import { errorMessage } from '@quorate/wire'
 import { openApiWarning } from '../access/open-apis.ts'
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
@@ -27,7 +28,9 @@ import { isCutShort } from '../members/recover.ts'
 import { LogFollowers } from '../telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../telemetry/logger.ts'
 import { packageVersion } from '../version.ts'
+import { openDevFolder } from './dev-folder.ts'
 import { Endpoints } from './endpoints.ts'
+import { writePidFile } from './pid-file.ts'
 import { readConfig } from './read-config.ts'
 import { runNode } from './run-node.ts'
 import { Hangups, hookSignals } from './signals.ts'
@@ -37,11 +40,12 @@ import { Hangups, hookSignals } from './signals.ts'
  *
  * @returns the exit code: 0 after an orderly end, also of a peer that was removed; 1 otherwise
  */
-export async function runDaemon(options: RunDaemonOptions): Promise<number> {
+export async function runDaemon(given: RunDaemonOptions): Promise<number> {
+  let options = given
   const followers = new LogFollowers()
   const { logger } = createLogging({
     levels: options.loglevel,
-    format: logFormat(process.env),
+    format: options.logJson === true ? 'json' : logFormat(process.env),
     onRecord: followers.publish
   })
   const log = logger('service')
@@ -52,9 +56,18 @@ export async function runDaemon(options: RunDaemonOptions): Promise<number> {
   const stopReturning = returnMemoryWhenIdle()
   let lock: { release(): void } | undefined
   try {
-    if (options.createFolder) await prepareAgentFolder(options.folder, process.env)
+    for (const warning of options.warnings ?? []) logger('config').warn(warning)
+    using dev = options.dev === true ? await openDevFolder() : undefined
+    if (dev !== undefined) options = { ...options, folder: dev.path }
+    const secret = dev && { CLUSTER_SECRET: process.env.CLUSTER_SECRET || randomBytes(32).toString('hex') }
+    if (options.createFolder) await prepareAgentFolder(options.folder, { ...process.env, ...secret })
     else await requireConfig(options.folder)
     lock = await lockDataFolder(options.folder)
+    // After the lock, so that a second start does not replace the file of the node that runs.
+    await using _pidFile =
+      options.pidFile === undefined
+        ? undefined
+        : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
     const config = await readConfig(options, stopping.signal)
     for (const warning of config.warnings) logger('config').warn(warning)
     const open = openApiWarning(config.api)

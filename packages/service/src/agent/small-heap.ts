@@ -50,19 +50,21 @@ export function restartWithSmallHeap(): void {
   const argv = argvWithSmallHeap(process)
   if (argv === undefined) return
   try {
-    process.execve?.(process.execPath, argv, { ...environment(process.env), ...process.env })
+    process.execve?.(process.execPath, argv, { ...environment(process), ...process.env })
   } catch {
     // The daemon works without the settings, and takes more memory.
   }
 }
 
-function environment({ XDG_CACHE_HOME, HOME = '' }: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+function environment({ argv, env: { XDG_CACHE_HOME, HOME = '' } }: Start): NodeJS.ProcessEnv {
+  // `-dev` leaves nothing on disk.
+  const isDev = argv.some((word) => /^--?dev(?:=|$)/.test(word))
   const cache = XDG_CACHE_HOME ?? join(HOME, '.cache')
   return {
     // With the default, eight for each processor, threads keep free memory from each other.
     MALLOC_ARENA_MAX: '2',
     GLIBC_TUNABLES,
     // Node keeps compiled code here. Not in its default folder, which is among the temporary files, because other users could put code there.
-    ...(isAbsolute(cache) ? { NODE_COMPILE_CACHE: join(cache, 'quorate') } : {})
+    ...(isAbsolute(cache) && !isDev ? { NODE_COMPILE_CACHE: join(cache, 'quorate') } : {})
   }
 }

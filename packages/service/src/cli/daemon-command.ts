@@ -1,236 +1,161 @@
 /**
- * The options of `daemon` and `agent`. Both run a peer. `agent` takes the command lines of `consul agent`, also with one dash before long names, and
- * creates its folder if necessary. Called by `main.ts`.
+ * Reads the options of `daemon` and `agent`. Both run a peer. `agent` takes the command lines of `consul agent`, and creates its folder if necessary.
+ * `main.ts` loads this file only for these commands.
  */
 
-import type { Argv } from 'yargs'
+import type { Environment } from '../config/environment.ts'
 import type { ConfigFlag } from '../config/load.ts'
 import { configFolder } from '../config/paths.ts'
+import { peerIdOf } from '../config/peer-address.ts'
 import { parseLogLevels } from '../telemetry/levels.ts'
+import { clientAddresses, oneAddress, portOf } from './address-options.ts'
+import { configFlags } from './config-flags.ts'
 import type { RunDaemonOptions } from './daemon-options.ts'
-import type { CommandIo } from './io.ts'
+import type { CommandLine } from './daemon-words.ts'
+import { GivenOptions } from './given-options.ts'
 import { last, list, UsageError } from './values.ts'
 
 type Parsed = Readonly<Record<string, unknown>>
 
-/** Options that set a key of the configuration, by the environment variable of that key. */
-const variableOf: ReadonlyMap<string, string> = new Map([
-  ['node', 'CLUSTER_PEERNAME'],
-  ['datacenter', 'CLUSTER_DATACENTER'],
-  ['bootstrap-expect', 'CLUSTER_RAFT_BOOTSTRAPEXPECT'],
-  ['join', 'CLUSTER_STARTJOIN'],
-  ['retry-join', 'CLUSTER_RETRYJOIN'],
-  ['retry-interval', 'CLUSTER_RETRYINTERVAL'],
-  ['retry-max', 'CLUSTER_RETRYMAX'],
-  ['advertise-wan', 'CLUSTER_WAN_ADVERTISE'],
-  ['join-wan', 'CLUSTER_WAN_STARTJOIN'],
-  ['retry-join-wan', 'CLUSTER_WAN_RETRYJOIN'],
-  ['retry-interval-wan', 'CLUSTER_WAN_RETRYINTERVAL'],
-  ['retry-max-wan', 'CLUSTER_WAN_RETRYMAX']
-])
-const lists: ReadonlySet<string> = new Set(['join', 'retry-join', 'join-wan', 'retry-join-wan'])
+/** No file and no variable may connect a node of `-dev` with strangers. */
+const isolation = [
+  ['CLUSTER_EMBEDDED_NETWORK', 'private'],
+  ['CLUSTER_MDNSINTERVAL', '0s'],
+  ['CLUSTER_AUTOJOIN', 'false']
+] as const
 
-/** Names of `consul agent` that differ from ours. */
-const consulNames: ReadonlyMap<string, string> = new Map([
-  ['bootstrap', 'bootstrap-single'],
-  ['log-level', 'loglevel']
-])
-
-/**
- * Writes `-data-dir=…` as `--data-dir=…`, in the arguments after `agent`. Otherwise yargs would read it as letters. `-client` with an address is an option
- * of Consul; without one, it is the role of the node.
- */
-export function withLongNames(args: readonly string[]): string[] {
-  const at = args.indexOf('agent')
-  return args.map((word, index) => {
-    const [, name, rest = ''] = /^--?([a-z][a-z0-9-]+)(=.*)?$/s.exec(word) ?? []
-    if (at < 0 || index < at || name === undefined) return word
-    const hasAddress = /^=?[\d.:a-f]*[.:][\d.:a-f]+$/.test(rest || (args[index + 1] ?? ''))
-    if (name === 'client' && hasAddress) return `--client-addr${rest}`
-    return `--${consulNames.get(name) ?? name}${rest}`
-  })
-}
-
-const text = { type: 'string', requiresArg: true } as const
-
-/** What both commands take. */
-const shared = (command: Argv) =>
-  command
-    .option('server', {
-      type: 'boolean',
-      default: false,
-      describe: 'a server that starts no cluster by itself: it waits until it can join one'
-    })
-    .option('client', {
-      type: 'boolean',
-      default: false,
-      describe: 'a client: it has no vote and no pinset, and asks the servers'
-    })
-    .option('bootstrap-single', {
-      type: 'boolean',
-      default: false,
-      describe: 'start a new cluster of this peer alone'
-    })
-    .option('bootstrap-expect', {
-      ...text,
-      describe: 'wait for this number of servers, this one included, and form a cluster with them'
-    })
-    .option('join', { ...text, describe: 'join the node at this address, or stop; may be repeated' })
-    .option('retry-join', { ...text, describe: 'as --join, but try again until it works; may be repeated' })
-    .option('retry-interval', { ...text, describe: 'the pause between two attempts [default: 30s]' })
-    .option('retry-max', { ...text, describe: 'stop after so many failed attempts [default: never]' })
-    .option('join-wan', {
-      ...text,
-      describe: 'join the server of another datacenter at this address, or stop; may be repeated'
-    })
-    .option('retry-join-wan', { ...text, describe: 'as --join-wan, but try again until it works; may be repeated' })
-    .option('retry-interval-wan', { ...text, describe: 'as --retry-interval, for --retry-join-wan' })
-    .option('retry-max-wan', { ...text, describe: 'as --retry-max, for --retry-join-wan' })
-    .option('auto-join', {
-      type: 'boolean',
-      default: false,
-      describe: 'find other nodes with the same secret by mDNS and in the DHT of IPFS, without any address'
-    })
-    .option('node', { ...text, describe: 'the name of this node [default: the host name]' })
-    .option('datacenter', { ...text, describe: 'the datacenter of this node [default: dc1]' })
-    .option('bind', { ...text, describe: 'the IP address or network interface to listen on for other nodes' })
-    .option('advertise', { ...text, describe: 'the address that other nodes are told, if it is another' })
-    .option('advertise-wan', { ...text, describe: 'the address that nodes of other datacenters are told' })
-    .option('client-addr', { ...text, describe: 'the IP address on which the HTTP APIs and DNS listen' })
-    .option('http-port', { ...text, describe: "the port of Consul's HTTP API; -1: none [default: 8500]" })
-    .option('dns-port', { ...text, describe: 'the port of DNS; -1: none [default: 8600]' })
-    .option('data-dir', { ...text, describe: 'the folder of this peer, as --config' })
-    .option('config-dir', { ...text, describe: 'merge the .json files of this folder into the configuration' })
-    .option('config-file', { ...text, describe: 'merge this file into the configuration' })
-
-export const daemonOptions = (command: Argv) =>
-  shared(command)
-    .option('bootstrap', {
-      alias: 'j',
-      ...text,
-      describe: 'comma list of addresses of members to join through, each ending in /p2p/<peer ID>'
-    })
-    .option('leave', { alias: 'x', type: 'boolean', default: false, describe: 'leave the cluster at the end' })
-    .option('stats', { type: 'boolean', default: false, describe: 'gather metrics' })
-    .option('tracing', { type: 'boolean', default: false, hidden: true })
-    .option('no-trust', { type: 'boolean', default: false, hidden: true })
-    .option('upgrade', { alias: 'u', type: 'boolean', default: false, hidden: true })
-
-export const agentOptions = (command: Argv) => shared(command)
+/** The options that messages of the daemon name. */
+const named = ['bootstrap-single', 'bootstrap-expect', 'bind', 'advertise', 'data-dir', 'pid-file']
 
 /** @throws {UsageError} if options are invalid, or contradict each other */
 export async function readDaemonOptions(
   parsed: Parsed,
-  io: CommandIo,
+  line: CommandLine,
+  env: Environment,
   { isAgent }: { readonly isAgent: boolean }
 ): Promise<RunDaemonOptions> {
-  const flags = [...variableOf].flatMap(([option, variable]): ConfigFlag[] => {
-    if (parsed[option] === undefined) return []
-    const value = lists.has(option) ? list(parsed[option]).join(',') : (last(parsed[option]) ?? '')
-    // For example `--join "$ADDRESS"` with an unset variable.
-    if (value === '') throw new UsageError(`cannot use --${option}: it has no value`)
-    return [{ name: `--${option}`, variable, value }]
-  })
-  if (parsed['auto-join'] === true) flags.push({ name: '--auto-join', variable: 'CLUSTER_AUTOJOIN', value: 'true' })
-  const isSingle = parsed['bootstrap-single'] === true
-  // As `consul agent`, which is a client unless it is told to be a server.
-  const isServer = parsed.server === true || isSingle || parsed['bootstrap-expect'] !== undefined
-  const bootstrap = await checkedBootstrap(parsed.bootstrap)
-  refuseTogether([
-    [parsed.client === true && '--client', parsed.server === true && '--server: a node has one role'],
-    [parsed.client === true && '--client', isSingle && '--bootstrap-single: only a server starts a cluster'],
-    [
-      parsed.client === true && '--client',
-      parsed['bootstrap-expect'] !== undefined && '--bootstrap-expect: only servers form a cluster'
-    ],
-    [bootstrap.length > 0 && '--bootstrap, which joins a cluster', isSingle && '--bootstrap-single, which starts one'],
-    [
-      parsed['bootstrap-expect'] !== undefined && '--bootstrap-expect, which waits for other servers',
-      isSingle && '--bootstrap-single, which starts a cluster alone'
-    ],
-    [
-      bootstrap.length > 0 && '--bootstrap, which joins a cluster',
-      parsed['bootstrap-expect'] !== undefined && '--bootstrap-expect, which forms one'
-    ],
-    [
-      bootstrap.length > 0 && '--bootstrap, which joins a cluster at once',
-      parsed.server === true && '--server, which waits for one; name the other node with --join'
-    ],
-    [
-      parsed['data-dir'] !== undefined && '--data-dir',
-      parsed.config !== undefined &&
-        '--config: both name the folder of this peer. Name further configuration with --config-dir'
-    ]
-  ])
+  // In the order of the command line within each option. yargs does not tell the order between the two.
+  const configFiles = [...paths(parsed['config-file']), ...paths(parsed['config-dir'])]
+  const files =
+    configFiles.length === 0
+      ? { options: {}, origins: {}, warnings: [] }
+      : await (await import('../config/consul-settings.ts')).readConsulSettings(configFiles, {
+          env,
+          given: parsed,
+          isAgent
+        })
+  const given = new GivenOptions(parsed, line.typed, files)
+  const bootstrap = checkedBootstrap(given)
+  const role = roleOf(given, isAgent)
+  const dev = given.truth('dev') === true
+  const devFlags = isolation.map(([variable, value]): ConfigFlag => ({ name: given.nameOf('dev'), variable, value }))
+  const unused = ['data-dir', 'config'].filter((option) => dev && given.has(option))
+  const clusterPort = portOf(given, 'serf-lan-port', { min: 1, mayBeOff: false })
+  const wideAreaPort = portOf(given, 'serf-wan-port', { min: 1, mayBeOff: true })
+  const pidFile = given.text('pid-file')
   return {
-    folder: configFolder(last(parsed['data-dir']) ?? last(parsed.config), io.env),
-    // In the order of the command line within each option. yargs does not tell the order between the two.
-    configFiles: [...paths(parsed['config-file']), ...paths(parsed['config-dir'])],
-    flags: [...flags, ...portFlags(parsed)],
-    createFolder: isAgent,
+    folder: folderOf(given, last(parsed.config), env),
+    configFiles,
+    flags: [...configFlags(given, env), ...(dev ? devFlags : [])],
+    createFolder: isAgent || dev,
     reloadOnHangup: isAgent,
-    bind: one(parsed, 'bind'),
-    advertise: one(parsed, 'advertise'),
-    clientAddress: one(parsed, 'client-addr'),
-    needsOneAddress: isAgent || parsed.server === true,
+    bind: oneAddress(given, 'bind') ?? (dev ? '127.0.0.1' : undefined),
+    advertise: oneAddress(given, 'advertise'),
+    clientAddress: clientAddresses(given),
+    needsOneAddress: isAgent || role.server,
     bootstrap,
-    bootstrapSingle: isSingle,
-    server: parsed.server === true,
-    client: parsed.client === true || (isAgent && !isServer),
+    ...role,
     leave: parsed.leave === true,
     stats: parsed.stats === true,
-    loglevel: logLevels(parsed.debug === true, last(parsed.loglevel), io)
+    loglevel: logLevels(given, env),
+    names: Object.fromEntries(named.filter((one) => given.has(one)).map((one) => [one, given.nameOf(one)])),
+    warnings: [
+      ...line.warnings,
+      ...files.warnings,
+      ...unused.map((option) => `${given.nameOf(option)} is ignored: ${given.nameOf('dev')} keeps no data`)
+    ],
+    ...(dev && { dev }),
+    ...(given.truth('rejoin') === true && { rejoin: true }),
+    ...(given.truth('log-json') === true && { logJson: true }),
+    ...(pidFile !== undefined && { pidFile }),
+    ...(clusterPort !== undefined && { clusterPort }),
+    ...(wideAreaPort !== undefined && { wideAreaPort })
   }
 }
 
-/** Options that name only the port of a listener. `--client-addr` changes its address. */
-function portFlags(parsed: Parsed): ConfigFlag[] {
-  const listeners = [
-    ['http-port', 'CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS', 'tcp'],
-    ['dns-port', 'CLUSTER_DNS_LISTENMULTIADDRESS', 'udp']
+function roleOf(
+  given: GivenOptions,
+  isAgent: boolean
+): Pick<RunDaemonOptions, 'server' | 'client' | 'bootstrapSingle'> {
+  const ifOn = (option: string): string | false => given.truth(option) === true && given.nameOf(option)
+  const [dev, single] = [ifOn('dev'), ifOn('bootstrap-single')]
+  const server = ifOn('server')
+  const isNoServer = isAgent && given.truth('server') === false
+  const client = ifOn('client') || (isNoServer && `${given.nameOf('server')}, which is false`)
+  const expect =
+    given.has('bootstrap-expect') && given.text('bootstrap-expect') !== '0' && given.nameOf('bootstrap-expect')
+  const joins = given.has('bootstrap') && given.nameOf('bootstrap')
+  const autoJoin = ifOn('auto-join') || (given.has('auto-join-name') && given.nameOf('auto-join-name'))
+  const conflicts = [
+    [client, '', server, ': a node has one role'],
+    [client, '', single, ': only a server starts a cluster'],
+    [client, '', expect, ': only servers form a cluster'],
+    [client, '', dev, ', which runs a server'],
+    [dev, ', which runs one server alone', expect, ', which waits for other servers'],
+    [dev, ', which runs one server alone', joins, ', which joins a cluster'],
+    [dev, ', which stays on this machine', autoJoin, ', which announces the node to others'],
+    [joins, ', which joins a cluster', single, ', which starts one'],
+    [expect, ', which waits for other servers', single, ', which starts a cluster alone'],
+    [joins, ', which joins a cluster', expect, ', which forms one'],
+    [joins, ', which joins a cluster at once', server, ', which waits for one; name the other node with --join']
   ] as const
-  return listeners.flatMap(([option, variable, transport]) => {
-    const port = last(parsed[option])
-    if (port === undefined) return []
-    if (port !== '-1' && (!/^\d{1,5}$/.test(port) || Number(port) > 65_535))
-      throw new UsageError(`cannot use --${option} ${JSON.stringify(port)}: it must be a port, or -1 for none`)
-    return [{ name: `--${option}`, variable, value: port === '-1' ? '' : `/ip4/127.0.0.1/${transport}/${port}` }]
-  })
+  for (const [one, about, other, reason] of conflicts)
+    if (one !== false && other !== false) throw new UsageError(`cannot use ${one}${about}, with ${other}${reason}`)
+  const bootstrapSingle = single !== false || dev !== false
+  const hasExpect = given.has('bootstrap-expect') && (expect !== false || !given.isFromFile('bootstrap-expect'))
+  // As `consul agent`, which is a client unless it is told to be a server.
+  const isServer = server !== false || bootstrapSingle || hasExpect
+  return { bootstrapSingle, server: server !== false, client: client !== false || (isAgent && !isServer) }
 }
 
-function refuseTogether(pairs: readonly (readonly [string | false, string | false])[]): void {
-  for (const [one, other] of pairs)
-    if (one !== false && other !== false) throw new UsageError(`cannot use ${one}, with ${other}`)
+function folderOf(given: GivenOptions, config: string | undefined, env: Environment): string {
+  if (given.has('data-dir') && config !== undefined) {
+    throw new UsageError(
+      `cannot use ${given.nameOf('data-dir')}, with --config: both name the folder of this peer. Name further configuration with --config-dir`
+    )
+  }
+  return configFolder(given.all('data-dir').at(-1) ?? config, env)
 }
 
 const paths = (value: unknown): string[] =>
   [value].flat().filter((item): item is string => typeof item === 'string' && item !== '')
 
-function one(parsed: Parsed, option: string): string | undefined {
-  const values = [parsed[option]].flat()
-  if (values.length > 1) throw new UsageError(`cannot use --${option} ${values.length} times: it takes one address`)
-  const value = last(values)
-  if (value === '') throw new UsageError(`cannot use --${option}: it has no value`)
-  return value
-}
-
-function logLevels(debug: boolean, option: string | undefined, { env }: CommandIo): string {
-  const levels = debug ? 'debug' : (option ?? env.QUORATE_LOG_LEVEL ?? env.IPFS_CLUSTER_LOG_LEVEL ?? 'info')
+function logLevels(given: GivenOptions, env: Environment): string {
+  if (given.truth('debug') === true) return 'debug'
+  const variable = env.QUORATE_LOG_LEVEL ?? env.IPFS_CLUSTER_LOG_LEVEL
+  const option = given.isFromFile('loglevel') && variable !== undefined ? undefined : given.all('loglevel').at(-1)
+  const levels = option ?? variable ?? 'info'
   try {
     parseLogLevels(levels)
   } catch (error) {
-    throw new UsageError((error as Error).message, { cause: error })
+    const { message } = error as Error
+    throw option === undefined ? new UsageError(message, { cause: error }) : given.error('loglevel', message)
   }
   return levels
 }
 
-async function checkedBootstrap(option: unknown): Promise<readonly string[]> {
-  if (option === undefined) return []
-  const addresses = list(option)
+function checkedBootstrap(given: GivenOptions): readonly string[] {
+  if (!given.has('bootstrap')) return []
+  const addresses = list(given.all('bootstrap'))
   // For example `--bootstrap "$ADDRESS"` with an unset variable. The peer must not start a new cluster instead of joining one.
-  if (addresses.length === 0) throw new UsageError('cannot use --bootstrap: it has no address')
-  const { peerIdOf } = await import('../config/peer-address.ts')
+  if (addresses.length === 0)
+    throw given.error(
+      'bootstrap',
+      'it has no address. To start a new cluster of this peer alone, use --bootstrap-single'
+    )
   const bad = addresses.find((address) => peerIdOf(address) === undefined)
   if (bad === undefined) return addresses
-  throw new UsageError(`cannot use --bootstrap ${bad}: it must be a multiaddress that ends in /p2p/<peer ID>`)
+  throw new UsageError(
+    `cannot use ${given.nameOf('bootstrap')} ${bad}: it must be a multiaddress that ends in /p2p/<peer ID>`
+  )
 }

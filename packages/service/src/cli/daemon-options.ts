@@ -17,7 +17,7 @@ export interface RunDaemonOptions {
   readonly bind: string | undefined
   /** The IP address or host name that other nodes are told; undefined: as configured. */
   readonly advertise: string | undefined
-  /** The IP address on which the HTTP APIs and DNS listen; undefined: as configured. */
+  /** The IP addresses on which the HTTP APIs and DNS listen, separated by spaces; undefined: as configured. */
   readonly clientAddress: string | undefined
   /** Refuse to start if it is unclear which of several private addresses to tell other nodes. */
   readonly needsOneAddress: boolean
@@ -35,4 +35,20 @@ export interface RunDaemonOptions {
   readonly stats: boolean
   /** Valid log levels in the format of `createLogging`: `info,raft:debug`. */
   readonly loglevel: string
+  /** Write the log as JSON, whatever the environment says. */
+  readonly logJson?: boolean
+  /** Use a temporary folder instead of `folder`, and a random secret unless one is configured. */
+  readonly dev?: boolean
+  /** Join the nodes of the peerstore, even after this node has left their cluster. */
+  readonly rejoin?: boolean
+  /** A file that contains the process ID while the node runs. */
+  readonly pidFile?: string
+  /** The port of the cluster network, and of the nodes to join whose address has none; undefined: as configured. */
+  readonly clusterPort?: number
+  /** The same for the wide-area pool. -1: this server takes no part in it. */
+  readonly wideAreaPort?: number
+  /** For messages: options as the user typed them, or their key and file, by their long name. */
+  readonly names?: Readonly<Record<string, string>>
+  /** Warnings about the options, for the log. */
+  readonly warnings?: readonly string[]
 }

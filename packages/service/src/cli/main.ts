@@ -9,8 +9,9 @@
 import yargs, { type Argv } from 'yargs'
 import { configFolder } from '../config/paths.ts'
 import { packageVersion } from '../version.ts'
-import { agentOptions, daemonOptions, readDaemonOptions, withLongNames } from './daemon-command.ts'
 import type { RunDaemonOptions } from './daemon-options.ts'
+import { agentOptions, daemonOptions } from './daemon-syntax.ts'
+import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import type { CommandIo } from './io.ts'
 import { copies, last, list, UsageError } from './values.ts'
 
@@ -30,12 +31,13 @@ export async function main(
   loadDaemon: () => Promise<RunDaemon>
 ): Promise<number> {
   let exitCode = 0
-  const words = withLongNames(withFileOption(args))
   const exit = (code: number): void => {
     exitCode = code
   }
-  const parser = commands(yargs(words), { io, loadDaemon, exit })
   try {
+    const line = readCommandLine(withFileOption(args))
+    const words = [...line.words]
+    const parser = commands(yargs(words), { io, line, loadDaemon, exit })
     // With a callback, yargs returns its output instead of printing it. Output means that help or the version was requested.
     await parser.parseAsync(words, {}, (_error: unknown, _parsed: unknown, output: string) => {
       if (output !== '') io.out(`${output}\n`)
@@ -63,6 +65,7 @@ function messageOf(error: unknown): string {
 /** What the commands need. */
 interface Context {
   readonly io: CommandIo
+  readonly line: CommandLine
   readonly loadDaemon: () => Promise<RunDaemon>
   readonly exit: (code: number) => void
 }
@@ -118,7 +121,9 @@ function withGlobalOptions(parser: Argv) {
         describe: 'comma list of level and component:level [default: info]'
       })
       .fail((message: string | null, error: Error | undefined) => {
-        throw error ?? new UsageError(`${message ?? 'unknown command'}\nSee quorate-service --help`)
+        // Without quotes, the words of `-retry-join provider=aws secret_access_key=…` are unknown arguments.
+        const shown = message?.startsWith('Unknown') === true ? message.replace(/=[^\s,]+/g, '=…') : message
+        throw error ?? new UsageError(`${shown ?? 'unknown command'}\nSee quorate-service --help`)
       })
   )
 }
@@ -176,10 +181,12 @@ function addInit(cli: Cli, { io, exit }: Context): void {
   )
 }
 
-function addDaemon(cli: Cli, { io, loadDaemon, exit }: Context): void {
+function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
+  const read = async (parsed: Readonly<Record<string, unknown>>, isAgent: boolean): Promise<RunDaemonOptions> =>
+    (await import('./daemon-command.ts')).readDaemonOptions(parsed, line, io.env, { isAgent })
   cli
     .command('daemon', 'run the peer', daemonOptions, async (parsed) => {
-      const options = await readDaemonOptions(parsed, io, { isAgent: false })
+      const options = await read(parsed, false)
       const runDaemon = await loadDaemon()
       exit(await runDaemon(options))
     })
@@ -188,7 +195,8 @@ function addDaemon(cli: Cli, { io, loadDaemon, exit }: Context): void {
       'configure this machine with an invitation of `quorate-ctl peers invite`, and run it as a member',
       (join) => daemonOptions(join).positional('invitation', { type: 'string', demandOption: true }),
       async (parsed) => {
-        const options = await readDaemonOptions(parsed, io, { isAgent: false })
+        const options = await read(parsed, false)
+        if (options.dev === true) throw new UsageError('cannot use --dev with an invitation: it runs one server alone')
         const { prepareJoin } = await import('./join-command.ts')
         const bootstrap = await prepareJoin(options.folder, parsed.invitation, io)
         const runDaemon = await loadDaemon()
@@ -200,7 +208,7 @@ function addDaemon(cli: Cli, { io, loadDaemon, exit }: Context): void {
       'run the peer with the options of `consul agent`; it needs no `init`',
       agentOptions,
       async (parsed) => {
-        const options = await readDaemonOptions(parsed, io, { isAgent: true })
+        const options = await read(parsed, true)
         const runDaemon = await loadDaemon()
         exit(await runDaemon(options))
       }

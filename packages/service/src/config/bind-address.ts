@@ -9,7 +9,7 @@
 import { isIP } from 'node:net'
 import { StartError } from '../errors.ts'
 import { errorMessage } from './errors.ts'
-import { parseHostAndPort } from './join-address.ts'
+import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 import {
   isContainerBridge,
   isLinkLocalIp,
@@ -25,6 +25,12 @@ export interface BindOptions {
   readonly advertise: string | undefined
   /** Whether to refuse a choice among several private addresses. */
   readonly needsOneAddress: boolean
+  /** Replaces the port of the cluster network, unless `bind` has one. */
+  readonly clusterPort?: number
+  /** Replaces the port of the wide-area pool. -1: none. */
+  readonly wideAreaPort?: number
+  /** How the user wrote `bind` and `advertise`. */
+  readonly names?: Readonly<Record<string, string>>
   /** Whether a variable or a further file sets the address of the IPFS node. The wildcard in `service.json` does not count, because `init` writes it. */
   readonly isIpfsAddressSet?: boolean
 }
@@ -37,7 +43,8 @@ const hostOf = (address: string): string => address.split('/')[2] ?? ''
 const portsOf = (addresses: readonly string[]): string[] => [
   ...new Set(addresses.map((one) => one.split('/')[4] ?? '0'))
 ]
-const withoutBrackets = (text: string): string => text.replace(/^\[(.*)\]$/, '$1')
+const onPort = (addresses: readonly string[], port: number | undefined): readonly string[] =>
+  port === undefined ? addresses : [...new Set(addresses.map((one) => one.replace(/\d+$/, String(port))))]
 
 /** The TCP address of an IP address or a host name. */
 export const tcpAddress = (host: string, port: number | string): string =>
@@ -52,10 +59,24 @@ export function chooseAddresses(
   options: BindOptions,
   machine: Machine = machineAddresses()
 ): ServiceConfig {
-  const { cluster, ipfsConnector: ipfs } = config
-  const { wan } = cluster
-  const bind = options.bind === undefined ? undefined : hostToBind(options.bind, machine)
-  const advertise = options.advertise === undefined ? undefined : toAdvertise(options.advertise)
+  const read = (option: 'bind' | 'advertise', parse: (text: string) => HostAndPort): HostAndPort | undefined => {
+    const text = options[option]
+    try {
+      return text === undefined ? undefined : parse(text)
+    } catch (error) {
+      const name = options.names?.[option] ?? `--${option}`
+      throw new StartError(`cannot use ${name} ${text}: ${errorMessage(error)}`, { cause: error })
+    }
+  }
+  const { host: bind, port = options.clusterPort } = read('bind', (text) => toBind(text, machine)) ?? {}
+  const advertise = read('advertise', toAdvertise)
+  const { wideAreaPort } = options
+  const ipfs = config.ipfsConnector
+  const cluster = { ...config.cluster, listenMultiaddress: onPort(config.cluster.listenMultiaddress, port) }
+  const wan = {
+    ...cluster.wan,
+    listenMultiaddress: wideAreaPort === -1 ? [] : onPort(cluster.wan.listenMultiaddress, wideAreaPort)
+  }
   // In IPFS Cluster, `announce_multiaddress` does what `--advertise` does.
   const hosts = advertise === undefined ? announcedHosts(cluster) : [advertise.host]
   const wanHost = wan.advertise || advertise?.host
@@ -117,18 +138,18 @@ export function chooseAddresses(
 }
 
 /**
- * Applies `--client-addr`: the HTTP APIs and DNS listen on this address, with the ports of the configuration.
+ * Applies `--client-addr`: the HTTP APIs and DNS listen on these addresses, with the ports of the configuration.
  *
- * @throws {StartError} if it is not an IP address
+ * @throws {RangeError} if one is not an IP address
  */
 export function listenForClients(api: ServiceConfig['api'], text: string | undefined): ServiceConfig['api'] {
   if (text === undefined) return api
-  const host = withoutBrackets(text)
-  if (isIP(host) === 0) throw new StartError(`cannot use --client-addr ${text}: it must be an IP address`)
-  const move = (addresses: readonly string[]): readonly string[] =>
-    addresses.map((address) =>
-      address.startsWith('/unix/') ? address : address.replace(/^\/[^/]+\/[^/]+/, `/ip${isIP(host)}/${host}`)
-    )
+  const hosts = clientHosts(text)
+  const moveOne = (address: string): string[] =>
+    address.startsWith('/unix/')
+      ? [address]
+      : hosts.map((host) => address.replace(/^\/[^/]+\/[^/]+/, `/ip${isIP(host)}/${host}`))
+  const move = (addresses: readonly string[]): readonly string[] => [...new Set(addresses.flatMap(moveOne))]
   const moveHttp = <T extends { readonly httpListenMultiaddress: readonly string[] }>(section: T | undefined) =>
     section && { ...section, httpListenMultiaddress: move(section.httpListenMultiaddress) }
   const moveOther = <T extends { readonly listenMultiaddress: readonly string[] }>(section: T | undefined) =>
@@ -141,6 +162,24 @@ export function listenForClients(api: ServiceConfig['api'], text: string | undef
     ipfsproxy: moveOther(api.ipfsproxy),
     dns: moveOther(api.dns)
   }
+}
+
+/** Reads IP addresses that spaces or commas separate. @throws {RangeError} */
+export function clientHosts(text: string): string[] {
+  const hosts = text
+    .trim()
+    .split(/[\s,]+/)
+    .map((word) => {
+      const { host, port } = parseHostAndPort(word)
+      if (isIP(host) === 0) throw new RangeError(`it must be an IP address, which ${word} is not`)
+      if (port !== undefined)
+        throw new RangeError('it takes no port, because it moves all APIs. Set one with -http-port or -dns-port')
+      return host
+    })
+  // The wildcard contains the other addresses of its family, and both could not have the same port.
+  return [...new Set(hosts)].filter(
+    (host) => isAny(host) || !hosts.some((other) => isAny(other) && isIP(other) === isIP(host))
+  )
 }
 
 const announcedHosts = ({ announceMultiaddress }: Pick<Addresses, 'announceMultiaddress'>): string[] => [
@@ -163,18 +202,22 @@ function hasOnlyIpv6(machine: Machine): boolean {
   return families.includes(6) && !families.includes(4)
 }
 
-function toAdvertise(text: string): { readonly host: string; readonly port: number | undefined } {
-  try {
-    const address = parseHostAndPort(text)
-    if (isAny(address.host)) throw new RangeError('no node can connect to it')
-    return address
-  } catch (error) {
-    throw new StartError(`cannot use --advertise ${text}: ${errorMessage(error)}`, { cause: error })
-  }
+/** @throws {RangeError} if other nodes cannot use the address */
+export function toAdvertise(text: string): HostAndPort {
+  const address = parseHostAndPort(text)
+  if (isAny(address.host)) throw new RangeError('no node can connect to it')
+  return address
 }
 
-function hostToBind(text: string, machine: Machine): string {
-  const bind = withoutBrackets(text)
+function toBind(text: string, machine: Machine): HostAndPort {
+  // The name of an interface may look like a host with a port: `eth0:1`.
+  const { host, port } = machine.some(({ name }) => name === text)
+    ? { host: text, port: undefined }
+    : parseHostAndPort(text, 'an IP address nor a network interface')
+  return { host: hostToBind(host, machine), port }
+}
+
+function hostToBind(bind: string, machine: Machine): string {
   if (isAny(bind)) return isIP(bind) === 4 ? bind : '::'
   // Linux accepts connections on all addresses in 127.0.0.0/8.
   if (isLoopbackIp(bind)) return bind
@@ -186,7 +229,7 @@ function hostToBind(text: string, machine: Machine): string {
   const chosen = found.find(({ address }) => isIP(address) === 4) ?? found[0]
   if (chosen !== undefined) return chosen.address
   const usable = machine.filter(({ address }) => !(isIP(address) === 6 && isLinkLocalIp(address)))
-  throw new StartError(`cannot use --bind ${text}: this machine has only ${places(usable)}`)
+  throw new RangeError(`this machine has only ${places(usable)}`)
 }
 
 /** Warns if the node offers several private addresses, because DNS and Consul's API name only one of them. */

@@ -11,7 +11,7 @@ import { errorMessage } from './errors.ts'
 /** The port of the cluster network, if the address has none. */
 const CLUSTER_PORT = 9096
 
-interface HostAndPort {
+export interface HostAndPort {
   readonly host: string
   readonly port: number | undefined
 }

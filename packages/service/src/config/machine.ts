@@ -7,6 +7,8 @@ export interface MachineAddress {
   /** The name of the network interface. */
   readonly name: string
   readonly address: string
+  /** The length of the prefix of its network. */
+  readonly bits?: number
   /** Whether the default route uses the interface. It is known only on Linux. */
   readonly isDefault?: boolean
 }
@@ -14,7 +16,12 @@ export interface MachineAddress {
 export function machineAddresses(): readonly MachineAddress[] {
   const routed = defaultInterfaces()
   return Object.entries(networkInterfaces()).flatMap(([name, infos = []]) =>
-    infos.map(({ address }) => ({ name, address, isDefault: routed.has(name) }))
+    infos.map(({ address, cidr }) => ({
+      name,
+      address,
+      bits: Number(cidr?.split('/')[1] ?? 0),
+      isDefault: routed.has(name)
+    }))
   )
 }
 

@@ -88,7 +88,7 @@ export class ThroughServer implements Datacenters {
   async join(): Promise<JoinOutcome> {
     const message = this.#isClient
       ? 'Must be a server to join WAN cluster'
-      : 'this server does not listen for other datacenters. Set cluster.datacenter and restart it. If that is set, its log says why'
+      : 'this server does not listen for other datacenters. It needs cluster.secret, and a free address in cluster.wan.listen_multiaddress'
     throw new ApiError('bad-request', message)
   }
 

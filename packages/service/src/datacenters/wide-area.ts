@@ -54,6 +54,8 @@ export interface WideAreaInit {
   readonly name: string
   /** Its name if another server has the same. */
   readonly alternativeName?: string
+  /** The port of the servers to join whose address has none. @default 9196 */
+  readonly joinPort?: number | undefined
   readonly version: string
   readonly logger: (component: string) => Logger
 }
@@ -201,7 +203,10 @@ export class WideArea implements Datacenters {
   }
 
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
-    const outcome = await joinGroups(this.#gossip, addresses, { ...options, defaultPort: DEFAULT_PORT })
+    const outcome = await joinGroups(this.#gossip, addresses, {
+      ...options,
+      defaultPort: this.#init.joinPort ?? DEFAULT_PORT
+    })
     return this.#joinErrors.note(addresses, outcome)
   }
 

@@ -32,6 +32,8 @@ export interface PoolInit {
   /** The name that this node takes if another one has the same. Without it, the others refuse this node. */
   readonly alternativeName?: string
   readonly version: string
+  /** The port of the nodes to join whose address has none. @default 9096 */
+  readonly joinPort?: number | undefined
   /** `--bootstrap-expect`; 0 if not given. */
   readonly expect: number
   /** Where the servers of this datacenter reach the wide-area host of this one; empty if it has none. */
@@ -42,7 +44,7 @@ export interface PoolInit {
 export class Pool {
   readonly id: PeerIdString
   readonly gossip: Gossip
-  readonly #init: PoolInit
+  #init: PoolInit
   readonly #fence: Fence
   readonly #joinErrors: JoinErrors
   readonly #forgetNames: () => void
@@ -96,6 +98,12 @@ export class Pool {
     await this.gossip.setTags(tagsOf(this.#init, clusterId, isFormer))
   }
 
+  /** Tells the others where this server has begun to listen for other datacenters. */
+  async setWideAreaAddresses(wideAreaAddresses: readonly string[]): Promise<void> {
+    this.#init = { ...this.#init, wideAreaAddresses }
+    await this.gossip.setTags(tagsOf(this.#init, this.#fence.clusterId, this.#isFormer))
+  }
+
   clusterId(): string | undefined {
     return this.#fence.clusterId
   }
@@ -147,7 +155,8 @@ export class Pool {
 
   /** Joins the groups of the nodes at these addresses with this one. @param addresses - host names, IP addresses or multiaddresses */
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
-    return this.#joinErrors.note(addresses, await joinGroups(this.gossip, addresses, options))
+    const outcome = await joinGroups(this.gossip, addresses, { ...options, defaultPort: this.#init.joinPort })
+    return this.#joinErrors.note(addresses, outcome)
   }
 
   /** Why the addresses of `retry_join` do not answer, while this node is alone. */
@@ -208,7 +217,7 @@ export class Pool {
 export async function joinGroups(
   gossip: Pick<Gossip, 'join'>,
   addresses: readonly string[],
-  { signal, defaultPort }: AbortOptions & { readonly defaultPort?: number }
+  { signal, defaultPort }: AbortOptions & { readonly defaultPort?: number | undefined }
 ): Promise<JoinOutcome> {
   const errors: { address: string; error: string }[] = []
   await Promise.all(

@@ -11,12 +11,14 @@ export interface LogLevels {
   readonly components: ReadonlyMap<string, LogLevel>
 }
 
-/** The level for each name, including the names that only IPFS Cluster uses. */
+/** The level for each name, including the names that only IPFS Cluster or Consul uses. */
 const levels: ReadonlyMap<string, LogLevel> = new Map([
+  ['trace', 'debug'],
   ['debug', 'debug'],
   ['info', 'info'],
   ['warn', 'warn'],
   ['warning', 'warn'],
+  ['err', 'error'],
   ['error', 'error'],
   ['dpanic', 'fatal'],
   ['panic', 'fatal'],

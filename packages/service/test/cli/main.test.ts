@@ -136,7 +136,9 @@ describe('daemon', () => {
       client: false,
       leave: true,
       stats: true,
-      loglevel: 'warn,raft:debug'
+      loglevel: 'warn,raft:debug',
+      names: {},
+      warnings: []
     })
   })
 
@@ -165,7 +167,9 @@ describe('daemon', () => {
 })
 
 describe('agent', () => {
-  it('takes the command lines of consul agent', async () => {
+  it('takes the command lines of consul agent', async (context) => {
+    const files = await temporaryFolder(context)
+    await mkdir(files)
     const { code, err, daemon } = await run([
       'agent',
       '-server',
@@ -173,15 +177,15 @@ describe('agent', () => {
       '-data-dir=/tmp/consul',
       '-node=agent-one',
       '-bind=172.20.20.10',
-      '-config-dir=/etc/consul.d'
+      `-config-dir=${files}`
     ])
     assert.equal(code, 42, err)
     assert.deepEqual(daemon, {
       folder: '/tmp/consul',
-      configFiles: ['/etc/consul.d'],
+      configFiles: [files],
       flags: [
-        { name: '--node', variable: 'CLUSTER_PEERNAME', value: 'agent-one' },
-        { name: '--bootstrap-expect', variable: 'CLUSTER_RAFT_BOOTSTRAPEXPECT', value: '1' }
+        { name: '-node', variable: 'CLUSTER_PEERNAME', value: 'agent-one' },
+        { name: '-bootstrap-expect', variable: 'CLUSTER_RAFT_BOOTSTRAPEXPECT', value: '1' }
       ],
       createFolder: true,
       reloadOnHangup: true,
@@ -195,7 +199,9 @@ describe('agent', () => {
       client: false,
       leave: false,
       stats: false,
-      loglevel: 'info'
+      loglevel: 'info',
+      names: { 'bootstrap-expect': '-bootstrap-expect', bind: '-bind', 'data-dir': '-data-dir' },
+      warnings: []
     })
   })
 
@@ -218,10 +224,10 @@ describe('agent', () => {
   it('takes the ports of DNS and of the API of consul', async () => {
     const { daemon } = await run(['agent', '-dns-port=53', '-http-port', '-1'])
     assert.deepEqual(daemon?.flags, [
-      { name: '--http-port', variable: 'CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS', value: '' },
-      { name: '--dns-port', variable: 'CLUSTER_DNS_LISTENMULTIADDRESS', value: '/ip4/127.0.0.1/udp/53' }
+      { name: '-http-port', variable: 'CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS', value: '' },
+      { name: '-dns-port', variable: 'CLUSTER_DNS_LISTENMULTIADDRESS', value: '/ip4/127.0.0.1/udp/53' }
     ])
-    assert.match((await run(['agent', '-dns-port=dns'])).err, /cannot use --dns-port "dns": it must be a port/)
+    assert.match((await run(['agent', '-dns-port=dns'])).err, /cannot use -dns-port "dns": it must be a port/)
   })
 
   it('knows -bootstrap as consul does, and repeated addresses', async () => {
@@ -230,8 +236,8 @@ describe('agent', () => {
     ])
     assert.equal(daemon?.bootstrapSingle, true)
     assert.deepEqual(daemon?.flags, [
-      { name: '--join', variable: 'CLUSTER_STARTJOIN', value: 'a,b:9' },
-      { name: '--auto-join', variable: 'CLUSTER_AUTOJOIN', value: 'true' }
+      { name: '-join', variable: 'CLUSTER_STARTJOIN', value: 'a,b:9' },
+      { name: '-auto-join', variable: 'CLUSTER_AUTOJOIN', value: 'true' }
     ])
     assert.equal(daemon?.loglevel, 'debug')
   })

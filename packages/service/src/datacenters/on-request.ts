@@ -1,0 +1,37 @@
+/**
+ * The datacenters on a server whose configuration mentions none. It keeps its wide-area port closed until the operator tells it to join another
+ * datacenter. Created by `agent/datacenters.ts`.
+ */
+
+import type { Datacenters } from '../ports.ts'
+
+export function openOnRequest(closed: Datacenters, open: () => Promise<Datacenters>): Datacenters {
+  let current = closed
+  let opening: Promise<void> | undefined
+  const answers = new Map<Parameters<Datacenters['answerWith']>[0], Parameters<Datacenters['answerWith']>[1]>()
+  const switchOver = async (): Promise<void> => {
+    current = await open()
+    for (const [api, answer] of answers) current.answerWith(api, answer)
+  }
+  return {
+    local: closed.local,
+    list: (options) => current.list(options),
+    client: (name) => current.client(name),
+    request: (...call) => current.request(...call),
+    members: () => current.members(),
+    reachability: (options) => current.reachability(options),
+    joinErrors: () => current.joinErrors?.() ?? [],
+    async join(addresses, options) {
+      opening ??= switchOver().catch((error: unknown) => {
+        opening = undefined
+        throw error
+      })
+      await opening
+      return current.join(addresses, options)
+    },
+    answerWith(api, answer) {
+      answers.set(api, answer)
+      current.answerWith(api, answer)
+    }
+  }
+}
