@@ -18,6 +18,7 @@ import { prepareAgentFolder } from '../config/agent-folder.ts'
 import { ConfigError } from '../config/errors.ts'
 import { keepReserve } from '../config/folder-reserve.ts'
 import { loadIdentity } from '../config/identity.ts'
+import { saveLastStart } from '../config/last-start.ts'
 import { requireConfig } from '../config/load.ts'
 import { refuseForeignRaft } from '../config/raft-folder.ts'
 import { lockDataFolder } from '../data-folder/markers.ts'
@@ -46,7 +47,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   const { logger } = createLogging({
     levels: options.loglevel,
     format: options.logJson === true ? 'json' : logFormat(process.env),
-    onRecord: followers.publish
+    onRecord: followers.publish,
+    isFollowed: followers.isFollowed
   })
   const log = logger('service')
   const stopping = new AbortController()
@@ -60,7 +62,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     using dev = options.dev === true ? await openDevFolder() : undefined
     if (dev !== undefined) options = { ...options, folder: dev.path }
     const secret = dev && { CLUSTER_SECRET: process.env.CLUSTER_SECRET || randomBytes(32).toString('hex') }
-    if (options.createFolder) await prepareAgentFolder(options.folder, { ...process.env, ...secret })
+    if (options.createFolder)
+      await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir'])
     else await requireConfig(options.folder)
     lock = await lockDataFolder(options.folder)
     // After the lock, so that a second start does not replace the file of the node that runs.
@@ -82,6 +85,10 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     const version = packageVersion()
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
+    // A node must also start on a full disk.
+    await saveLastStart(config, options.flags).catch((error: unknown) =>
+      log.warn(`cannot write last-start.json: ${errorMessage(error)}`)
+    )
     await using _reserve = keepReserve(options.folder, log, stopping.signal)
 
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })

@@ -162,6 +162,7 @@ export class WideArea implements Datacenters {
     const log = this.#init.logger('datacenters')
     const joinPool = {
       join: (addresses: readonly string[], options?: AbortOptions) => this.join(addresses, options),
+      noteLookup: (label: string, outcome: JoinOutcome) => void this.#joinErrors.note([label], outcome),
       isAlone: () => !this.#knowsOthers(),
       isAlive: (peer: PeerIdString) => this.#member(peer)?.status === 'alive',
       clusterId: () => pool.clusterId()

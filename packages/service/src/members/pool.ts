@@ -10,6 +10,7 @@ import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { errorMessage } from '@quorate/wire'
 import { resolveJoinAddress } from '../config/join-address.ts'
+import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/join-lookup.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
@@ -159,6 +160,11 @@ export class Pool {
     return this.#joinErrors.note(addresses, outcome)
   }
 
+  /** Remembers the outcome of a lookup of `retry_join` for {@link joinErrors}. */
+  noteLookup(label: string, outcome: JoinOutcome): void {
+    this.#joinErrors.note([label], outcome)
+  }
+
   /** Why the addresses of `retry_join` do not answer, while this node is alone. */
   joinErrors(): JoinOutcome['errors'] {
     return this.isAlone() ? this.#joinErrors.list() : []
@@ -222,6 +228,8 @@ export async function joinGroups(
   const errors: { address: string; error: string }[] = []
   await Promise.all(
     addresses.map(async (address) => {
+      // Addresses come here from APIs and peers too. Only `keep-joined.ts` carries out lookups.
+      if (isLookup(address)) return void errors.push({ address: lookupLabel(address), error: ONLY_LOCAL })
       try {
         const resolved = await resolveJoinAddress(address, defaultPort)
         const { joined, failures } = await gossip.join(resolved, signal === undefined ? {} : { signal })
