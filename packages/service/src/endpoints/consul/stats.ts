@@ -38,7 +38,12 @@ export function statsOf(parts: ConsulApiComponents, self: CatalogNode): Record<s
   const wideArea = agent.datacenters.members()
   const sections: Readonly<Record<string, Section>> = {
     // Monitors are checks that run a script.
-    agent: { check_monitors: 0, checks: checks.length, services: services.length },
+    agent: {
+      check_monitors: 0,
+      check_ttls: registry.ttlCheckCount(),
+      checks: checks.length,
+      services: services.length
+    },
     build: { prerelease: /^[\d.]+-([^+]*)/.exec(version)?.[1] ?? '', version },
     consul: clusterSection(parts, self, wideArea),
     ...(own === undefined ? waits && { raft: WITHOUT_LOG } : { raft: raftSection(parts, own) }),

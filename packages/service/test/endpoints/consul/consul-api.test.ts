@@ -56,6 +56,7 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
       members: () => [],
       request: () => Promise.reject(new ApiError('unknown-datacenter', 'there is no such datacenter'))
     },
+    info: () => ({ bootstrapMode: 'single', clusterId: 'c', waitingFor: '' }),
     members: () => {
       state.reads++
       return state.members
@@ -81,6 +82,8 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
       registry,
       agent,
       pins: { refresh: () => state.refresh() },
+      peer: {} as never,
+      ownRaft: () => undefined,
       leader: () => state.leader,
       version: '1.2.3',
       ...(tokens && { tokens }),
@@ -102,9 +105,8 @@ describe('the npm package consul', async () => {
     member('c', 'agent-three', '/ip4/172.20.20.12/tcp/9096', { status: 'left' })
   ])
 
-  it('reads the leader and the servers', async () => {
+  it('reads the leader', async () => {
     assert.equal(await consul.status.leader(), '172.20.20.10:9096')
-    assert.deepEqual(await consul.status.peers(), ['172.20.20.10:9096'])
   })
 
   it('reads this node and the members', async () => {

@@ -1,7 +1,7 @@
 /** `/v1/agent/…`: this node, and the members as it sees them. */
 
 import type { GroupMember } from '@quorate/client/api'
-import { nodeOf } from '../../../catalog/catalog.ts'
+import { nodeMeta, nodeOf } from '../../../catalog/catalog.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { type ConsulRoutes, failure } from '../context.ts'
 import { memberJson, nodeId } from '../json.ts'
@@ -26,7 +26,7 @@ export function agentRoutes(context: ConsulContext): ConsulRoutes {
         Coord: null,
         Member: memberJson(self),
         Stats: statsOf(context, self),
-        Meta: self.tags
+        Meta: nodeMeta(self)
       }
     },
     'GET /v1/agent/members': async ({ query }) =>
