@@ -77,10 +77,9 @@ class Parser {
     const line = this.#currentLine()
     let [object, path] = [parent, above]
     let key = this.#key() ?? this.#fail('a key must begin here')
-    const first = key
+    const [first, end] = [key, this.#at]
     for (;;) {
       path = this.#enter(path, key, line)
-      const end = this.#at
       if (this.#next() === '{' || (object === parent && this.#next() === '=')) break
       const label = this.#key() ?? this.#fail(`= or { must follow the key ${first.slice(0, 60)}`, end)
       object = this.#objectAt(object, key, line)
