@@ -126,6 +126,7 @@ export async function makePlan(
       membership ?? (group && damage !== undefined ? { clusterId: group.clusterId, state: 'member' } : undefined),
     bootstrap: options.bootstrap,
     bootstrapSingle: startMode(config, options) === 'single',
+    singleName: options.names?.['bootstrap-single'] ?? options.names?.['bootstrap-expect'],
     initPeerset: raft.initPeerset,
     waits: ['wait', 'expect'].includes(startMode(config, options)),
     hasPromised: founding.accepted() !== undefined
@@ -188,7 +189,12 @@ export async function carryOut(plan: Exclude<Plan, { type: 'refuse' }>, context:
   const raft = config.consensus.raft
   switch (plan.type) {
     case 'restart': {
-      if (plan.note !== undefined) log.warn(plan.note)
+      // This is no warning, because the option may stay in a start script.
+      if (raft.bootstrapExpect > 0 && !plan.forming)
+        log.info(
+          `${context.options.names?.['bootstrap-expect'] ?? 'bootstrap_expect'} has no effect: this peer is already in a cluster`
+        )
+      else if (plan.note !== undefined) log.warn(plan.note)
       // Data of a cluster that never had a leader: the same first configuration again.
       const { group, forming, voters } = plan
       const haveAgreed = group.founders !== undefined
