@@ -1,13 +1,15 @@
 /**
- * Joins nodes with the same secret without any address (`cluster.auto_join`): those that multicast DNS finds on the local network, and those that announce
+ * Joins nodes with the same secret and the same `cluster.auto_join_name` without any address (`cluster.auto_join`): those that multicast DNS finds on the local network, and those that announce
  * themselves in the DHT of the IPFS network (`rendezvous.ts`). Called by `agent/run.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import type { PeerId } from '@libp2p/interface'
 import { errorMessage } from '@quorate/wire'
 import type { ServiceConfig } from '../config/schema.ts'
 import { BOOTSTRAP_MULTIADDRS } from '../ipfs/embedded/network-config.ts'
 import { withPeerId } from '../network/address-book.ts'
+import { hasAutoJoinName } from '../network/auto-join-name.ts'
 import type { Network } from '../network/network.ts'
 import type { Logger } from '../ports.ts'
 import type { Pool } from './pool.ts'
@@ -19,6 +21,7 @@ const SEARCH_INTERVAL_MS = 15_000
 const FOUND_INTERVAL_MS = 1_000
 /** Most peers that are joined at a time, because some may be gone. */
 const MAX_JOINS = 16
+const ASK_TIMEOUT_MS = 10_000
 /** Nodes of the DHT forget a record after one or two days. */
 const ANNOUNCE_INTERVAL_MS = 6 * 60 * 60 * 1000
 
@@ -31,7 +34,7 @@ export interface AutoJoinComponents {
 
 /** Begins to search. @returns stops it */
 export function autoJoin({ config, network, pool, logger }: AutoJoinComponents): () => Promise<void> {
-  const { secret, autoJoinBootstrap } = config.cluster
+  const { secret, autoJoinName: name, autoJoinBootstrap } = config.cluster
   const { libp2p, privateKey } = network
   const stopping = new AbortController()
   const { signal } = stopping
@@ -55,15 +58,25 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
     else if (addresses.length > 0) logger.debug({ errors }, `cannot join the nodes that were found ${how}`)
   }
   const isSearching = (): boolean => pool.isAlone() || pool.clusterId() === undefined
+  /** When each peer of the peer store was tried last. */
+  let triedMs = new Map<string, number>()
+  const joinIfSameName = async (id: PeerId, addresses: readonly string[]): Promise<void> => {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
+    if (await hasAutoJoinName(libp2p, id, name, limit)) await join(addresses, 'by mDNS or through another node')
+  }
   /** Looks into the peer store, to which mDNS adds what it finds. The events of libp2p tell of each peer only once, and a join may fail. */
   const joinFound = async (): Promise<void> => {
     for (;;) {
       const peers = isSearching() ? await libp2p.peerStore.all() : []
-      for (const { id, addresses } of peers) {
+      // The peers take turns, because those with another name stay in the store and would fill all places.
+      const lastTry = ({ id }: { readonly id: PeerId }): number => triedMs.get(id.toString()) ?? 0
+      triedMs = new Map(peers.map((peer) => [peer.id.toString(), lastTry(peer)]))
+      for (const { id, addresses } of peers.toSorted((a, b) => lastTry(a) - lastTry(b))) {
         const peer = id.toString()
         if (joining.size >= MAX_JOINS || joining.has(peer) || pool.isAlive(peer) || addresses.length === 0) continue
         const found = addresses.map(({ multiaddr }) => withPeerId(multiaddr.toString(), peer))
-        const run = join(found, 'by mDNS or through another node')
+        triedMs.set(peer, performance.now())
+        const run = joinIfSameName(id, found)
           .catch(() => undefined)
           .finally(() => joining.delete(peer))
         joining.set(peer, run)
@@ -78,7 +91,7 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
       try {
         const addresses = libp2p.getMultiaddrs()
         const found = await visitRendezvous({
-          ...{ privateKey, secret, addresses, logger, signal },
+          ...{ privateKey, secret, name, addresses, logger, signal },
           bootstrap: autoJoinBootstrap.length === 0 ? BOOTSTRAP_MULTIADDRS : autoJoinBootstrap
         })
         await join(found, 'in the DHT')

@@ -6,6 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { errorMessage } from '@quorate/wire'
+import { isLookup, lookupLabel } from '../config/join-lookup.ts'
 import type { ClusterSection } from '../config/sections/cluster.ts'
 import { StartError } from '../errors.ts'
 import type { Logger } from '../ports.ts'
@@ -18,7 +19,10 @@ const MEET_PAUSE_MS = 60_000
 /** How a node refuses one of another cluster (`fence.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
 const REFUSAL = /Two clusters cannot be merged|part of wrong datacenter|cluster\.secret differs/
 
-type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'>
+type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'> & {
+  /** Gets the outcome of each `provider=` and `exec=`. */
+  noteLookup?(label: string, outcome: JoinOutcome): void
+}
 
 export interface Joining {
   /** Aborts with a {@link StartError} when the daemon must stop, because it could not join. */
@@ -62,7 +66,7 @@ export function keepJoined(
     for (let attempts = 0; ; await delay(retryIntervalMs, undefined, { signal })) {
       // Without a cluster, the group of this node may be one part of several that have not met yet.
       if (addresses.length === 0 || (attempts === 0 && !pool.isAlone() && pool.clusterId() !== undefined)) continue
-      const outcome = await pool.join(addresses, { signal })
+      const outcome = await joinEntries(pool, addresses, signal)
       if (outcome.joined > 0) {
         logger.debug(`join completed, synced with ${outcome.joined} initial agents`)
         attempts = 0
@@ -91,6 +95,23 @@ export function keepJoined(
       stopping.abort()
       await running
     }
+  }
+}
+
+/** Joins the entries of `retry_join`, all at the same time. This is the only place that carries out `provider=` and `exec=`. */
+async function joinEntries(pool: JoinPool, entries: readonly string[], signal: AbortSignal): Promise<JoinOutcome> {
+  const addresses = entries.filter((entry) => !isLookup(entry))
+  const attempts = entries.filter(isLookup).map(async (entry) => {
+    const { joinFound } = await import('./lookup/join-found.ts')
+    const outcome = await joinFound(pool, entry, { signal, env: process.env })
+    pool.noteLookup?.(lookupLabel(entry), outcome)
+    return outcome
+  })
+  if (addresses.length > 0) attempts.unshift(pool.join(addresses, { signal }))
+  const outcomes = await Promise.all(attempts)
+  return {
+    joined: outcomes.reduce((sum, { joined }) => sum + joined, 0),
+    errors: outcomes.flatMap(({ errors }) => errors)
   }
 }
 

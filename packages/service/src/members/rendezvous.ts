@@ -34,6 +34,8 @@ export interface RendezvousInit {
   /** Of the cluster host: the records name its peer ID. */
   readonly privateKey: PrivateKey
   readonly secret: Uint8Array
+  /** `cluster.auto_join_name`. @default none */
+  readonly name?: string
   /** Where other nodes of the cluster reach this one. */
   readonly addresses: readonly Multiaddr[]
   /** Nodes of the DHT, each ending in `/p2p/<peer ID>`. */
@@ -42,9 +44,11 @@ export interface RendezvousInit {
   readonly signal: AbortSignal
 }
 
-/** The place in the DHT. Does not reveal the secret. */
-export async function rendezvousKey(secret: Uint8Array): Promise<CID> {
-  const seed = createHmac('sha256', secret).update('quorate rendezvous').digest()
+/** The place in the DHT. Each name has its own. Reveals neither the secret nor the name. */
+export async function rendezvousKey(secret: Uint8Array, name = ''): Promise<CID> {
+  const seed = createHmac('sha256', secret)
+    .update(name === '' ? 'quorate rendezvous' : `quorate rendezvous ${name}`)
+    .digest()
   return CID.createV1(raw.code, await sha256.digest(seed))
 }
 
@@ -56,7 +60,7 @@ export async function rendezvousKey(secret: Uint8Array): Promise<CID> {
  */
 export async function visitRendezvous(init: RendezvousInit): Promise<readonly string[]> {
   const { privateKey, secret, addresses, bootstrap, logger, signal } = init
-  const key = await rendezvousKey(secret)
+  const key = await rendezvousKey(secret, init.name)
   const libp2p = await createLibp2p({
     privateKey,
     addresses: { listen: [] },

@@ -28,6 +28,7 @@ import {
 } from '@quorate/wire'
 import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
+import { autoJoinName } from './auto-join-name.ts'
 import { ConnectionLimits } from './connection-limits.ts'
 import { DialOrder } from './dial-order.ts'
 import { announceListenAddresses, offered, without, withoutPeerId } from './own-addresses.ts'
@@ -60,6 +61,8 @@ export interface ClusterHostInit {
   readonly dialTimeoutMs: number
   /** Whether to look for peers on the local network. */
   readonly mdns: boolean
+  /** `cluster.auto_join_name`. @default none */
+  readonly autoJoinName?: string
   /** For libp2p's peer store and the DHT records. The host closes it. Undefined: addresses are kept in memory, and there is no DHT. */
   readonly datastore: LevelDatastore | undefined
   readonly onSecretMismatch: (error: SecretMismatchError) => void
@@ -80,11 +83,11 @@ export interface OpenedClusterHost {
   stop(): Promise<void>
 }
 
-/** Nodes with different secrets cannot connect, so they do not look for each other. The name does not reveal the secret. */
-function mdnsServiceTag(secret: Uint8Array | undefined): string {
-  if (secret === undefined) return '_quorate._udp.local'
-  const name = createHmac('sha256', secret).update('quorate mdns').digest('hex').slice(0, 8)
-  return `_quorate-${name}._udp.local`
+/** Nodes with different secrets cannot connect, so they do not look for each other. Nor do nodes with different names for `auto_join`. The tag does not reveal the secret. */
+function mdnsServiceTag(secret: Uint8Array | undefined, name = ''): string {
+  if (secret === undefined && name === '') return '_quorate._udp.local'
+  const hmac = createHmac('sha256', secret ?? '').update(name === '' ? 'quorate mdns' : `quorate mdns ${name}`)
+  return `_quorate-${hmac.digest('hex').slice(0, 8)}._udp.local`
 }
 
 /** Configurations of IPFS Cluster also contain QUIC and WebSocket addresses, which this host does not support. */
@@ -158,6 +161,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         listening: ({ transportManager }: { readonly transportManager: { getAddrs(): Multiaddr[] } }) => {
           listening = () => transportManager.getAddrs()
         },
+        autoJoinName: autoJoinName(init.autoJoinName ?? ''),
         identify: identify(),
         // libp2p closes a connection when one ping fails for any reason, and its DHT also sends pings. By default, only one ping may run at
         // a time, so two concurrent pings would close a healthy connection.
@@ -176,7 +180,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
               })
             })
       },
-      ...(init.mdns ? { peerDiscovery: [mdns({ serviceTag: mdnsServiceTag(init.secret) })] } : {})
+      ...(init.mdns ? { peerDiscovery: [mdns({ serviceTag: mdnsServiceTag(init.secret, init.autoJoinName) })] } : {})
     })
     ownAddresses = () => [...libp2p.getMultiaddrs(), ...listening()].map(withoutPeerId)
     limits.limitOpen(libp2p, init.maxConnections, init.isMember)

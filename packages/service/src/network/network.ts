@@ -98,6 +98,7 @@ export async function openNetwork({ config, privateKey, logger, savePeerstore }:
     maxConnections: cluster.connectionManager.highWater,
     dialTimeoutMs: cluster.dialPeerTimeoutMs,
     mdns: cluster.mdnsIntervalMs > 0,
+    autoJoinName: cluster.autoJoinName,
     datastore,
     onSecretMismatch: ({ code, address, message }) => report(code, address, message),
     isMember: (peer) => isMember(peer),

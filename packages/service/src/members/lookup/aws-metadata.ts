@@ -1,0 +1,100 @@
+/**
+ * Asks the metadata services of AWS for credentials and the region: that of a container (ECS, EKS Pod Identity), and that of an instance, in
+ * version 2. Called by `aws-settings.ts`.
+ */
+
+import { readFile } from 'node:fs/promises'
+import * as z from 'zod'
+import type { Environment } from '../../config/environment.ts'
+import { type AwsCredentials, endpointUrl } from '../../config/join-lookup.ts'
+import { type AwsContext, type AwsRequest, awsRequest } from './aws-request.ts'
+
+/** The services are on the same machine. Outside AWS, nothing answers at their addresses. */
+const TIMEOUT_MS = 3_000
+const CONTAINER = 'the container metadata service'
+const INSTANCE = 'the instance metadata service'
+const ROLES_PATH = 'meta-data/iam/security-credentials/'
+
+const credentialsAnswer = z.object({
+  AccessKeyId: z.string().min(1),
+  SecretAccessKey: z.string().min(1),
+  Token: z.string().optional()
+})
+
+/** Undefined outside a container with a role. The full address comes first, so that it can replace the fixed host. */
+export function containerCredentialsUrl(env: Environment): string | undefined {
+  const { AWS_CONTAINER_CREDENTIALS_FULL_URI: full, AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: path } = env
+  if (full) return endpointUrl(full, 'AWS_CONTAINER_CREDENTIALS_FULL_URI')
+  return path ? `http://169.254.170.2/${path.replace(/^\//, '')}` : undefined
+}
+
+export function instanceMetadataUrl(env: Environment): string {
+  const { AWS_EC2_METADATA_SERVICE_ENDPOINT: endpoint, AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE: mode } = env
+  if (endpoint) return endpointUrl(endpoint, 'AWS_EC2_METADATA_SERVICE_ENDPOINT').replace(/\/$/, '')
+  return mode?.toLowerCase() === 'ipv6' ? 'http://[fd00:ec2::254]' : 'http://169.254.169.254'
+}
+
+/** The credentials of the role of the container, or else of the instance. */
+export async function roleCredentials(context: AwsContext): Promise<AwsCredentials> {
+  const url = containerCredentialsUrl(context.env)
+  let text: string
+  if (url === undefined) {
+    const read = await instanceReader(context)
+    const [role = ''] = (await read(ROLES_PATH, 'the instance has no IAM role')).trim().split('\n')
+    text = await read(`${ROLES_PATH}${encodeURI(role.trim())}`)
+  } else {
+    const token = await containerToken(context.env)
+    text = await ask({ name: CONTAINER, url, headers: token ? { authorization: token } : {} }, context)
+  }
+  const answer = parseAnswer(credentialsAnswer, text, url === undefined ? INSTANCE : CONTAINER)
+  return { accessKeyId: answer.AccessKeyId, secretAccessKey: answer.SecretAccessKey, sessionToken: answer.Token }
+}
+
+/** The region of the container, or else of the instance. */
+export async function ownRegion(context: AwsContext): Promise<string> {
+  const container = context.env.ECS_CONTAINER_METADATA_URI_V4
+  if (container) {
+    const url = `${endpointUrl(container, 'ECS_CONTAINER_METADATA_URI_V4').replace(/\/$/, '')}/task`
+    const task = parseAnswer(z.object({ TaskARN: z.string() }), await ask({ name: CONTAINER, url }, context), CONTAINER)
+    return task.TaskARN.split(':')[3] ?? ''
+  }
+  const read = await instanceReader(context)
+  return parseAnswer(z.object({ region: z.string() }), await read('dynamic/instance-identity/document'), INSTANCE)
+    .region
+}
+
+async function containerToken(env: Environment): Promise<string | undefined> {
+  const file = env.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE
+  if (!file) return env.AWS_CONTAINER_AUTHORIZATION_TOKEN
+  try {
+    return (await readFile(file, 'utf8')).trim()
+  } catch (error) {
+    throw new Error(`cannot read ${file}, which AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE names`, { cause: error })
+  }
+}
+
+/** Opens a session. @returns reads a path below `/latest/` */
+async function instanceReader(context: AwsContext): Promise<(path: string, ifMissing?: string) => Promise<string>> {
+  if (context.env.AWS_EC2_METADATA_DISABLED?.toLowerCase() === 'true')
+    throw new Error(`AWS_EC2_METADATA_DISABLED turns ${INSTANCE} off`)
+  const base = `${instanceMetadataUrl(context.env)}/latest`
+  const lifetime = { 'x-aws-ec2-metadata-token-ttl-seconds': '60' }
+  const token = await ask({ name: INSTANCE, url: `${base}/api/token`, method: 'PUT', headers: lifetime }, context)
+  const headers = { 'x-aws-ec2-metadata-token': token.trim() }
+  return (path, ifMissing) => ask({ name: INSTANCE, url: `${base}/${path}`, headers }, context, ifMissing)
+}
+
+async function ask(request: Omit<AwsRequest, 'timeoutMs'>, context: AwsContext, ifMissing?: string): Promise<string> {
+  const { status, text } = await awsRequest({ ...request, timeoutMs: TIMEOUT_MS }, context)
+  if (status === 200) return text
+  throw new Error((status === 404 ? ifMissing : undefined) ?? `${request.name} answered with status ${status}`)
+}
+
+/** The errors of the parsers are dropped, because they quote the text. */
+function parseAnswer<Answer>(schema: z.ZodType<Answer>, text: string, service: string): Answer {
+  try {
+    return schema.parse(JSON.parse(text))
+  } catch {
+    throw new Error(`the answer of ${service} does not have the expected fields`)
+  }
+}

@@ -1,0 +1,54 @@
+/** Sends one HTTP request to EC2 or to a metadata service, with limits of time and size. Used by the other `aws-*.ts` files. */
+
+import { formatDuration } from '@quorate/client/api'
+import type { Environment } from '../../config/environment.ts'
+
+/** A page of instances has about 10 kB for each. */
+const MAX_ANSWER_BYTES = 8 << 20
+
+export interface AwsContext {
+  /** The variables of the process. An empty one counts as not set. */
+  readonly env: Environment
+  readonly signal: AbortSignal
+  /** Replaces the time limit of each request. */
+  readonly timeoutMs?: number
+}
+
+export interface AwsRequest extends Pick<RequestInit, 'method' | 'headers' | 'body'> {
+  /** The service, for messages. */
+  readonly name: string
+  readonly url: string
+  readonly timeoutMs: number
+}
+
+export interface AwsAnswer {
+  readonly status: number
+  readonly text: string
+}
+
+/** Follows no redirect, because the headers have credentials. @throws {Error} that names the host, and nothing of the path, headers or body */
+export async function awsRequest(request: AwsRequest, context: AwsContext): Promise<AwsAnswer> {
+  const { name, url, timeoutMs: usualMs, ...init } = request
+  const { signal, timeoutMs = usualMs } = context
+  const timeout = AbortSignal.timeout(timeoutMs)
+  const where = `${name} at ${new URL(url).host}`
+  try {
+    const response = await fetch(url, { ...init, redirect: 'manual', signal: AbortSignal.any([signal, timeout]) })
+    const chunks: Uint8Array[] = []
+    let bytes = 0
+    for await (const chunk of response.body ?? []) {
+      bytes += chunk.byteLength
+      if (bytes > MAX_ANSWER_BYTES) break
+      chunks.push(chunk)
+    }
+    if (bytes <= MAX_ANSWER_BYTES) return { status: response.status, text: Buffer.concat(chunks).toString() }
+  } catch (error) {
+    signal.throwIfAborted()
+    if (timeout.aborted) throw new Error(`${where} did not answer within ${formatDuration(timeoutMs)}`)
+    // Network errors have a cause. The others quote an invalid header, which may be a token.
+    const cause: NodeJS.ErrnoException | undefined =
+      error instanceof Error && error.cause instanceof Error ? error.cause : undefined
+    throw new Error(`cannot ask ${where}: ${cause?.message || cause?.code || 'a token has invalid characters'}`)
+  }
+  throw new Error(`the answer of ${where} is longer than ${MAX_ANSWER_BYTES} bytes`)
+}

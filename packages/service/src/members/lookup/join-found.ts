@@ -1,0 +1,41 @@
+/** Carries out one lookup of `retry_join`, and joins the nodes that it finds. Loaded by `keep-joined.ts` when it is needed, and by nothing else. */
+
+import type { JoinOutcome } from '@quorate/client/api'
+import { errorMessage } from '@quorate/wire'
+import type { Environment } from '../../config/environment.ts'
+import { lookupLabel, parseLookup } from '../../config/join-lookup.ts'
+import type { Pool } from '../pool.ts'
+import { awsAddresses } from './aws-instances.ts'
+import { commandAddresses } from './command.ts'
+
+/** One node that answers is enough, and a tag may match thousands. Each attempt draws other ones. */
+const MAX_JOINS = 32
+const MAX_SHOWN_ERRORS = 3
+
+/** @returns at most one error, under the label of the lookup. Rejects only when the signal aborts */
+export async function joinFound(
+  pool: Pick<Pool, 'join'>,
+  entry: string,
+  { signal, env }: { readonly signal: AbortSignal; readonly env: Environment }
+): Promise<JoinOutcome> {
+  const failure = (error: string): JoinOutcome => ({ joined: 0, errors: [{ address: lookupLabel(entry), error }] })
+  try {
+    const lookup = parseLookup(entry)
+    const found = await (lookup.kind === 'aws'
+      ? awsAddresses(lookup, { env, signal })
+      : commandAddresses(lookup, { env, signal }))
+    const { joined, errors } = await pool.join(draw([...new Set(found)], MAX_JOINS), { signal })
+    if (joined > 0) return { joined, errors: [] }
+    const shown = errors.slice(0, MAX_SHOWN_ERRORS).map(({ address, error }) => `${address}: ${error}`)
+    const more = errors.length > shown.length ? [`and ${errors.length - shown.length} more`] : []
+    return failure(`no node answers at the addresses that were found: ${[...shown, ...more].join('; ')}`)
+  } catch (error) {
+    signal.throwIfAborted()
+    return failure(errorMessage(error))
+  }
+}
+
+function draw(items: string[], count: number): string[] {
+  if (items.length <= count) return items
+  return Array.from({ length: count }).flatMap(() => items.splice(Math.floor(Math.random() * items.length), 1))
+}
