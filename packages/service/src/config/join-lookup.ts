@@ -53,7 +53,8 @@ export function parseLookup(text: string): AwsLookup | CommandLookup {
   if (command === undefined) return awsLookup(parsePairs(text))
   const [program = '', ...args] = splitCommand(command)
   if (program === '') throw new RangeError('exec= names no command')
-  if (/^\w+=/.test(program)) throw new RangeError('exec= starts no shell, so use `env` to set a variable')
+  if (program.includes('='))
+    throw new RangeError('the name of the program has a "=". No shell is started, so use `env` to set a variable')
   return { kind: 'exec', program, args }
 }
 

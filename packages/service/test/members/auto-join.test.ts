@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { type AutoJoinComponents, autoJoin } from '../../src/members/auto-join.ts'
-import { silent } from '../consensus/fakes.ts'
+import { silent, until } from '../consensus/fakes.ts'
+import { openHost } from '../rpc/hosts.ts'
 
 /** Replaces the public bootstrap nodes. It has no address, so nothing is dialled. */
 const BOOTSTRAP = '/p2p/12D3KooWQuEk5Tca3uc9sd6kQEESD4CuK9vGBh6PecipVsd2KzsL'
@@ -25,4 +26,30 @@ it('--auto-join warns on a private node that it uses the public DHT', async () =
   }
   assert.match(await warningsOf('private'), /is private, but --auto-join uses .*public DHT/)
   assert.doesNotMatch(await warningsOf('public'), /is private/)
+})
+
+it('--auto-join joins only the peers in the peer store that have its name', async () => {
+  await using hosts = new AsyncDisposableStack()
+  const open = async (name: string) => ({ name, ...hosts.use(await openHost({ autoJoinName: name })) })
+  const others = await Promise.all(['green', 'blue', ''].map(open))
+  for (const name of ['blue', '']) {
+    const { libp2p } = await open(name)
+    for (const other of others)
+      await libp2p.peerStore.merge(other.libp2p.peerId, { multiaddrs: other.libp2p.getMultiaddrs() })
+    const joined: string[] = []
+    const stop = autoJoin({
+      // Without a secret, the DHT is not used.
+      config: { cluster: { autoJoinName: name, autoJoinBootstrap: [BOOTSTRAP] }, ipfsConnector: {} },
+      network: { libp2p },
+      pool: {
+        isAlone: () => true,
+        isAlive: () => false,
+        join: async (addresses: string[]) => ({ joined: joined.push(...addresses), errors: [] })
+      },
+      logger: silent
+    } as unknown as AutoJoinComponents)
+    // By the second round, the other peers have answered too.
+    await until(() => joined.length >= 2).finally(stop)
+    assert.deepEqual([...new Set(joined)], [others.find((other) => other.name === name)?.address])
+  }
 })

@@ -38,16 +38,16 @@ async function dhtServer(context: TestContext) {
   return node
 }
 
-it('finds the nodes with the same secret, and no others', async (context) => {
+it('finds the nodes with the same secret and name, and no others', async (context) => {
   const first = await dhtServer(context)
   const second = await dhtServer(context)
   await second.dial(first.getMultiaddrs())
   const bootstrap = first.getMultiaddrs().map(String)
-  const visit = async (secret: Uint8Array, port: number) => {
+  const visit = async (secret: Uint8Array, port: number, name = '') => {
     const privateKey = await generateKeyPair('Ed25519')
     const addresses = [multiaddr(`/ip4/127.0.0.1/tcp/${port}`)]
     const signal = AbortSignal.timeout(240_000)
-    const found = await visitRendezvous({ privateKey, secret, addresses, bootstrap, logger: silent, signal })
+    const found = await visitRendezvous({ privateKey, secret, name, addresses, bootstrap, logger: silent, signal })
     return { id: peerIdFromPrivateKey(privateKey).toString(), found }
   }
   const secret = new Uint8Array(32).fill(1)
@@ -56,6 +56,9 @@ it('finds the nodes with the same secret, and no others', async (context) => {
   const two = await visit(secret, 1002)
   assert.deepEqual(two.found, [`/ip4/127.0.0.1/tcp/1001/p2p/${one.id}`])
   assert.deepEqual((await visit(new Uint8Array(32).fill(2), 1003)).found, [])
+  const blue = await visit(secret, 1004, 'blue')
+  assert.deepEqual(blue.found, [])
+  assert.deepEqual((await visit(secret, 1005, 'blue')).found, [`/ip4/127.0.0.1/tcp/1004/p2p/${blue.id}`])
 })
 
 it('fails when it reaches no node of the DHT', async () => {
@@ -72,4 +75,9 @@ it('hides the secret in the key', async () => {
   const secret = new Uint8Array(32).fill(1)
   assert.equal((await rendezvousKey(secret)).toString(), (await rendezvousKey(secret)).toString())
   assert.ok(!Buffer.from((await rendezvousKey(secret)).bytes).includes(Buffer.from(secret)))
+})
+
+it('has the key of the earlier releases without a name', async () => {
+  const key = await rendezvousKey(new Uint8Array(32).fill(1))
+  assert.equal(key.toString(), 'bafkreiapwxaecpxclwzv4oava2v5yusztjwgcnemtkf5quheb7vedqnan4')
 })
