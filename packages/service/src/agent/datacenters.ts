@@ -105,8 +105,12 @@ export class WideAreaLink {
     if (!this.#mayOpenLater()) return false
     const { config } = this.#init
     const { server, wideAreaPort } = this.#options
-    const isLikeConsul = server || config.consensus.raft.bootstrapExpect > 0 || wideAreaPort !== undefined
-    return isLikeConsul || (await exists(join(config.folder, 'gossip', 'wan')))
+    const isLikeConsul = server || config.consensus.raft.bootstrapExpect > 0
+    // The wide-area pool admits every server with the secret, which would get around `trusted_peers`.
+    const trustsAll = config.cluster.trustedPeers.includes('*')
+    return (
+      (isLikeConsul && trustsAll) || wideAreaPort !== undefined || (await exists(join(config.folder, 'gossip', 'wan')))
+    )
   }
 
   /** @returns undefined if the configuration turns the pool off */

@@ -123,7 +123,9 @@ export async function runClient(context: Context, agent: LocalAgent, version: st
   }
   if (failure !== undefined) throw failure
   if (removed) {
-    await writeClientFile(folder, { clusterId: start.clusterId, removed: true, servers: [] })
+    // The addresses stay for `-rejoin`.
+    const servers = (await readClientFile(folder).catch(() => undefined))?.servers ?? []
+    await writeClientFile(folder, { clusterId: start.clusterId, removed: true, servers })
     await pool.leave({ permanent: true })
     log.info('this peer is no longer a client of the cluster and stops')
   } else log.info('the peer has stopped')

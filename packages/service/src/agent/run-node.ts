@@ -129,9 +129,7 @@ export async function runNode(
   )
   parts.use(await endpoints.serveNode({ agent, info: () => describeNode(network, pool, version) }))
   // Not earlier, because a member refuses nodes of other clusters only once it has read its data.
-  const former = options.rejoin === true && !isMember ? known.addresses : []
-  const toJoin = { ...inUse.cluster, retryJoin: [...inUse.cluster.retryJoin, ...former] }
-  joining = parts.adopt(keepJoined(pool, toJoin, logger('cluster'), isMember), (running) => running.stop())
+  joining = parts.adopt(keepJoined(pool, inUse.cluster, logger('cluster'), isMember), (running) => running.stop())
   if (config.cluster.autoJoin) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
   const failed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const stop = AbortSignal.any([base.stop, failed])

@@ -33,6 +33,7 @@ import { openDevFolder } from './dev-folder.ts'
 import { Endpoints } from './endpoints.ts'
 import { writePidFile } from './pid-file.ts'
 import { readConfig } from './read-config.ts'
+import { withFormerNodes } from './rejoin.ts'
 import { runNode } from './run-node.ts'
 import { Hangups, hookSignals } from './signals.ts'
 
@@ -71,7 +72,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
       options.pidFile === undefined
         ? undefined
         : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
-    const config = await readConfig(options, stopping.signal)
+    const configured = await readConfig(options, stopping.signal)
+    const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     for (const warning of config.warnings) logger('config').warn(warning)
     const open = openApiWarning(config.api)
     if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)

@@ -30,6 +30,21 @@ function choose(options: Partial<BindOptions>, machine: MachineAddress[], config
   }
 }
 
+it('takes ports from the options, and names an option as it was typed', () => {
+  assert.deepEqual(
+    choose({ bind: 'eth0:8301', wideAreaPort: 8302 }, [lo, eth0]).listen,
+    [8301, 8302, 4001].map((port) => `/ip4/10.0.0.5/tcp/${port}`)
+  )
+  assert.deepEqual(choose({ clusterPort: 8301, wideAreaPort: -1 }, [lo, eth0]).listen, [
+    '/ip4/0.0.0.0/tcp/8301',
+    '/ip4/0.0.0.0/tcp/4001'
+  ])
+  assert.throws(
+    () => choose({ bind: '10.9.9.9', names: { bind: '-bind' } }, [lo]),
+    /cannot use -bind 10\.9\.9\.9: this machine/
+  )
+})
+
 const threePorts = (...hosts: string[]) =>
   [9096, 9196, 4001].flatMap((port) => hosts.map((host) => `${host}/tcp/${port}`))
 
