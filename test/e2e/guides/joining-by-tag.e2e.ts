@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
 import { endpointsAt } from '../../../packages/service/test/members/lookup/fake-aws.ts'
+import { eventually } from '../support/cluster-check.ts'
 import { fourHosts, untilMembers } from '../support/guide-steps.ts'
 import { Bed, type Host, skipWithoutHosts } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
@@ -51,6 +52,24 @@ describe('nodes without addresses', { skip: skipWithoutHosts }, () => {
     assert.match(JSON.stringify(answer), /work only in --retry-join/)
     assert.equal(existsSync(one.file('made')), false)
     assert.doesNotMatch(hosts.map((host) => host.daemon.log).join(), /hidden/)
+  })
+
+  it('tell why a lookup fails, without its secrets', async (t) => {
+    const [one] = await fourHosts(await Bed.of(t))
+    await startAws(one, [])
+    const aws = 'provider=aws tag_key=a tag_value=b,c access_key_id=KEY secret_access_key=hidden-wrong'
+    const lookups = `-retry-join '${aws}' -retry-join-wan 'exec=false hidden'`
+    one.start(`quorate-service agent -server -bootstrap-expect=3 -data-dir=data -log-level=debug ${lookups}`)
+    await one.daemon.logged('tag_value=b,c …: EC2 answered with status 401 (AuthFailure)')
+    await one.daemon.logged('exec=false …: the command ended with exit code 1')
+    await eventually('doctor names both lookups', async () => {
+      const { stdout } = await one.attempt('quorate-ctl doctor')
+      assert.match(stdout, /cannot join by provider=aws .*not valid/)
+      assert.match(stdout, /cannot join by exec=false/)
+      assert.doesNotMatch(stdout, /hidden/)
+    })
+    const shown = await one.run('quorate-ctl --enc json info && curl -sf http://localhost:8500/v1/agent/self')
+    assert.doesNotMatch(shown + one.daemon.log, /hidden/)
   })
 
   it('keep two clusters with one secret apart by the name of --auto-join', async (t) => {

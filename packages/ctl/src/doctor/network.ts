@@ -109,6 +109,10 @@ const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =
   (agent.joinErrors ?? [])
     .filter((failure) => failure.wan === wan)
     .map(({ address, error }) => {
+      if (/^[^/]*=/.test(address)) {
+        const advice = `check the lookup, and that the nodes that it finds run and have their ${wan ? 'wide-area' : 'cluster'} port open`
+        return problem(check, `${agent.name} cannot join by ${address}: ${error}`, advice)
+      }
       const hasPort = /^\/|^(?:[^:]+|\[.+\]):\d+$/.test(address)
       return problem(
         check,
