@@ -18,7 +18,7 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
     signal,
     files: configFiles,
     flags,
-    inWideArea: options.createFolder || ('inWideArea' in options && options.inWideArea === true),
+    inWideArea: options.createFolder,
     onConsulKeys: (found) => {
       consul = found
     },

@@ -3,7 +3,10 @@
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import { StartError } from '../errors.ts'
+import { fillTemplate } from './address-template.ts'
+import { clientHosts } from './bind-address.ts'
 import type { Setting } from './consul-files.ts'
+import { errorMessage } from './errors.ts'
 import type { ServiceConfig } from './schema.ts'
 
 type Apis = ServiceConfig['api']
@@ -41,11 +44,13 @@ export function withConsulAddresses(api: Apis, settings: ReadonlyMap<string, Set
 function read({ value, origin }: Setting, allowsSockets: boolean): { hosts: string[]; sockets: string[] } {
   const hosts: string[] = []
   const sockets: string[] = []
-  for (const word of String(value).trim().split(/\s+/)) {
-    const host = word.replace(/^\[(.*)\]$/, '$1')
-    if (isIP(host) > 0) hosts.push(host)
-    else if (allowsSockets && /^unix:\/\/./.test(word)) sockets.push(`/unix${resolve(word.slice('unix://'.length))}`)
-    else throw new StartError(`cannot use ${origin}: ${JSON.stringify(word)} is not an IP address`)
+  try {
+    for (const word of fillTemplate(String(value)).split(/\s+/)) {
+      if (allowsSockets && /^unix:\/\/./.test(word)) sockets.push(`/unix${resolve(word.slice('unix://'.length))}`)
+      else hosts.push(...clientHosts(word))
+    }
+  } catch (cause) {
+    throw new StartError(`cannot use ${origin}, ${JSON.stringify(value)}: ${errorMessage(cause)}`, { cause })
   }
   return { hosts, sockets }
 }
