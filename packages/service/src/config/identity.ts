@@ -11,7 +11,8 @@ import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
 import { replaceFile } from './atomic-file.ts'
 import type { Environment } from './environment.ts'
-import { ConfigFolderError, errorMessage } from './errors.ts'
+import { ConfigFolderError } from './errors.ts'
+import { fileFault } from './file-fault.ts'
 import { folderLayout } from './paths.ts'
 import { isObject } from './schema.ts'
 import { jsonFault, readTextFile } from './text-file.ts'
@@ -72,7 +73,7 @@ async function readKeys(file: string, section?: string): Promise<{ id?: string; 
     json = JSON.parse(text)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
-    const why = error instanceof SyntaxError ? jsonFault(text) : errorMessage(error)
+    const why = error instanceof SyntaxError ? jsonFault(text) : fileFault(error)
     throw new ConfigFolderError('BAD_IDENTITY', `cannot read the identity in ${file}: ${why}. ${ADVICE}`)
   }
   const found = section !== undefined && isObject(json) ? json[section] : json

@@ -299,12 +299,16 @@ function unknownPlaces(json: JsonObject): string[] {
 function checkRules(
   name: SectionName,
   faults: readonly { readonly key: string; readonly reason: string }[],
-  { problems }: Findings
+  { problems, variableOf }: Findings
 ): void {
   const section = sections[name].path.join('.')
   // An invalid key was replaced by its default, which may break a rule that the operator's file does not break.
   if (problems.some(({ path }) => path.startsWith(`${section}.`))) return
-  for (const { key, reason } of faults) problems.push({ path: `${section}.${key}`, value: undefined, reason })
+  for (const { key, reason } of faults) {
+    const path = `${section}.${key}`
+    const from = variableOf.has(path) ? ` (from ${variableOf.get(path)})` : ''
+    problems.push({ path, value: undefined, reason: `${reason}${from}` })
+  }
 }
 
 /** Removes the addresses of other transports, because the cluster network uses only TCP. IPFS Cluster writes a QUIC address by default. */

@@ -64,6 +64,8 @@ export async function makePrivateFolder(folder: string, name = 'the folder'): Pr
     await mkdir(folder, { recursive: true, mode: 0o700 })
     await access(folder, constants.W_OK | constants.X_OK)
   } catch (cause) {
-    throw new ConfigFolderError('FOLDER_UNUSABLE', `cannot use ${name} ${folder}: ${fileFault(cause)}`, { cause })
+    // The name may be a key with its file and line.
+    const what = name.includes(',') ? `${folder} (${name})` : `${name} ${folder}`
+    throw new ConfigFolderError('FOLDER_UNUSABLE', `cannot use ${what}: ${fileFault(cause)}`, { cause })
   }
 }

@@ -119,6 +119,9 @@ describe("Consul's keys", () => {
       await write('a.hcl', text)
       await assert.rejects(start(), message)
     }
+    await write('a.hcl', '')
+    const flag = { name: 'datacenter in a.hcl', variable: 'CLUSTER_DATACENTER', value: 'a b' }
+    await assert.rejects(start([flag]), /"a b".*from datacenter in a\.hcl/)
   })
 
   it('keep the HTTP APIs on addresses.http when client_addr opens the rest', async (context) => {
