@@ -14,7 +14,7 @@ const skip = skipWithoutHosts || (names.map((name) => outsideProgram(name).skip)
 const program = (name: string): string => outsideProgram(name).command.map(quote).join(' ')
 
 const SERVER = 'quorate-service agent -server -bootstrap-expect=1 -data-dir=data -node=front -bind=10.0.0.1'
-const CLIENT = 'quorate-service agent -data-dir=data -node=back -bind=10.0.0.2 -retry-join=10.0.0.1'
+const CLIENT = 'quorate-service agent -data-dir=data -node=back -bind=10.0.0.2 -retry-join=10.0.0.1 -node-meta=rack:r7'
 
 /** Only its check fails while the file `ill` exists. So nothing but the catalog can make a program drop it. */
 const WEB = `http.createServer(({ url }, response) => {
@@ -98,6 +98,12 @@ describe('programs for Consul', { skip }, () => {
       [found?.ServiceTags, found?.ServiceTaggedAddresses, found?.ServiceEnableTagOverride],
       [service.tags, { wan: { Address: '203.0.113.7', Port: 80 } }, true]
     )
+  })
+
+  it('consul catalog and DNS show the metadata of another node', async () => {
+    const rows = await front.run(`${program('consul')} catalog nodes -node-meta=rack=r7`)
+    assert.match(rows, /^Node .*\nback .*\n$/)
+    assert.match(await front.run('dig @127.0.0.1 -p 8600 +short back.node.consul TXT'), /^"rack=r7"$/m)
   })
 
   it('Prometheus and Traefik find the service, and drop it when its check fails', async () => {

@@ -122,8 +122,11 @@ function readThresholds(keys: Keys): Pick<CheckDefinition, 'thresholds'> {
 /** As in Consul, a check may have keys that only another kind of check uses. */
 function readProbe(keys: Keys): Probe {
   const [http, tcp, ttlMs] = [keys.text('http', 2048), keys.text('tcp'), keys.duration('ttl')]
+  // The command `consul services register` leaves out the command of a check, so only this message can tell its user.
   if ([http !== '', tcp !== '', ttlMs > 0].filter(Boolean).length !== 1)
-    throw new DefinitionError('check: it must have exactly one of http, tcp and ttl')
+    throw new DefinitionError(
+      'check: it must have exactly one of http, tcp and ttl. There are no checks that run commands'
+    )
   const times = { intervalMs: keys.duration('interval'), timeoutMs: keys.duration('timeout') || DEFAULT_TIMEOUT_MS }
   const request = readRequest(keys)
   if (ttlMs > 0) {

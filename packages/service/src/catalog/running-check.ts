@@ -19,9 +19,9 @@ export class RunningCheck {
   readonly #stopping = new AbortController()
   #status: CheckStatus
   #output = ''
-  /** Results in a row. One of the two is 0. */
-  #successes = 0
-  #failures = 0
+  /** Results in a row. They begin above every threshold, because as in Consul the first result counts at once. */
+  #successes = Infinity
+  #failures = Infinity
   #criticalSinceMs: number | undefined
   #timer: NodeJS.Timeout | undefined
   #criticalTimer: NodeJS.Timeout | undefined

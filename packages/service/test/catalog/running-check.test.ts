@@ -19,8 +19,8 @@ async function checkOf(context: TestContext, listener: RequestListener, keys: ob
   return { ...definition, probe: { ...definition.probe, intervalMs: 1 } }
 }
 
-it('the status changes only after so many results in a row', async (context) => {
-  const codes = [200, 500, 200, 200, 500, 200, 500, 500, 500]
+it('the first result sets the status, which then changes only after so many results in a row', async (context) => {
+  const codes = [200, 500, 200, 500, 500, 500, 200, 500, 200, 200]
   const before: string[] = []
   const answer: RequestListener = (_request, response) => {
     response.writeHead(codes[before.length] ?? 500).end()
@@ -33,7 +33,7 @@ it('the status changes only after so many results in a row', async (context) => 
   await until(() => before.length > codes.length)
   assert.equal(
     before.slice(1, codes.length + 1).join(' '),
-    'critical critical critical passing passing passing passing warning critical'
+    'passing passing passing passing warning critical critical critical critical passing'
   )
 })
 
