@@ -59,6 +59,7 @@ export interface RegistryInit {
 
 export class ServiceRegistry implements Startable {
   readonly #init: RegistryInit
+  #configured: Definitions
   #registered: Definitions = { services: [], checks: [] }
   #own: readonly OwnService[] = []
   readonly #running = new Map<string, RunningCheck>()
@@ -70,6 +71,7 @@ export class ServiceRegistry implements Startable {
 
   constructor(init: RegistryInit) {
     this.#init = init
+    this.#configured = init.configured
   }
 
   /** @throws {Error} if the file cannot be opened. It stays as it is then */
@@ -137,6 +139,12 @@ export class ServiceRegistry implements Startable {
     clearInterval(this.#ownTimer)
     this.#ownTimer = setInterval(update, OWN_INTERVAL_MS).unref()
     update()
+  }
+
+  /** Replaces the definitions of the configuration. Checks that have not changed keep their status. */
+  configure(configured: Definitions): void {
+    this.#configured = configured
+    if (this.#isStarted) this.#update()
   }
 
   /** Replaces the service with the same ID. Resolves when it is on disk. @throws {RegistryError} */
@@ -220,7 +228,7 @@ export class ServiceRegistry implements Startable {
 
   /** Those of the configuration win over those of clients. */
   #services(): readonly ServiceDefinition[] {
-    const { services } = this.#init.configured
+    const { services } = this.#configured
     const ids = new Set(services.map(({ service }) => service.id))
     return [...services, ...this.#registered.services.filter(({ service }) => !ids.has(service.id))]
   }
@@ -243,18 +251,16 @@ export class ServiceRegistry implements Startable {
   }
 
   #size(registered: Definitions): number {
-    const { configured, nodeMeta } = this.#init
-    return JSON.stringify([registered, configured.services, configured.checks, nodeMeta]).length
+    const { services, checks } = this.#configured
+    return JSON.stringify([registered, services, checks, this.#init.nodeMeta]).length
   }
 
   /** Starts the checks that are new, and stops those that are gone. */
   #update(): void {
     const wanted = new Map(
-      [
-        ...this.#services().flatMap(({ checks }) => checks),
-        ...this.#init.configured.checks,
-        ...this.#registered.checks
-      ].map((definition) => [definition.id, definition])
+      [...this.#services().flatMap(({ checks }) => checks), ...this.#configured.checks, ...this.#registered.checks].map(
+        (definition) => [definition.id, definition]
+      )
     )
     for (const [id, check] of this.#running) {
       if (JSON.stringify(wanted.get(id)) === JSON.stringify(check.definition)) continue
