@@ -69,6 +69,8 @@ export class AddressBook {
   readonly #save: (addresses: readonly string[]) => Promise<void>
   readonly #stopping = new AbortController()
   readonly #keepers = new Set<Promise<void>>()
+  /** By peer ID. */
+  readonly #fromOperator = new Map<string, PeerAddresses>()
   /** The members that the file lists, as JSON; undefined if the last write failed. */
   #saved: string | undefined = '[]'
   #saveFails = false
@@ -90,6 +92,7 @@ export class AddressBook {
       else byPeer.set(id, [...(byPeer.get(id) ?? []), address])
     }
     for (const [id, known] of byPeer) {
+      this.#fromOperator.set(id, { id, addresses: known })
       await this.learn({ id, addresses: known })
       this.#keep(peerIdFromString(id), id)
     }
@@ -187,6 +190,9 @@ export class AddressBook {
         }
         await delay(delayMs, undefined, { signal, ref: false }).catch(() => undefined)
         delayMs = Math.min(delayMs * 2, KEEPER_LONGEST_MS)
+        // On each connection, identify replaces the addresses of a peer by those that it announces. That drops the operator's names for it.
+        const given = this.#fromOperator.get(name)
+        if (given !== undefined && !signal.aborted) await this.learn(given)
       }
     }
     const keeper = run().finally(() => this.#keepers.delete(keeper))

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
 import { AddressBook, dialFailure, preferNames, withPeerId } from '../../src/network/address-book.ts'
 import type { Logger } from '../../src/ports.ts'
 import { silent, until } from '../consensus/fakes.ts'
@@ -133,6 +134,22 @@ describe('the peers from the operator', () => {
     await Promise.all(a.libp2p.getConnections().map((connection) => connection.close()))
     await until(() => opened > 0 && a.libp2p.getConnections().length > 0)
     await book.stop()
+  })
+
+  it('are dialled by their names again after libp2p has replaced their addresses', async (context) => {
+    await using a = await openHost()
+    await using b = await openHost()
+    const { book } = openBook(a)
+    context.after(() => book.stop())
+    await book.addOperatorAddresses([b.address.replace('/ip4/127.0.0.1/', '/dns4/localhost/')])
+    await until(() => a.libp2p.getConnections().length > 0)
+    // As the identify protocol does with the addresses that a peer has at the time.
+    await a.libp2p.peerStore.patch(b.libp2p.peerId, { multiaddrs: [multiaddr('/ip4/127.0.0.1/tcp/1')] })
+    const dialled: string[] = []
+    a.libp2p.addEventListener('connection:open', ({ detail }) => dialled.push(detail.remoteAddr.toString()))
+    await Promise.all(a.libp2p.getConnections().map((connection) => connection.close()))
+    await until(() => dialled.length > 0)
+    assert.match(dialled[0]!, /^\/dns4\/localhost\//)
   })
 
   it('are also dialled by an address without a peer ID', async () => {
