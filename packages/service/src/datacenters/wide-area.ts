@@ -35,6 +35,7 @@ import { createReporter } from '../network/reporter.ts'
 import { knowNames } from '../peer-names.ts'
 import type { AbortOptions, AnswerRequest, DatacenterApi, DatacenterRequest, Datacenters, Logger } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
+import { logFailures } from './failure-log.ts'
 import { IPFS_NODES_PATH } from './far-nodes.ts'
 import { otherDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
@@ -141,6 +142,7 @@ export class WideArea implements Datacenters {
       fence.members = () => gossip.members()
       const area = new WideArea(init, host, gossip, fence)
       gossip.follow((peer, member) => area.#onChange(peer, member))
+      gossip.follow(logFailures(log, (member) => hostAndPort(member.addresses)))
       await area.#http.serve(
         (peer, request, response) => area.#serve(peer, request, response),
         (peer) => ['alive', 'suspect'].includes(area.#member(peer)?.status ?? '')
