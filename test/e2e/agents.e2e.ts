@@ -198,6 +198,7 @@ describe('servers that were started with mistakes', () => {
     await logged(a, 'cannot form a cluster: --bootstrap-expect is 2 on peer1 and 3 on peer2')
     await logged(b, 'cannot form a cluster: --bootstrap-expect is 3 on peer2 and 2 on peer1')
     for (const daemon of [a, b]) assert.equal(await info(daemon, 'cluster.cluster_id'), '')
+    assert.match((await info(a, 'cluster.waiting_for')) ?? '', /is 2 on peer1 and 3 on peer2/)
   })
 
   it('are refused with a name or an identity that another one uses', async () => {

@@ -78,12 +78,14 @@ describe('a fixed peerset', () => {
   })
 })
 
-describe('a fixed peerset of five peers, each with the address of one other', () => {
+describe('a fixed peerset of five peers, each with the address of at most one other', () => {
   let daemons: readonly Daemon[] = []
   after(() => cleanUp(daemons))
 
   it('finds the rest over the DHT', async () => {
     daemons = await fixedPeerset(5)
+    // The first one knows no address, and only the second one knows its address.
+    await writeFile(join(daemons[0]!.folder, 'peerstore'), '')
     for (const daemon of daemons) daemon.start()
     for (const daemon of daemons) await daemon.ready()
     await assertAllSeeAll(daemons)

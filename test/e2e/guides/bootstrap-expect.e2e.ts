@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
 import { checkCluster } from '../support/cluster-check.ts'
-import { fourHosts, joined, untilReplicated } from '../support/guide-steps.ts'
+import { inlineCid } from '../support/content.ts'
+import { fourHosts, infoOf, joined, linesWith, pinsOf, untilMembers, untilReplicated } from '../support/guide-steps.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
@@ -17,14 +18,28 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
     const [one, two, three, four] = hosts
     const manual = new Section('docs/agents.md', 'Three servers')
     const server = manual.take('quorate-service agent')
+    // The client comes first, and waits for the servers.
+    const client = new Section('docs/agents.md', 'Fifty machines').take('quorate-service agent')
+    await four.start(`${client} -retry-interval=1s`).logged('this client knows no server')
+    await untilMembers(four, { four: 'alive' })
+    const early = await four.attempt('quorate-ctl pin ls')
+    assert.equal(early.code, 2)
+    assert.match(early.stdout, /knows no server/)
+
     await one.start(server).logged('waiting for 2 more servers')
     two.start(server)
     await one.daemon.logged(/^```text\n(.*)/m.exec(manual.text)![1]!)
     three.start(server)
-    four.start(new Section('docs/agents.md', 'Fifty machines').take('quorate-service agent'))
     for (const host of hosts) await host.daemon.ready()
     await untilReplicated([one, two, three])
+    assert.deepEqual(await pinsOf(four), [])
     await checkCluster(hosts)
+
+    const cluster = await infoOf(one, 'cluster_id')
+    await one.daemon.stop('SIGKILL')
+    await one.start(server.replace('-bootstrap-expect=3', '-bootstrap-expect=1')).ready()
+    assert.equal(linesWith(one, '\t-bootstrap-expect has no effect').length, 1, one.daemon.log)
+    assert.deepEqual(await infoOf(one, 'cluster_id'), cluster)
   })
 
   it('form a cluster by one join with all addresses, and a client joins by start_join', async (t) => {
@@ -33,8 +48,14 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
     const servers = [one, two, three]
     for (const host of servers)
       host.start('quorate-service agent -server -bootstrap-expect 3 -data-dir=/var/lib/quorate')
-    for (const host of servers) await host.daemon.logged('no known peers, aborting election')
+    const missing = 'waiting for 2 more servers: have 1 of 3'
+    for (const host of servers) await host.daemon.logged(`no known peers, aborting election: ${missing}`)
     assert.equal(await one.json('http://localhost:8500/v1/status/leader'), '')
+    const catalog = await one.http('http://localhost:8500/v1/catalog/nodes')
+    assert.deepEqual([catalog.status, catalog.body], [500, 'No cluster leader'])
+    const write = await one.http(`http://localhost:9094/pins/${inlineCid(1)}`, ['-X', 'POST'])
+    assert.match(`${write.status} ${write.body}`, new RegExp(`^503 .*${missing}`))
+    assert.deepEqual(await infoOf(one, 'waiting_for'), [`${missing} (one)`])
 
     assert.equal(await two.run('quorate-ctl join 10.0.0.1 10.0.0.2 10.0.0.3'), joined(3))
     for (const host of servers) await host.daemon.ready()
@@ -44,6 +65,9 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
     assert.match(logs, /attempting bootstrap with nodes/)
     assert.match(logs, /cluster leadership acquired/)
 
+    const alone = await four.attempt('quorate-service agent -data-dir=other -join=10.0.0.1:1 -join=10.0.0.2:1')
+    assert.equal(alone.code, 1)
+    assert.match(alone.stderr, /cannot join any node: .*10\.0\.0\.1:1.*10\.0\.0\.2:1/)
     await writeFile(four.file('join.json'), JSON.stringify({ start_join: [three.address] }))
     await four.start('quorate-service agent -data-dir=/var/lib/quorate -config-file=join.json').ready()
     await checkCluster(hosts)

@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { addText, checkDatacenters, eventually, members } from '../support/cluster-check.ts'
 import { inlineCid } from '../support/content.ts'
 import { secret } from '../support/daemon.ts'
-import { joined, pinsOf, untilMembers } from '../support/guide-steps.ts'
+import { joined, linesWith, pinsOf, untilMembers } from '../support/guide-steps.ts'
 import { Bed, type Host, type SlowLink, skipWithoutSlowLinks } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
@@ -87,6 +87,7 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
 
   it('keep clients out of the wide-area pool', async () => {
     assert.equal((await dc1[3].attempt('quorate-ctl members -wan')).code, 2)
+    assert.deepEqual(await dc1[3].json('http://localhost:8500/v1/agent/members?wan=1'), [])
     const { code, stderr } = await dc1[3].attempt('quorate-ctl join -wan 10.2.0.1')
     assert.equal(code, 1)
     assert.match(stderr, /Must be a server to join WAN cluster/)
@@ -96,6 +97,12 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
     const list = 'curl http://localhost:8500/v1/catalog/datacenters'
     assert.deepEqual(JSON.parse(await dc1[0].run(list)), ['dc1', 'dc2'])
     assert.deepEqual(JSON.parse(await dc2[3].run(list)), ['dc2', 'dc1'])
+  })
+
+  it('find a node of the other one by DNS only with the name of its datacenter', async () => {
+    await eventually('DNS knows b4', async () =>
+      assert.deepEqual(await dc1[3].dns(['b4.node.dc2.consul', 'b4.node.consul']), [['10.2.0.4'], []])
+    )
   })
 
   it('mirror a file with its content, and its removal', async () => {
@@ -115,7 +122,12 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
     await dc1[0].run(`curl --silent --fail -X DELETE ${removed.map((cid) => `${API}/pins/${cid}`).join(' ')}`)
     await pinAll(dc1[0], added)
     await pinAll(dc2[0], addedThere)
-    assert.notEqual((await dc1[0].attempt('quorate-ctl --dc dc2 --timeout 20 pin ls')).code, 0)
+    const [request, reach] = await Promise.all([
+      dc1[0].attempt('quorate-ctl --dc dc2 --timeout 20 pin ls'),
+      dc1[0].attempt('quorate-ctl health reachability')
+    ])
+    assert.notEqual(request.code, 0)
+    assert.match(reach.stdout, /^b1\.dc2 .*10\.2\.0\.1:9196 +no\b/m)
     await link.restore()
     for (const [host] of [dc1, dc2]) await untilPins(host, [...added, ...addedThere])
   })
@@ -133,8 +145,14 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
 
   it('lose no write in one when the other is killed', async () => {
     const earlier = await pinsOf(dc1[0])
+    const errors = (): string[] => dc1.flatMap((host) => linesWith(host, '\tERROR\t'))
+    const earlierErrors = errors()
     await Promise.all(dc2.map((host) => host.daemon.stop('SIGKILL')))
     await pinAll(dc1[0], cids(300, 350))
     await untilPins(dc1[1], [...earlier, ...cids(300, 350)])
+    await eventually('the log names the lost server', async () =>
+      assert.match(linesWith(dc1[0], 'server b1.dc2 ').at(-1) ?? '', /\tWARN\t.* at 10\.2\.0\.1:9196 does not answer/)
+    )
+    assert.deepEqual(errors(), earlierErrors)
   })
 })

@@ -1,10 +1,11 @@
 /** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/starting-a-cluster.md` gives them. `../layouts/lan.e2e.ts` joins by invitations. */
 
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { checkCluster, eventually } from '../support/cluster-check.ts'
-import { Bed, type Host, skipWithoutHosts } from '../support/hosts.ts'
+import { Bed, type Host, skipWithoutFirewall, skipWithoutHosts } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
 const PAGE = 'docs/starting-a-cluster.md'
@@ -50,7 +51,12 @@ describe('peers of `daemon`', { skip: skipWithoutHosts }, () => {
       await host.start((host === client ? asClient : asServer).replace(/\/ip4\/\S+/, address)).ready()
     }
     await checkCluster(hosts)
-    assert.ok((await readFile(third.file('.quorate', 'peerstore'), 'utf8')).includes(address))
+    const peerstore = await readFile(third.file('.quorate', 'peerstore'), 'utf8')
+    for (const other of [address, await idOf(second)]) assert.ok(peerstore.includes(other), peerstore)
+    assert.match(
+      first.daemon.log,
+      /cluster leadership acquired[\s\S]*adding server peer2 \(Addr: 192\.168\.1\.11:9096\)/
+    )
     await restartAndCheck(hosts)
   })
 
@@ -58,7 +64,7 @@ describe('peers of `daemon`', { skip: skipWithoutHosts }, () => {
     const bed = await Bed.of(t)
     const hosts = await Promise.all([hostAt(bed, 1), hostAt(bed, 2), hostAt(bed, 3)])
     await bed.addName('peer2.example.org', hosts[1].address)
-    await hosts[0].run('quorate-service init')
+    await hosts[0].run('quorate-service init --consensus raft')
     const secret = await secretOf(hosts[0])
     const init = new Section(PAGE, 'The secret').take('CLUSTER_SECRET=').replace('0123…cdef', secret)
     await Promise.all(hosts.slice(1).map((host) => host.run(init)))
@@ -71,7 +77,20 @@ describe('peers of `daemon`', { skip: skipWithoutHosts }, () => {
     ]
     await Promise.all(hosts.map((host) => host.run(withPeers.join('\n'))))
     await Promise.all(hosts.map((host) => host.start(DAEMON).ready()))
+    assert.match(await hosts[0].run('quorate-ctl info'), /^raft:\n(\t.*\n)*\tnum_peers = 2$/m)
     await checkCluster(hosts)
     await restartAndCheck(hosts)
+
+    await t.test('and follow that name to another address', { skip: await skipWithoutFirewall() }, async () => {
+      const moved = hosts[1]
+      await moved.daemon.stop('SIGKILL')
+      await moved.run('ip address flush dev eth0 && ip address add 192.168.1.21/24 dev eth0')
+      // It can neither dial nor use mDNS, so the others find it only by its name.
+      const input = 'table inet out { chain own { type filter hook output priority filter; tcp dport 9096 drop; }; }'
+      await moved.run('nft -f -', { input })
+      const names = join(bed.folder, 'hosts')
+      await writeFile(names, (await readFile(names, 'utf8')).replaceAll(`${moved.address} `, '192.168.1.21 '))
+      await moved.start(`CLUSTER_MDNSINTERVAL=0s ${DAEMON}`).ready()
+    })
   })
 })

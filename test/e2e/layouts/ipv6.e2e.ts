@@ -1,5 +1,6 @@
 /** Hosts whose only IPv4 address is that of loopback. They need no option. */
 
+import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { checkCluster } from '../support/cluster-check.ts'
 import { secret } from '../support/daemon.ts'
@@ -16,6 +17,15 @@ describe('hosts with only IPv6', { skip: skipWithoutHosts }, () => {
     const [invitation] = INVITATION.exec(await first.run('quorate-ctl peers invite')) ?? []
     await second.start(`quorate-service join ${invitation}`).ready()
     await checkCluster([first, second])
+
+    await t.test('and are found by a /dns6 name in a peerstore', async () => {
+      const third = await bed.host('third', { lan: 'fd12:3456::3/64' })
+      const [, shared] = /"secret": "(\w+)"/.exec(await first.run('cat .quorate/service.json')) ?? []
+      const { id } = await first.json<{ id: string }>('http://127.0.0.1:9094/id')
+      Object.assign(third.env, { CLUSTER_SECRET: shared, CLUSTER_MDNSINTERVAL: '0s' })
+      await third.run(`quorate-service init && echo /dns6/first/tcp/9096/p2p/${id} > .quorate/peerstore`)
+      assert.match((await third.attempt('quorate-service daemon')).stderr, /is already in cluster/)
+    })
   })
 
   it('run agents that join by an address, an address with a port, and a name', async (t) => {

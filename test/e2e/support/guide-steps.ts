@@ -28,8 +28,18 @@ export function untilMembers(host: Host, expected: Readonly<Record<string, strin
 }
 
 /** The value of a key in the output of `quorate-ctl info`. */
-export const infoValue = (info: string, key: string): string | undefined =>
+const infoValue = (info: string, key: string): string | undefined =>
   new RegExp(`^\t${key} = (.*)$`, 'm').exec(info)?.[1]
+
+/** The values of these keys in `quorate-ctl info`. */
+export async function infoOf(host: Host, ...keys: string[]): Promise<(string | undefined)[]> {
+  const info = await host.run('quorate-ctl info')
+  return keys.map((key) => infoValue(info, key))
+}
+
+/** The lines of the daemon's log that have this text. */
+export const linesWith = (host: Host, text: string): string[] =>
+  host.daemon.log.split('\n').filter((line) => line.includes(text))
 
 /** Waits until `quorate-ctl info` shows one leader, the number of other servers, and the same end of the log on all. */
 export function untilReplicated(servers: readonly Host[]): Promise<void> {
