@@ -1,12 +1,12 @@
 /** Keeps `docs/compatibility.md` current, and its claims true: every flag and key is there, and every test that it names exists. */
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { routes } from '@quorate/client/api'
 import { assertPrinted } from '../../packages/client/test/api/printed-page.ts'
 import { restRoutes, shownBy } from './compatibility-data.ts'
 import { compatibilityTables } from './compatibility-page.ts'
+import { assertTestsExist } from './named-tests.ts'
 
 describe('Quorate', () => {
   it('has the routes of IPFS Cluster', () => {
@@ -30,10 +30,5 @@ describe('docs/compatibility.md', () => {
     await assertPrinted('compatibility.md', await compatibilityTables())
   })
 
-  it('names only tests that exist', () => {
-    for (const [file, title] of Object.values(shownBy)) {
-      const text = readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')
-      assert.ok(text.includes(`it('${title}'`), `${file} has no test "${title}"`)
-    }
-  })
+  it('names only tests that exist', () => assertTestsExist(shownBy))
 })

@@ -7,6 +7,7 @@ import { type SectionSpec, sections } from '../../packages/service/src/config/sc
 import { ipfsClusterDocument } from '../../packages/service/test/config/ipfs-cluster-folder.ts'
 import * as data from './compatibility-data.ts'
 import { ctlHelp, serviceHelp } from './help-text.ts'
+import { testsTable } from './named-tests.ts'
 
 /** One row for each flag of a program. */
 async function flagRows(
@@ -91,17 +92,7 @@ export async function compatibilityTables(): Promise<string> {
     ['ipfs-cluster-ctl', entries(ctlRows)],
     ['ipfs-cluster-service', entries(serviceRows)],
     ['service.json', entries(keyRows())],
-    [
-      'The tests',
-      table(
-        ['Name', 'File', 'Test'],
-        Object.entries(data.shownBy).map(([name, [file, title]]) => [
-          name,
-          `[${file.split('/').at(-1)}](../${file})`,
-          title
-        ])
-      )
-    ]
+    ['The tests', testsTable(data.shownBy)]
   ]
   return parts.map(([title, text]) => `## ${title}\n\n${text}`).join('\n')
 }
