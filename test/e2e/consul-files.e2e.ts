@@ -78,6 +78,7 @@ describe("Consul's files", { skip: skipWithoutHosts }, () => {
   it('are read again by reload', async () => {
     await write(two, 'db.hcl', 'service { name = "db" }\nlog_level = "debug"')
     assert.match(await two.run('quorate-ctl reload'), /log_level/)
+    await untilListed('db')
   })
 
   it('cannot turn on ACLs, or move a member to another datacenter', async () => {

@@ -27,7 +27,12 @@ import type { Hangups } from './signals.ts'
 import { type Context, type Outcome, startMode } from './starting.ts'
 
 /** Keys of which `reload` uses the new value at once. */
-const RELOADED_KEYS: ReadonlySet<string> = new Set(['cluster.peer_addresses', 'cluster.retry_join'])
+const RELOADED_KEYS: ReadonlySet<string> = new Set([
+  'cluster.peer_addresses',
+  'cluster.retry_join',
+  'services',
+  'checks'
+])
 
 /** What the whole process shares. */
 interface Process {
@@ -108,7 +113,9 @@ export async function runNode(
     const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
     await network.addressBook.addOperatorAddresses(peerAddresses.filter(isNew))
     joining?.setRetryJoin(retryJoin)
-    inUse = { ...inUse, cluster: { ...inUse.cluster, peerAddresses, retryJoin } }
+    const { services, checks } = next
+    endpoints.registry.configure({ services, checks })
+    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin } }
     log.info({ changed }, 'read the configuration again')
     const isApplied = (key: string): boolean => RELOADED_KEYS.has(key)
     return { applied: changed.filter(isApplied), needRestart: changed.filter((key) => !isApplied(key)) }
