@@ -28,7 +28,7 @@ export function untilMembers(host: Host, expected: Readonly<Record<string, strin
 }
 
 /** The value of a key in the output of `quorate-ctl info`. */
-const infoValue = (info: string, key: string): string | undefined =>
+export const infoValue = (info: string, key: string): string | undefined =>
   new RegExp(`^\t${key} = (.*)$`, 'm').exec(info)?.[1]
 
 /** The values of these keys in `quorate-ctl info`. */
