@@ -140,6 +140,7 @@ async function answer(
     params: request.params as Readonly<Record<string, string | undefined>>,
     query,
     body: typeof request.body === 'string' ? request.body : '',
+    accept: request.headers.accept ?? '',
     isFromOutside: senderOf(request.raw)?.datacenter !== undefined,
     signal,
     setHeader: (name, value) => void reply.header(name, value),

@@ -25,6 +25,8 @@ export interface ConsulCall {
   readonly query: URLSearchParams
   /** The text of the body; empty without one. */
   readonly body: string
+  /** The header `Accept`; empty without one. */
+  readonly accept: string
   /** Whether it comes from another datacenter. */
   readonly isFromOutside: boolean
   /** Aborts when the client disconnects or the node stops. */

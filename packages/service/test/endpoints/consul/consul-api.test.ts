@@ -389,6 +389,10 @@ describe('the health of the services of this node', async () => {
   for (const id of ['web1', long])
     await registry.register(readService({ name: 'web', id, check: { ttl: '1h', status: 'passing' } }))
 
+  it('is plain text for a client that asks for it by a header', async () => {
+    assert.equal(await text(get('agent/health/service/id/web1', { headers: { accept: 'text/plain' } })), '200 passing')
+  })
+
   it('is the status code, which by name is that of the worst instance', async () => {
     assert.equal(await health('name/web'), '200 passing')
     await put(`check/warn/service:${long}`)

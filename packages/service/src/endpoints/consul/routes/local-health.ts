@@ -48,7 +48,7 @@ export function localHealthRoutes({ catalog, registry }: ConsulContext): ConsulR
 
 function answer(call: ConsulCall, status: Status | undefined, json: object, notFound: string): object {
   call.setStatus(status === undefined ? 404 : statusCodes[status])
-  if (call.query.get('format') !== 'text') return json
+  if (call.query.get('format') !== 'text' && !call.accept.startsWith('text/plain')) return json
   call.setHeader('Content-Type', 'text/plain; charset=utf-8')
   return Buffer.from(status ?? notFound)
 }
