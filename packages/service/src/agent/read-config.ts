@@ -5,7 +5,7 @@ import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
 import { withConsulAddresses } from '../config/consul-addresses.ts'
 import { readConsulKeys } from '../config/consul-files.ts'
 import { checkConsulKeys } from '../config/consul-settings.ts'
-import { loadConfig } from '../config/load.ts'
+import { loadAndObserve } from '../config/load.ts'
 import { withOwnHostNames } from '../config/own-host-names.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { StartError } from '../errors.ts'
@@ -14,7 +14,7 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
   const { folder, configFiles, flags } = options
   let isIpfsAddressSet = Boolean(process.env.CLUSTER_EMBEDDED_LISTENMULTIADDRESS)
   let consul = readConsulKeys([])
-  const config = await loadConfig(folder, process.env, {
+  const config = await loadAndObserve(folder, process.env, {
     signal,
     files: configFiles,
     flags,

@@ -72,6 +72,10 @@ export interface LoadOptions {
   readonly flags?: readonly ConfigFlag[]
   /** Whether the node listens for other datacenters even if the configuration does not mention any. @default false */
   readonly inWideArea?: boolean
+}
+
+/** What the daemon must know about the further files. It is not part of the package's exports. */
+interface FileObservers {
   /** Called if one of the further files sets the address on which the embedded IPFS node listens. */
   readonly onIpfsAddress?: () => void
   /** Called with the keys of Consul in the further files. Those that stand for options have no effect on the result. */
@@ -84,7 +88,16 @@ export interface LoadOptions {
  * @throws {ConfigFolderError} `NO_CONFIG` if there is no file, `CONFIG_UNREADABLE` if the file or its source cannot be read
  * @throws {ConfigError} with all problems, if a value is invalid
  */
-export async function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
+export function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
+  return loadAndObserve(folder, env, options)
+}
+
+/** The same as `loadConfig`, for the daemon. */
+export async function loadAndObserve(
+  folder: string,
+  env: Environment,
+  options: LoadOptions & FileObservers
+): Promise<ServiceConfig> {
   const file = join(resolve(folder), configFileName)
   const aboutText: string[] = []
   const own = parseJsonFile(await readConfigFile(folder, file, () => aboutText.push(notUnicode(file))), file, aboutText)
