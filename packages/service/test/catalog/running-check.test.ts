@@ -39,9 +39,11 @@ it('the first result sets the status, which then changes only after so many resu
 
 it('an HTTP check sends its method, headers and body, and follows redirects unless told not to', async (context) => {
   const seen: string[] = []
-  const answer: RequestListener = async (request, response) => {
-    seen.push(`${request.method} ${request.url} ${request.headers.host} ${await request.toArray()}`)
-    response.writeHead(request.url === '/' ? 307 : 200, { Location: '/health' }).end()
+  const answer: RequestListener = (request, response) => {
+    void request.toArray().then((body) => {
+      seen.push(`${request.method} ${request.url} ${request.headers.host} ${body}`)
+      response.writeHead(request.url === '/' ? 307 : 200, { Location: '/health' }).end()
+    })
   }
   const statusOf = async (listener: RequestListener, keys: object) =>
     (await runProbe((await checkOf(context, listener, keys)).probe, context.signal)).status

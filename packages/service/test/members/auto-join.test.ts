@@ -49,7 +49,11 @@ it('--auto-join joins only the peers in the peer store that have its name', asyn
       logger: silent
     } as unknown as AutoJoinComponents)
     // By the second round, the other peers have answered too.
-    await until(() => joined.length >= 2).finally(stop)
+    try {
+      await until(() => joined.length >= 2)
+    } finally {
+      await stop()
+    }
     assert.deepEqual([...new Set(joined)], [others.find((other) => other.name === name)?.address])
   }
 })
