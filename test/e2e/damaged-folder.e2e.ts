@@ -35,7 +35,7 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   ],
   3: [[PACKS, 'truncate']]
 }
-const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 16, 3: 6 }, release: { 1: Infinity, 3: Infinity } }[tier]
+const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 8, 3: 2 }, release: { 1: Infinity, 3: Infinity } }[tier]
 const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {

@@ -1,4 +1,4 @@
-/** A cluster with a million pins, or ten million before a release: it counts them at once, fits into little memory, and takes in a new peer while clients write. */
+/** A cluster with ten million pins: it counts them at once, fits into little memory, and takes in a new peer while clients write. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -6,9 +6,8 @@ import { anonymousMib } from '../bench/support/process.ts'
 import { absentCid } from './support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 import { importPins, withoutRepair } from './support/many-pins.ts'
-import { tier } from './support/tier.ts'
 
-const MILLIONS = tier === 'release' ? 10 : 1
+const MILLIONS = 10
 const PINS = MILLIONS * 1_000_000
 const PATIENCE_MS = MILLIONS * 240_000
 

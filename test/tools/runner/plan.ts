@@ -80,11 +80,12 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/tools/run-tests.test.ts': ['long'],
   'test/tools/runner/run-file.test.ts': ['long'],
 
+  'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
   'test/e2e/damaged-folder.e2e.ts': ['quick', 'long', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/layouts/lan.e2e.ts': ['quick'],
-  'test/e2e/million-pins.e2e.ts': ['long', 'release'],
+  'test/e2e/million-pins.e2e.ts': ['release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
