@@ -1,6 +1,7 @@
 /** What the endpoints call. They are created once, so each part here passes every call on to the network or role that runs at that time. */
 
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
+import { unknownPeer } from '../consensus/leadership.ts'
 import type { AbortOptions, Agent, ClusterPeer } from '../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
@@ -50,22 +51,4 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
 
 export type CurrentParts = ReturnType<typeof currentParts>
 
-const withoutLog = ({ id, peername }: PeerInfo): RaftPeer => ({
-  id,
-  peername,
-  error: '',
-  role: 'follower',
-  voice: '',
-  term: 0,
-  leader: undefined,
-  baseIndex: 0,
-  lastIndex: 0,
-  durableIndex: 0,
-  commitIndex: 0,
-  appliedIndex: 0,
-  voters: [],
-  learners: [],
-  outgoing: [],
-  followers: [],
-  notes: []
-})
+const withoutLog = ({ id, peername }: PeerInfo): RaftPeer => ({ ...unknownPeer, id, peername, role: 'follower' })

@@ -186,7 +186,8 @@ function translate(error: unknown, to: PeerIdString | undefined): unknown {
   return new ApiError(code, `leadership was not handed to ${whom}: ${message}`, { cause: error })
 }
 
-const unknownPeer: Omit<RaftPeer, 'id'> = {
+/** The consensus state of a peer of which nothing is known. */
+export const unknownPeer: Omit<RaftPeer, 'id'> = {
   peername: '',
   error: '',
   role: '',
