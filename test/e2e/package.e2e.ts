@@ -94,7 +94,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
     await writeFile(project, JSON.stringify(options))
     const manifest = join(folder, 'package.json')
     await writeFile(manifest, JSON.stringify({ ...JSON.parse(await readFile(manifest, 'utf8')), type: 'module' }))
-    const tsc = [process.execPath, join(root, 'node_modules', 'typescript', 'bin', 'tsc')]
+    const tsc = [process.execPath, join(root, 'node_modules', 'typescript', 'bin', 'tsc6')]
     const compiled = await run(tsc, ['-p', project], { env })
     assert.equal(compiled.code, 0, compiled.stdout)
     daemon = await Daemon.init({ name: 'peer1' })
