@@ -54,7 +54,7 @@ const { metafile } = await build({
     'quorate-service': 'packages/service/src/bin.ts',
     'quorate-ctl': 'packages/ctl/src/bin.ts',
     // The embedded IPFS node starts its thread from a file of this name beside its own.
-    worker: 'packages/service/src/ipfs/embedded/worker.ts'
+    worker: 'packages/ipfs/src/embedded/thread/worker.ts'
   },
   outdir,
   bundle: true,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { loadIdentity } from '../../packages/service/src/config/identity.ts'
+import { loadIdentity } from '../../packages/service/src/data-folder/identity.ts'
 import { rpcMethods } from '../../packages/service/src/rpc/methods.ts'
 import { encodeOperation } from '../../packages/service/src/state/ops.ts'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'

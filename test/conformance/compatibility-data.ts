@@ -14,13 +14,13 @@ export const shownBy = {
   paths: ['packages/service/test/endpoints/rest/routes.test.ts', 'accept both forms of the path of a pin'],
   mistakes: ['packages/service/test/endpoints/rest/routes.test.ts', 'has status 400 and no side effects'],
   uploads: ['packages/service/test/endpoints/rest/add.test.ts', 'has one line for each output, or is one array'],
-  tokens: ['packages/service/test/endpoints/access.test.ts', 'is possible with a JSON Web Token, as in IPFS Cluster'],
+  tokens: ['packages/service/test/http/access.test.ts', 'is possible with a JSON Web Token, as in IPFS Cluster'],
   pinningTokens: [
     'packages/service/test/endpoints/pinning-service/pinning-api.test.ts',
     'returns a JSON Web Token for a user, which ipfs pin remote can send'
   ],
   health: [
-    'packages/service/test/endpoints/http-listener.test.ts',
+    'packages/service/test/http/http-listener.test.ts',
     'requires credentials except for /health and preflight requests'
   ],
   pinning: [

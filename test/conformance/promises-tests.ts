@@ -12,7 +12,7 @@ const agents = 'test/e2e/agents.e2e.ts'
 const start = 'test/e2e/start.e2e.ts'
 const firstStart = 'test/e2e/first-start.e2e.ts'
 const unit = (name: string): string => `packages/service/test/${name}.test.ts`
-const simulation = 'packages/service/test/members/starts.sim.ts'
+const simulation = 'packages/service/test/bootstrap/starts.sim.ts'
 
 export const shownBy = {
   leads: [manual, 'is led by that server, while another one waits'],

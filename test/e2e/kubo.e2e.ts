@@ -1,8 +1,8 @@
 /** The tests for all IPFS connectors, with the connector for Kubo and a real Kubo. */
 
-import { createKuboConnector } from '../../packages/service/src/ipfs/kubo/kubo-connector.ts'
-import { ipfsConnectorSuite } from '../../packages/service/test/ipfs/connector-suite.ts'
-import { embeddedNode, quiet } from '../../packages/service/test/ipfs/embedded-node.ts'
+import { createKuboConnector } from '../../packages/ipfs/src/kubo/kubo-connector.ts'
+import { ipfsConnectorSuite } from '../../packages/ipfs/test/connector-suite.ts'
+import { embeddedNode, quiet } from '../../packages/ipfs/test/embedded/embedded-node.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 
 ipfsConnectorSuite('Kubo', {

@@ -2,7 +2,7 @@
 
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 
 export interface RememberedPeer {
   readonly peerId: string

@@ -5,13 +5,16 @@
  * @packageDocumentation
  */
 
-export { type DiskReserve, type DiskReserveInit, openDiskReserve, type SpendOptions } from './storage/disk-reserve.ts'
-export { isDiskFull } from './storage/errors.ts'
 export {
+  type DiskReserve,
+  type DiskReserveInit,
   type DiskSpace,
   flushDriveCache,
+  isDiskFull,
   type OperatingSystem,
+  openDiskReserve,
+  type SpendOptions,
   spaceOf,
   syncFile,
   syncFolder
-} from './storage/operating-system.ts'
+} from '@quorate/base/disk'

@@ -4,6 +4,13 @@
  * @packageDocumentation
  */
 
+export {
+  type DiskReserve,
+  type DiskReserveInit,
+  isDiskFull,
+  openDiskReserve,
+  StorageFailedError
+} from '@quorate/base/disk'
 export * from './api.ts'
 export * from './core/types.ts'
 export {
@@ -43,7 +50,6 @@ export {
 } from './sessions/session-table.ts'
 export { countBoot, type DiskPosition } from './storage/boot-counter.ts'
 export { decodeCheckedJson, encodeCheckedJson } from './storage/checked-json.ts'
-export { type DiskReserve, type DiskReserveInit, openDiskReserve } from './storage/disk-reserve.ts'
 export * from './storage/errors.ts'
 export { type FlightRecordFilesInit, openFlightRecordFiles } from './storage/flight-record-files.ts'
 export { forgetLostVote, inspectGroup } from './storage/log-reader.ts'

@@ -6,6 +6,8 @@
 import type { Message } from './core/messages.ts'
 import type { ClusterConfig, CoreOptions, Entry, HardState, Index, LogBase, NodeId, Term } from './core/types.ts'
 
+export type { DiskWatch, SpaceLeft } from '@quorate/base/disk'
+
 /** The source of time. It is a parameter, so that the simulator can control it. */
 export interface Clock {
   /** Monotonic time in milliseconds, possibly with a fraction. */
@@ -80,16 +82,6 @@ export interface LogContent {
   readonly base: LogBase
   /** All entries from `base.index + 1` on, without a gap. */
   readonly entries: readonly Entry[]
-}
-
-/** How much disk space is left for the log: with `low` there is some, with `none` a write may fail at any time. */
-export type SpaceLeft = 'enough' | 'low' | 'none'
-
-/** Looks after the room on the disk of the log; the driver starts and stops it. */
-export interface DiskWatch {
-  /** @param onSpace - told at once, and at each change */
-  start(onSpace: (space: SpaceLeft) => void): void
-  stop(): Promise<void>
 }
 
 export interface PersistBatch {

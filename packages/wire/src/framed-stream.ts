@@ -7,11 +7,11 @@
  */
 
 import type { Stream } from '@libp2p/interface'
+import { asError } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { WireProtocolError } from './errors.ts'
 import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { ReadGate } from './read-gate.ts'
-import { asError } from './thrown.ts'
 import { thinWindowUpdates } from './window-updates.ts'
 
 /** One message, as bytes or as a list of its parts. Must not be changed after it was passed on. */

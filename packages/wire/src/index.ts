@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 
+export { asError, errorMessage } from '@quorate/base'
 export { boundedYamux } from './bounded-yamux.ts'
 export { bulkNoise } from './bulk-noise.ts'
 export { quietLengths } from './deprecated.ts'
@@ -27,4 +28,3 @@ export { ReadGate } from './read-gate.ts'
 export { createRpc, type RpcCallOptions, type RpcEndpoint, type RpcInit } from './rpc.ts'
 export type { RpcContext, RpcHandler, RpcLimits } from './rpc-handler.ts'
 export { StreamSocket } from './stream-socket.ts'
-export { asError, errorMessage } from './thrown.ts'

@@ -10,6 +10,7 @@
  */
 
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
+import { asError } from '@quorate/base'
 import { WireProtocolError } from './errors.ts'
 import { type Frame, FramedStream } from './framed-stream.ts'
 import type { Libp2pHost, WireLogger } from './host.ts'
@@ -22,7 +23,6 @@ import {
   PeerLink,
   type PeerLinkInit
 } from './peer-link.ts'
-import { asError } from './thrown.ts'
 
 export interface LinksInit {
   readonly libp2p: Libp2pHost

@@ -9,9 +9,9 @@
  * change. Otherwise two sides that only respond to each other would keep the link forever.
  */
 
+import { asError } from '@quorate/base'
 import { type Frame, FramedStream } from './framed-stream.ts'
 import { type Libp2pHost, peerAddress } from './host.ts'
-import { asError } from './thrown.ts'
 
 export const HELLO_REFUSED = 0
 export const HELLO_ACCEPTED = 1

@@ -7,6 +7,7 @@
 
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { asError, errorMessage } from '@quorate/base'
 import { RpcTimeoutError, RpcUnreachableError } from './errors.ts'
 import type { Frame } from './framed-stream.ts'
 import { type Libp2pHost, peerAddress, peerOfAddress } from './host.ts'
@@ -15,7 +16,6 @@ import { RpcClient } from './rpc-client.ts'
 import { itemCost } from './rpc-frames.ts'
 import type { RpcHandler, RpcLimits } from './rpc-handler.ts'
 import { RpcServer } from './rpc-server.ts'
-import { asError, errorMessage } from './thrown.ts'
 
 export interface RpcInit {
   readonly libp2p: Libp2pHost

@@ -2,8 +2,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { loadIdentity } from '../../../packages/service/src/config/identity.ts'
 import { loadConfig } from '../../../packages/service/src/config/load.ts'
+import { loadIdentity } from '../../../packages/service/src/data-folder/identity.ts'
 import { rpcMethods } from '../../../packages/service/src/rpc/methods.ts'
 import { writePayload } from '../../../packages/service/src/rpc/payloads.ts'
 import { RPC_PROTOCOL } from '../../../packages/service/src/rpc/peer-rpc.ts'

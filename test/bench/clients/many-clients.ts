@@ -9,17 +9,18 @@
 
 import { once } from 'node:events'
 import { join } from 'node:path'
+import type { Logger } from '@quorate/base'
+import type { IpfsConnector } from '../../../packages/ipfs/src/connector.ts'
 import { Endpoints } from '../../../packages/service/src/agent/endpoints.ts'
 import { startClient } from '../../../packages/service/src/agent/start-client.ts'
-import { findServers } from '../../../packages/service/src/clients/find-servers.ts'
+import { findServers } from '../../../packages/service/src/client-role/find-servers.ts'
 import { defaultDocument } from '../../../packages/service/src/config/document.ts'
-import { createIdentity } from '../../../packages/service/src/config/identity.ts'
 import { readDocument } from '../../../packages/service/src/config/load.ts'
 import { objectAt } from '../../../packages/service/src/config/schema.ts'
-import { SwarmKeeper } from '../../../packages/service/src/ipfs/swarm-keeper.ts'
+import { createIdentity } from '../../../packages/service/src/data-folder/identity.ts'
 import { Pool } from '../../../packages/service/src/members/pool.ts'
+import { SwarmKeeper } from '../../../packages/service/src/monitor/swarm/swarm-keeper.ts'
 import { openNetwork } from '../../../packages/service/src/network/network.ts'
-import type { IpfsConnector, Logger } from '../../../packages/service/src/ports.ts'
 import { FakeIpfs } from '../../../packages/service/test/tracker/fakes.ts'
 
 const [folder, count, address, secret] = process.argv.slice(2) as [string, string, string, string]

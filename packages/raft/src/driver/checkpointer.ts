@@ -3,9 +3,9 @@
  * comes first. Used by `driver.ts`.
  */
 
+import { isDiskFull } from '@quorate/base/disk'
 import type { Entry, Index } from '../core/types.ts'
 import type { Clock } from '../ports.ts'
-import { isDiskFull } from '../storage/errors.ts'
 
 const EVERY_ENTRIES = 32_768
 const EVERY_BYTES = 16 * 1024 * 1024

@@ -1,7 +1,7 @@
 /** The driver's default `Clock`: the monotonic clock, and timers that do not keep the process alive. */
 
+import { systemTimers } from '@quorate/base/disk'
 import type { Clock } from '../ports.ts'
-import { systemTimers } from '../storage/system-timers.ts'
 
 export const systemClock: Clock = {
   ...systemTimers,

@@ -15,7 +15,7 @@
  * `parts.ts` creates the parts. The application calls `openRaft` with its adapters (`../ports.ts`), which are the only source of time and randomness.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { AbortOptions, Committed, ProposeOptions, Raft, RaftComponents, RaftEvents, RaftInit } from '../api.ts'
 import { membersOf } from '../core/members.ts'
 import type { Message } from '../core/messages.ts'

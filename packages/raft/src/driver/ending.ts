@@ -3,7 +3,7 @@
  * each case the node first stops all activity and fails the waiting calls, then does what takes time. Used by `driver.ts`.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { RaftComponents } from '../api.ts'
 import { discardState } from './diverged.ts'
 import type { Parts } from './parts.ts'

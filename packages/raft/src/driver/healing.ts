@@ -3,7 +3,7 @@
  * log. Meanwhile this node answers the same requests of others. Called by `startup.ts`.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { RaftComponents, RaftInit } from '../api.ts'
 import { membersOf } from '../core/members.ts'
 import type { Index, LogBase } from '../core/types.ts'

@@ -1,7 +1,7 @@
 /** Creates the parts of a running node and connects them. `driver.ts` starts them; they report to it through `PartsHooks`. */
 
 import { randomInt } from 'node:crypto'
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { RaftComponents, RaftInit } from '../api.ts'
 import type { Message } from '../core/messages.ts'
 import { defaultCoreOptions } from '../core/options.ts'

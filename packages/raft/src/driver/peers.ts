@@ -1,10 +1,10 @@
 /** Calls to the other members from a node that has not started yet, each with a time limit. Used by `repair.ts` and `startup.ts`. */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
+import { isDiskFull } from '@quorate/base/disk'
 import { membersOf } from '../core/members.ts'
 import type { ClusterConfig, Index, LogBase, NodeId } from '../core/types.ts'
 import type { Clock, EntriesAnswer, EntriesRequest, LogReport, Transport } from '../ports.ts'
-import { isDiskFull } from '../storage/errors.ts'
 import { delay } from './clock.ts'
 
 /** The time limit of a call that a peer answers from memory. Calls that make a snapshot may take longer; the transport limits them. */

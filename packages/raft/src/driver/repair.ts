@@ -18,7 +18,7 @@
  * the log from there on.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { RaftLogger } from '../api.ts'
 import type { Entry, HardState, Index, LogBase, NodeId } from '../core/types.ts'
 import type {

@@ -3,7 +3,7 @@
  * `snapshotter.ts` handles the bytes. Used by `driver.ts`.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { Input, LogBase, NodeId } from '../core/types.ts'
 import type { LogStorage, SnapshotStore, StateMachine } from '../ports.ts'
 import type { Applier } from './applier.ts'

@@ -5,6 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib'
+import { StorageFailedError } from '@quorate/base/disk'
 import type { RaftLogger } from '../api.ts'
 import type { Index, LogBase, NodeId } from '../core/types.ts'
 import { SnapshotTransferError } from '../errors.ts'
@@ -17,7 +18,7 @@ import type {
   StateSnapshot,
   Transport
 } from '../ports.ts'
-import { isSystemFailure, StorageFailedError } from '../storage/errors.ts'
+import { isSystemFailure } from '../storage/errors.ts'
 import { delay } from './clock.ts'
 
 /** The most bytes of a snapshot in flight to this node. More would delay consensus messages. */

@@ -6,7 +6,7 @@
  * between, the snapshot is newer than the log; this file then completes the remaining steps. `healing.ts` repairs damaged data.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { RaftComponents, RaftInit, StoredGroup } from '../api.ts'
 import { logFault, SUPPORTED_LEVEL } from '../core/announcements.ts'
 import { configFault, EMPTY_CONFIG, membersOf, sameConfig } from '../core/members.ts'

@@ -8,11 +8,11 @@
  * reads it.
  */
 
+import { type FileSystem, writeFileAtomically } from '@quorate/base/disk'
 import { MAX_MEMBERS, MAX_NAME_LENGTH } from '../core/members.ts'
 import type { ClusterConfig, LogBase } from '../core/types.ts'
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts'
 import { LogUnusableError } from './errors.ts'
-import { type FileSystem, writeFileAtomically } from './file-system.ts'
 
 export const BASE_FILE = 'base.json'
 export const BASE_COPY_FILE = 'base-copy.json'

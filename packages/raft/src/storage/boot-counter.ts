@@ -7,11 +7,10 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { type FileSystem, nodeFileSystem, openDiskReserve, writeFileAtomically } from '@quorate/base/disk'
 import type { Index, Term } from '../core/types.ts'
 import type { NodeStart } from '../ports.ts'
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts'
-import { openDiskReserve } from './disk-reserve.ts'
-import { type FileSystem, nodeFileSystem, writeFileAtomically } from './file-system.ts'
 
 const BOOT_FILE = 'boot.json'
 

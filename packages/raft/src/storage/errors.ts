@@ -1,9 +1,3 @@
-/**
- * The errors of a node's storage. Damage inside the log is not among them: `load` reports it as a `LogFault`, because the entries before it can still
- * be used. To tell errors apart, compare `name`, or `code` where there is one.
- */
-import { errorMessage } from '@quorate/wire'
-
 /** Term and vote cannot be read, or are older than they must be. The node may have voted without remembering it, so it must not vote. */
 export class HardStateLostError extends Error {
   static override readonly name = 'HardStateLostError'
@@ -35,30 +29,6 @@ export class LogUnusableError extends Error {
     this.code = code
     this.file = file
   }
-}
-
-/**
- * A write or a sync failed, or the file was closed. Do not use this log object any more: the kernel drops pages that it could not write, so a second
- * sync would succeed without the data.
- */
-export class StorageFailedError extends Error {
-  static override readonly name = 'StorageFailedError'
-  override readonly name = 'StorageFailedError'
-
-  constructor(what: string, cause?: unknown) {
-    super(cause === undefined ? what : `${what}: ${errorMessage(cause)}`, cause === undefined ? undefined : { cause })
-  }
-}
-
-/** Whether the disk, or this user's quota, is full. Data written before is not affected. */
-export function isDiskFull(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause) {
-    if ('code' in at && (at.code === 'ENOSPC' || at.code === 'EDQUOT')) return true
-    // Native code, such as LevelDB, may have only the message of the system.
-    if (/: (no space left on device|dis[ck] quota exceeded|there is not enough space on the disk)/i.test(at.message))
-      return true
-  }
-  return false
 }
 
 /** Whether the system has refused or failed a call, for example for lack of file descriptors. Such an error says nothing about the content of a file. */

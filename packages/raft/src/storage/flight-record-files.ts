@@ -3,8 +3,8 @@
  * proposed commands. The newest few are kept.
  */
 
+import { type FileSystem, nodeFileSystem } from '@quorate/base/disk'
 import type { FlightRecordStore } from '../ports.ts'
-import { type FileSystem, nodeFileSystem } from './file-system.ts'
 
 export interface FlightRecordFilesInit {
   /** Created with the first record. */

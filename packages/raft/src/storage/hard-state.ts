@@ -11,11 +11,11 @@
  * The slots also contain the mark: the last frame of the log that was durable when the slot was written (`segment-log.ts`).
  */
 
+import { type FileSystem, type WritableFile, writeFileAtomically } from '@quorate/base/disk'
 import type { HardState } from '../core/types.ts'
 import { readU32, readU64, writeU32, writeU64 } from './bytes.ts'
 import { checksum } from './checksum.ts'
 import { HardStateLostError, LogUnusableError } from './errors.ts'
-import { type FileSystem, type WritableFile, writeFileAtomically } from './file-system.ts'
 
 export const HARD_STATE_FILE = 'hard-state'
 const SLOT_BYTES = 4096

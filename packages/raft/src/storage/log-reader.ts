@@ -9,6 +9,7 @@
  * the mark.
  */
 
+import { type FileSystem, nodeFileSystem } from '@quorate/base/disk'
 import type { StoredGroup } from '../api.ts'
 import { levelAfter } from '../core/announcements.ts'
 import type { Entry, Index, LogBase } from '../core/types.ts'
@@ -16,7 +17,6 @@ import type { LogFault, LogRemains } from '../ports.ts'
 import { BASE_FILE, EMPTY_BASE, type ReadBase, readBase, type StoredBase } from './base-file.ts'
 import { checksum } from './checksum.ts'
 import { HardStateLostError, LogUnusableError } from './errors.ts'
-import { type FileSystem, nodeFileSystem } from './file-system.ts'
 import {
   type DurableMark,
   HARD_STATE_FILE,

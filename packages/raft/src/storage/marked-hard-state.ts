@@ -3,9 +3,9 @@
  * Used by `segment-log.ts`; `hard-state.ts` defines the file.
  */
 
+import type { FileSystem } from '@quorate/base/disk'
 import type { HardState } from '../core/types.ts'
 import type { Clock } from '../ports.ts'
-import type { FileSystem } from './file-system.ts'
 import { type DurableMark, HardStateFile, NO_MARK, type StoredHardState } from './hard-state.ts'
 
 export interface MarkedHardStateInit {

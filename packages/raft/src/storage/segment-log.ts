@@ -26,12 +26,19 @@
  */
 
 import { randomInt } from 'node:crypto'
+import type { DiskReserve } from '@quorate/base/disk'
+import {
+  type FileSystem,
+  isDiskFull,
+  nodeFileSystem,
+  StorageFailedError,
+  systemTimers,
+  type WritableFile
+} from '@quorate/base/disk'
 import type { Entry, Index, LogBase, Term } from '../core/types.ts'
 import type { Clock, LoadedLog, LogContent, LogStorage, PersistBatch } from '../ports.ts'
 import { EMPTY_BASE, type StoredBase, writeBase } from './base-file.ts'
-import type { DiskReserve } from './disk-reserve.ts'
-import { HardStateLostError, isDiskFull, LogUnusableError, StorageFailedError, StorageMisuseError } from './errors.ts'
-import { type FileSystem, nodeFileSystem, type WritableFile } from './file-system.ts'
+import { HardStateLostError, LogUnusableError, StorageMisuseError } from './errors.ts'
 import type { DurableMark } from './hard-state.ts'
 import { contextSeed, readLog, readPieces, type StoredLog } from './log-reader.ts'
 import { MarkedHardState } from './marked-hard-state.ts'
@@ -48,7 +55,6 @@ import {
   segmentName,
   segmentNumber
 } from './segment.ts'
-import { systemTimers } from './system-timers.ts'
 
 const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024
 const DEFAULT_MARK_DELAY_MS = 500

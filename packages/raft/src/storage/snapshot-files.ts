@@ -11,11 +11,11 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { type FileSystem, nodeFileSystem, StorageFailedError } from '@quorate/base/disk'
 import type { LogBase } from '../core/types.ts'
 import type { SnapshotManifest, SnapshotStore, SnapshotWriter } from '../ports.ts'
 import { checksum } from './checksum.ts'
-import { SnapshotDamagedError, SnapshotRefusedError, StorageFailedError } from './errors.ts'
-import { type FileSystem, nodeFileSystem } from './file-system.ts'
+import { SnapshotDamagedError, SnapshotRefusedError } from './errors.ts'
 import { checkManifest, chunkOffset, decodeManifest, MANIFEST_FILE } from './snapshot-manifest.ts'
 import { DATA_FILE, SnapshotFilesWriter, type SnapshotPlace, writeManifest } from './snapshot-writer.ts'
 

@@ -1,10 +1,10 @@
 /** Writes one snapshot, which this node made or receives from a peer. `snapshot-files.ts` opens it and explains the order of the syncs. */
 
+import { type FileSystem, StorageFailedError, type WritableFile, writeFileAtomically } from '@quorate/base/disk'
 import type { LogBase } from '../core/types.ts'
 import type { SnapshotChunk, SnapshotManifest, SnapshotWriter } from '../ports.ts'
 import { checksum } from './checksum.ts'
-import { SnapshotDamagedError, SnapshotRefusedError, StorageFailedError } from './errors.ts'
-import { type FileSystem, type WritableFile, writeFileAtomically } from './file-system.ts'
+import { SnapshotDamagedError, SnapshotRefusedError } from './errors.ts'
 import { chunkOffset, encodeManifest, MANIFEST_FILE, MAX_CHUNK_BYTES, MAX_CHUNKS } from './snapshot-manifest.ts'
 
 export const DATA_FILE = 'data'

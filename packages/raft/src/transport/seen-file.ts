@@ -4,9 +4,9 @@
  */
 
 import { rename, writeFile } from 'node:fs/promises'
+import { nodeFileSystem } from '@quorate/base/disk'
 import type { NodeId } from '../core/types.ts'
 import { decodeCheckedJson, encodeCheckedJson } from '../storage/checked-json.ts'
-import { nodeFileSystem } from '../storage/file-system.ts'
 import { PeersSeen, type Seen } from './peers-seen.ts'
 
 /** How often a changed table is written. */

@@ -6,7 +6,7 @@
  * `image` draws one of the possible results from a seed.
  */
 
-import type { FileSystem, OpenMode, WritableFile } from '../../src/storage/file-system.ts'
+import type { FileSystem, OpenMode, WritableFile } from '@quorate/base/disk'
 import { type Random, randomFrom } from './random.ts'
 
 /** Thrown by the operation at which the power fails, and by all later ones. */

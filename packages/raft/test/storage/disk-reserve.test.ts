@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { openDiskReserve } from '@quorate/base/disk'
 import type { SpaceLeft } from '../../src/ports.ts'
 import { countBoot } from '../../src/storage/boot-counter.ts'
-import { openDiskReserve } from '../../src/storage/disk-reserve.ts'
 import { openSegmentLog } from '../../src/storage/segment-log.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { LimitedFileSystem } from './limited-file-system.ts'

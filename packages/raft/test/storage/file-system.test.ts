@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { nodeFileSystem } from '../../src/storage/file-system.ts'
+import { nodeFileSystem } from '@quorate/base/disk'
 
 describe('the file system of the machine', () => {
   it('returns damaged bytes where the disk cannot read', { skip: process.platform !== 'linux' }, async () => {

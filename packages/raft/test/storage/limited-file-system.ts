@@ -1,6 +1,6 @@
 /** A disk in memory with limited space. When it is full, only a part of the data is written, and the write fails. */
 
-import type { FileSystem, WritableFile } from '../../src/storage/file-system.ts'
+import type { FileSystem, WritableFile } from '@quorate/base/disk'
 import { CrashFileSystem } from './crash-file-system.ts'
 
 export class LimitedFileSystem {

@@ -6,15 +6,16 @@ import { mkdtemp, open, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { fileSystemOf, writeFileAtomically } from '../../src/storage/file-system.ts'
 import {
+  fileSystemOf,
   flushDriveCache,
   type OperatingSystem,
   spaceOf,
   syncFile,
   syncFolder,
-  thisSystem
-} from '../../src/storage/operating-system.ts'
+  thisSystem,
+  writeFileAtomically
+} from '@quorate/base/disk'
 import { openSeenFile } from '../../src/transport/seen-file.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-system-'))

@@ -3,10 +3,10 @@
  * writes one text for each rule of the storage, like the transcripts of the core.
  */
 
+import type { FileSystem, OpenMode, WritableFile } from '@quorate/base/disk'
 import { payloadOf } from '../../src/core/record.ts'
 import type { Entry, HardState, LogBase } from '../../src/core/types.ts'
 import type { LogStorage } from '../../src/ports.ts'
-import type { FileSystem, OpenMode, WritableFile } from '../../src/storage/file-system.ts'
 import { openSegmentLog } from '../../src/storage/segment-log.ts'
 import { CrashFileSystem } from './crash-file-system.ts'
 

@@ -1,10 +1,11 @@
 /**
  * The access tokens of the cluster. A server reads them from the replicated state, and a client gets them from its server, so both can check a token
- * without asking anybody, and a revoked token is refused everywhere. `endpoints/authenticate.ts` checks tokens, and the routes `/tokens` manage them.
+ * without asking anybody, and a revoked token is refused everywhere. `http/authenticate.ts` checks tokens, and the routes `/tokens` manage them.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import { type AccessToken, type AccessTokenRequest, ApiError, type CreatedAccessToken } from '@quorate/client/api'
-import type { AbortOptions, AccessTokens, StoredToken } from '../ports.ts'
+import type { AccessTokens, StoredToken } from '../ports.ts'
 import { createToken } from '../state/access-token.ts'
 
 export interface TokenStore {

@@ -16,11 +16,11 @@ import type { MultiaddrConnection, PrivateKey } from '@libp2p/interface'
 import { defaultLogger } from '@libp2p/logger'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
+import type { AbortOptions, Logger } from '@quorate/base'
 import { ApiError, BadRequestError, formatDuration, type Invitation } from '@quorate/client/api'
 import * as z from 'zod'
 import type { ServiceConfig } from '../config/schema.ts'
 import { DEFAULT_DATACENTER } from '../config/sections/cluster.ts'
-import type { AbortOptions, Logger } from '../ports.ts'
 import { formatInvitation } from './invitation-text.ts'
 
 const MAX_INVITATIONS = 100

@@ -1,8 +1,8 @@
 /** Finds the APIs through which other machines can write without credentials. The daemon logs the result at its start, and `doctor` shows it. */
 
-import { isLoopbackIp } from '../config/machine.ts'
+import { isLoopbackIp } from '@quorate/base'
 import { type ServiceConfig, sections } from '../config/schema.ts'
-import { anonymousRole } from '../endpoints/authenticate.ts'
+import { anonymousRole } from '../http/authenticate.ts'
 
 const NAMES = {
   restapi: 'the REST API',

@@ -4,8 +4,8 @@
  * tracker must not run, because it would unpin them from the IPFS node. Called by `server.ts`.
  */
 
+import { retry } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
-import { retry } from '../retry.ts'
 
 /** Pause after a refused read barrier. Without it, a node that halts and refuses at once would block the event loop, and with it the halt. */
 const PAUSE_MS = 250

@@ -1,6 +1,6 @@
 /** Creates the checks that a node makes for `doctor` and `add`. Called by `start-peer.ts`. */
 
-import { FAR_NODES_METRIC, readFarNodes } from '../datacenters/far-nodes.ts'
+import { FAR_NODES_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
 import { Checks } from '../monitor/checks.ts'
 import { PortChecks } from '../monitor/port-checks.ts'
 import { PortProbe } from '../network/port-probe.ts'

@@ -1,8 +1,9 @@
 /** What the endpoints call. They are created once, so each part here passes every call on to the network or role that runs at that time. */
 
+import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../consensus/leadership.ts'
-import type { AbortOptions, Agent, ClusterPeer } from '../ports.ts'
+import type { Agent, ClusterPeer } from '../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** @param own - the members that are not passed on */

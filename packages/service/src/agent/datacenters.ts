@@ -1,10 +1,10 @@
 /** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. Called by `run-node.ts`. */
 
 import { join } from 'node:path'
+import { errorMessage } from '@quorate/base'
+import { exists } from '@quorate/base/disk'
 import { BadRequestError } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
-import { exists } from '../config/exists.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { openOnRequest } from '../datacenters/on-request.ts'
 import { answerNeighbours, ThroughServer } from '../datacenters/through-server.ts'

@@ -3,14 +3,15 @@
  * before the peer has a cluster, so no connection is lost while it starts. Created by `run.ts`.
  */
 
+import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { registerBuiltIn } from '../catalog/register-built-in.ts'
-import { ServiceRegistry } from '../catalog/registry.ts'
 import { listenOptions } from '../config/listen-options.ts'
-import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
+import { folderLayout } from '../data-folder/paths.ts'
+import { registerBuiltIn } from '../discovery/catalog/register-built-in.ts'
+import { ServiceRegistry } from '../discovery/catalog/registry.ts'
 import { createRestApi } from '../endpoints/rest/rest-api.ts'
-import type { AnswerRequest, Logger } from '../ports.ts'
+import type { AnswerRequest } from '../ports.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type OpenNode, type Role, StartProgress } from './start-progress.ts'

@@ -1,8 +1,8 @@
 /** Brings the pins that `quorate-service state import` left in the folder into the cluster. Called by `server.ts` before the peer says that it is READY. */
 
+import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import type { Logger } from '../ports.ts'
 import { commitStagedPins, type ImportTarget, isStaged } from '../state/imported-pins.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 

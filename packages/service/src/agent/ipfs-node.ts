@@ -1,12 +1,13 @@
 /** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. Called by `start-peer.ts`. */
 
-import { errorMessage } from '@quorate/wire'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { IpfsConnector } from '@quorate/ipfs'
 import { tcpAddress } from '../config/bind-address.ts'
-import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
-import { SwarmKeeper } from '../ipfs/swarm-keeper.ts'
-import { offeredForIpfs } from '../network/own-addresses.ts'
-import type { IpfsConnector, Logger } from '../ports.ts'
+import { folderLayout } from '../data-folder/paths.ts'
+import { SwarmKeeper } from '../monitor/swarm/swarm-keeper.ts'
+import { offeredForIpfs } from '../network/ipfs-addresses.ts'
 import { type IpfsCounts, meterConnector } from '../telemetry/metrics/metered-connector.ts'
 
 export interface IpfsNode extends AsyncDisposable {
@@ -49,7 +50,7 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
 async function createConnector(config: ServiceConfig, logger: Logger): Promise<IpfsConnector> {
   const section = config.ipfsConnector
   if (section.kind === 'embedded') {
-    const { createEmbeddedConnector } = await import('../ipfs/embedded/embedded-connector.ts')
+    const { createEmbeddedConnector } = await import('@quorate/ipfs/embedded/thread/embedded-connector')
     const ports = section.listenMultiaddress
       .map((address) => address.split('/')[4] ?? '0')
       .filter((port) => port !== '0')
@@ -67,6 +68,6 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       logger
     })
   }
-  const { createKuboConnector } = await import('../ipfs/kubo/kubo-connector.ts')
+  const { createKuboConnector } = await import('@quorate/ipfs/kubo/kubo-connector')
   return createKuboConnector({ ...section, logger })
 }

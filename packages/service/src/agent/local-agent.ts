@@ -1,5 +1,6 @@
 /** Implements what clients ask about this node and the nodes around it, as long as its network is open. Created by `run-node.ts`. */
 
+import type { AbortOptions } from '@quorate/base'
 import {
   type AgentInfo,
   ApiError,
@@ -12,10 +13,10 @@ import {
   type PeerIdString,
   type ReloadOutcome
 } from '@quorate/client/api'
+import type { StartMode } from '../bootstrap/starting.ts'
 import type { Pool } from '../members/pool.ts'
-import type { AbortOptions, Agent, Datacenters } from '../ports.ts'
+import type { Agent, Datacenters } from '../ports.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'
-import type { StartMode } from './starting.ts'
 
 export interface LocalAgentComponents {
   readonly pool: Pool

@@ -1,8 +1,8 @@
 /** Serves the metrics of a server or client, as long as it runs. Called by `start-peer.ts` and `start-client.ts`. */
 
+import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServiceConfig } from '../config/schema.ts'
-import type { Logger } from '../ports.ts'
 import type { MetricsServerComponents } from '../telemetry/metrics/server.ts'
 
 export interface MetricsInit {

@@ -1,6 +1,7 @@
 /** Opens the consensus data of a server and takes part in consensus. Called by `server.ts`. */
 
 import { join } from 'node:path'
+import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import {
   type ClusterConfig,
@@ -22,10 +23,9 @@ import {
 import type { ServiceConfig } from '../config/schema.ts'
 import { raftTiming } from '../config/sections/consensus.ts'
 import { SUPPORTED_LEVEL } from '../consensus/feature-levels.ts'
+import { type Group, nameIn, seedOf } from '../data-folder/group-file.ts'
 import { Grants } from '../members/grants.ts'
-import { type Group, nameIn, seedOf } from '../members/group-file.ts'
 import type { Network } from '../network/network.ts'
-import type { Logger } from '../ports.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 

@@ -1,10 +1,10 @@
 /** `-rejoin`: a node that has left its cluster joins the nodes that it knew. Called by `run.ts`. */
 
-import { readClientFile } from '../clients/client-file.ts'
-import { PeerstoreFile } from '../config/peerstore-file.ts'
+import { wasMember } from '../bootstrap/own-cluster.ts'
 import type { ServiceConfig } from '../config/schema.ts'
+import { readClientFile } from '../data-folder/client-file.ts'
+import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
 import { withPeerId } from '../network/address-book.ts'
-import { wasMember } from './own-cluster.ts'
 
 /** Adds the addresses that the folder remembers to `retry_join`. A member finds the others without them. */
 export async function withFormerNodes(config: ServiceConfig): Promise<ServiceConfig> {

@@ -2,20 +2,20 @@
  * Runs a daemon as a client, from its join to its end. `run-node.ts` opens the network before and closes it afterwards.
  */
 
-import { errorMessage } from '@quorate/wire'
-import { readClientFile, writeClientFile } from '../clients/client-file.ts'
-import { findServers } from '../clients/find-servers.ts'
-import type { KnownServer } from '../clients/server-connections.ts'
+import { errorMessage } from '@quorate/base'
+import { moveAside } from '../bootstrap/back-up-data.ts'
+import { askNamedPeers, useNamedPeers } from '../bootstrap/own-cluster.ts'
+import { announceWaiting, type Context, type Outcome } from '../bootstrap/starting.ts'
+import { findServers } from '../client-role/find-servers.ts'
+import type { KnownServer } from '../client-role/server-connections.ts'
+import { readClientFile, writeClientFile } from '../data-folder/client-file.ts'
+import { readGroup } from '../data-folder/group-file.ts'
 import { IdentityInUseError, StartError } from '../errors.ts'
 import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
-import { readGroup } from '../members/group-file.ts'
 import { keepMeeting } from '../members/keep-joined.ts'
 import type { LocalAgent } from './local-agent.ts'
-import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
-import { moveAside } from './set-aside.ts'
 import { aborted } from './signals.ts'
 import { type ClientInit, serversIn, startClient } from './start-client.ts'
-import { announceWaiting, type Context, type Outcome } from './starting.ts'
 
 /** Time limit for leaving the cluster when `leave_on_shutdown` is set. Other peers copy its pins first. */
 export const LEAVE_TIMEOUT_MS = 60_000

@@ -1,22 +1,22 @@
 /** Runs a daemon as a server, from the decision how to start to its end. `run-node.ts` opens the network before and closes it afterwards. */
 
 import { flushCompileCache } from 'node:module'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import { countBoot } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
-import { removeClientFile } from '../clients/client-file.ts'
+import { moveAside } from '../bootstrap/back-up-data.ts'
+import { announceWaiting, type Context, carryOut, EMPTY_DISK, makePlan, type Outcome } from '../bootstrap/starting.ts'
+import { removeClientFile } from '../data-folder/client-file.ts'
+import { type Group, writeGroup, writeMembership } from '../data-folder/group-file.ts'
 import { IdentityInUseError, StartError } from '../errors.ts'
 import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
-import { type Group, writeGroup, writeMembership } from '../members/group-file.ts'
 import { keepMeeting } from '../members/keep-joined.ts'
-import type { Logger } from '../ports.ts'
 import { RESTORE_ADVICE } from './damaged-state.ts'
 import type { LocalAgent } from './local-agent.ts'
 import { LEAVE_TIMEOUT_MS } from './run-client.ts'
 import type { PeerEnd } from './server.ts'
-import { moveAside } from './set-aside.ts'
 import { aborted } from './signals.ts'
 import { type Peer, type PeerInit, startPeer } from './start-peer.ts'
-import { announceWaiting, type Context, carryOut, EMPTY_DISK, makePlan, type Outcome } from './starting.ts'
 
 /** The codes of a `RaftStartError` after which `quorate-service recover` helps. */
 const LOG_DAMAGES: ReadonlySet<unknown> = new Set(['log-damaged', 'state-ahead-of-log'])

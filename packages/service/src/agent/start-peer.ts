@@ -3,20 +3,21 @@
  * the answers to clients. `run-server.ts` calls this once the peer has joined or formed a cluster.
  */
 
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import type { ServiceRegistry } from '../catalog/registry.ts'
-import { folderLayout } from '../config/paths.ts'
+import { type PinMover, QuorateClusterPeer } from '../api/cluster-peer.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { ownRaftState } from '../consensus/leadership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import { FarNodes } from '../datacenters/far-nodes.ts'
+import { folderLayout } from '../data-folder/paths.ts'
+import { Mirrors } from '../datacenters/mirrors/mirrors.ts'
 import { roleOfDatacenter } from '../datacenters/policy.ts'
+import { FarNodes } from '../datacenters/remote-ipfs-nodes.ts'
+import type { ServiceRegistry } from '../discovery/catalog/registry.ts'
 import { EventHub, type EventHubComponents } from '../events/event-hub.ts'
-import { noteMetric } from '../ipfs/swarm-news.ts'
 import { PeerDirectory } from '../members/peer-directory.ts'
 import type { RaftMembers } from '../members/raft-members.ts'
-import { Mirrors } from '../mirrors/mirrors.ts'
 import { Alerts } from '../monitor/alerts.ts'
 import { MetricsExchange } from '../monitor/exchange.ts'
 import { PeerHealth } from '../monitor/health.ts'
@@ -28,22 +29,20 @@ import { createPinProblemsInformer } from '../monitor/informers/pins.ts'
 import { createServicesInformer, SERVICES_METRIC } from '../monitor/informers/services.ts'
 import { createTagsInformer } from '../monitor/informers/tags.ts'
 import { createMetricStore, type MetricStore } from '../monitor/metric-store.ts'
+import { noteMetric } from '../monitor/swarm/swarm-news.ts'
 import type { Network } from '../network/network.ts'
 import { knowNames } from '../peer-names.ts'
-import { Copies } from '../pins/add/copies.ts'
 import { Candidates } from '../pins/allocation/candidates.ts'
-import { type PinMover, QuorateClusterPeer } from '../pins/cluster-peer.ts'
-import { reasonToKeep } from '../pins/copies-confirmed.ts'
-import { Repair } from '../pins/repair.ts'
-import { createWantedPins, noteCluster } from '../pins/wanted-pins.ts'
+import { reasonToKeep } from '../pins/placement/copies-confirmed.ts'
+import { Repair } from '../pins/placement/repair.ts'
+import { createWantedPins, noteCluster } from '../pins/placement/wanted-pins.ts'
+import { Copies } from '../pins/upload/copies.ts'
 import type {
-  AbortOptions,
   Agent,
   ClusterEvents,
   ClusterHealth,
   ClusterPeer,
   Informer,
-  Logger,
   Members,
   PinRecordReader,
   Pins,

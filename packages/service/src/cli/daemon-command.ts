@@ -5,8 +5,8 @@
 
 import type { Environment } from '../config/environment.ts'
 import type { ConfigFlag } from '../config/load.ts'
-import { configFolder } from '../config/paths.ts'
 import { peerIdOf } from '../config/peer-address.ts'
+import { configFolder } from '../data-folder/paths.ts'
 import { parseLogLevels } from '../telemetry/levels.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
 import { configFlags } from './config-flags.ts'

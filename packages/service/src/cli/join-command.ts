@@ -1,17 +1,17 @@
 /** `quorate-service join <invitation>`: configures this machine as a member of the cluster that has invited it. The daemon then starts and joins. */
 
+import { exists } from '@quorate/base/disk'
 import { acceptInvitation } from '../access/accept-invitation.ts'
 import { parseInvitation } from '../access/invitation-text.ts'
-import { readClientFile } from '../clients/client-file.ts'
-import { exists } from '../config/exists.ts'
-import { createIdentity, loadIdentity, saveIdentity } from '../config/identity.ts'
 import { initFolder } from '../config/init.ts'
 import { loadConfig } from '../config/load.ts'
-import { folderLayout, makePrivateFolder } from '../config/paths.ts'
 import { peerIdOf } from '../config/peer-address.ts'
-import { PeerstoreFile } from '../config/peerstore-file.ts'
+import { readClientFile } from '../data-folder/client-file.ts'
+import { readGroup, readMembership } from '../data-folder/group-file.ts'
+import { createIdentity, loadIdentity, saveIdentity } from '../data-folder/identity.ts'
+import { folderLayout, makePrivateFolder } from '../data-folder/paths.ts'
+import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
 import { StartError } from '../errors.ts'
-import { readGroup, readMembership } from '../members/group-file.ts'
 import type { CommandIo } from './io.ts'
 
 /**

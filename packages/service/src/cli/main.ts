@@ -7,7 +7,7 @@
  */
 
 import yargs, { type Argv } from 'yargs'
-import { configFolder } from '../config/paths.ts'
+import { configFolder } from '../data-folder/paths.ts'
 import { packageVersion } from '../version.ts'
 import type { RunDaemonOptions } from './daemon-options.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'

@@ -1,11 +1,11 @@
 /**
  * `quorate-service recover`: prints what a recovery from this peer keeps and loses, asks for confirmation, and runs it
- * (`members/recover.ts`). With `--dry-run` it only prints the log position, so that the operator can choose the peer with the latest data.
+ * (`bootstrap/recover.ts`). With `--dry-run` it only prints the log position, so that the operator can choose the peer with the latest data.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
+import type { FolderPosition, RecoverFolder } from '../bootstrap/recover.ts'
 import { StartError } from '../errors.ts'
-import type { FolderPosition, RecoverFolder } from '../members/recover.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 export interface RecoverArguments {
@@ -22,8 +22,8 @@ export async function runRecover(init: RecoverArguments, io: CommandIo): Promise
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
-  const { loadIdentity } = await import('../config/identity.ts')
-  const { examine, finish, isCutShort, recover } = await import('../members/recover.ts')
+  const { loadIdentity } = await import('../data-folder/identity.ts')
+  const { examine, finish, isCutShort, recover } = await import('../bootstrap/recover.ts')
   await requireConfig(init.folder)
   const lock = await lockDataFolder(init.folder)
   const questions = new Questions(io)

@@ -7,10 +7,10 @@ import { open, rename, rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
 import { ConfigFolderError } from '../config/errors.ts'
-import type { FolderLock } from '../config/folder-lock.ts'
-import { folderLayout } from '../config/paths.ts'
-import { isIpfsClusterRaft } from '../config/raft-folder.ts'
 import type { ServiceConfig } from '../config/schema.ts'
+import type { FolderLock } from '../data-folder/folder-lock.ts'
+import { folderLayout } from '../data-folder/paths.ts'
+import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 export interface ExportArguments {
@@ -84,8 +84,8 @@ async function exportStopped(config: ServiceConfig, io: CommandIo, write: WriteP
     return await write(stagedPins(imports))
   }
   if (await isIpfsClusterRaft(dataFolder)) return await exportIpfsCluster(dataFolder, io, write)
-  const { loadIdentity } = await import('../config/identity.ts')
-  const { isCutShort, openStoredPinset } = await import('../members/recover.ts')
+  const { loadIdentity } = await import('../data-folder/identity.ts')
+  const { isCutShort, openStoredPinset } = await import('../bootstrap/recover.ts')
   if (await isCutShort(config.folder))
     throw new Error('Cannot export the pins: an earlier `recover` was cut short. Run it again to finish it')
   const id = (await loadIdentity(config.folder, io.env)).peerId.toString()
@@ -194,8 +194,8 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
-  const { refuseForeignRaft } = await import('../config/raft-folder.ts')
-  const { readClientFile } = await import('../clients/client-file.ts')
+  const { refuseForeignRaft } = await import('../data-folder/raft-folder.ts')
+  const { readClientFile } = await import('../data-folder/client-file.ts')
   const { stagePins } = await import('../state/imported-pins.ts')
   const { readPins } = await import('../state/pin-json.ts')
   await requireConfig(init.folder)
@@ -247,7 +247,7 @@ async function* changed(
     ...(allocations.length > 0 || replicationMin === -1 ? { allocations } : {})
   }
   if (Object.keys(changes).length === 0) return yield* lists
-  const { checkFactors } = await import('../pins/pin-request.ts')
+  const { checkFactors } = await import('../pins/requests/pin-request.ts')
   for await (const pins of lists) {
     yield pins.map((pin) => {
       const { replicationFactorMin: min, replicationFactorMax: max } = { ...pin, ...changes }
@@ -268,8 +268,8 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
-  const { moveAside } = await import('../agent/set-aside.ts')
-  const { removeMembership } = await import('../members/group-file.ts')
+  const { moveAside } = await import('../bootstrap/back-up-data.ts')
+  const { removeMembership } = await import('../data-folder/group-file.ts')
   await requireConfig(folder)
   const lock = await lockDataFolder(folder)
   const questions = new Questions(io)

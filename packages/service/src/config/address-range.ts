@@ -1,4 +1,4 @@
-/** Reads the entries of `trusted_proxies`. Called by `sections/api.ts` and `endpoints/forwarded.ts`. */
+/** Reads the entries of `trusted_proxies`. Called by `sections/api.ts` and `http/forwarded.ts`. */
 
 import { isIP } from 'node:net'
 

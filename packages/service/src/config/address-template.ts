@@ -5,7 +5,6 @@
  */
 
 import { BlockList, isIP } from 'node:net'
-import { parseRange } from './address-range.ts'
 import {
   isContainerBridge,
   isLinkLocalIp,
@@ -13,7 +12,8 @@ import {
   isPrivateIpv4,
   type MachineAddress,
   machineAddresses
-} from './machine.ts'
+} from '@quorate/base'
+import { parseRange } from './address-range.ts'
 
 type Machine = readonly MachineAddress[]
 type Test = (one: MachineAddress) => boolean

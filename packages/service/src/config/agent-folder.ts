@@ -3,11 +3,11 @@
  * exist. Called by `agent/run.ts`.
  */
 
+import { exists } from '@quorate/base/disk'
+import { createIdentity, saveIdentity } from '../data-folder/identity.ts'
+import { folderLayout, makePrivateFolder } from '../data-folder/paths.ts'
 import { defaultDocument, saveConfig } from './document.ts'
 import { applyEnvironment, type Environment } from './environment.ts'
-import { exists } from './exists.ts'
-import { createIdentity, saveIdentity } from './identity.ts'
-import { folderLayout, makePrivateFolder } from './paths.ts'
 
 /**
  * Sets no secret unless `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.

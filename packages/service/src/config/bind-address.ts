@@ -7,9 +7,6 @@
  */
 
 import { isIP } from 'node:net'
-import { StartError } from '../errors.ts'
-import { errorMessage } from './errors.ts'
-import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 import {
   isContainerBridge,
   isLinkLocalIp,
@@ -17,7 +14,10 @@ import {
   isPrivateIpv4,
   type MachineAddress,
   machineAddresses
-} from './machine.ts'
+} from '@quorate/base'
+import { StartError } from '../errors.ts'
+import { errorMessage } from './errors.ts'
+import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 import type { ServiceConfig } from './schema.ts'
 
 export interface BindOptions {

@@ -7,15 +7,15 @@
  */
 
 import { resolve } from 'node:path'
+import { exists } from '@quorate/base/disk'
+import { isSame, KEPT_OPTIONS, keptValues, readLastStart, roleIn, toleratedIn } from '../data-folder/last-start.ts'
+import { configFolder, folderLayout } from '../data-folder/paths.ts'
 import { placeOf, readConfigFiles } from './config-files.ts'
 import { type ConsulFiles, type OptionValue, readConsulKeys, type Setting } from './consul-files.ts'
 import { addressKeys } from './consul-keys.ts'
 import type { Environment } from './environment.ts'
 import { ConfigError, type ConfigProblem } from './errors.ts'
-import { exists } from './exists.ts'
-import { isSame, KEPT_OPTIONS, keptValues, readLastStart, roleIn, toleratedIn } from './last-start.ts'
 import { loadConfig } from './load.ts'
-import { configFolder, folderLayout } from './paths.ts'
 import { objectAt } from './schema.ts'
 
 export interface ConsulSettings {

@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path'
-import { replaceFile } from './atomic-file.ts'
+import { replaceFile } from '@quorate/base/disk'
 import { fallbackOf, type JsonObject, type JsonValue, jsonKey, type Shape } from './field.ts'
 import { configFileName } from './load.ts'
 import { type SectionSpec, sections } from './schema.ts'

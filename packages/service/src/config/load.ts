@@ -6,11 +6,11 @@
  */
 
 import { join, resolve } from 'node:path'
+import { exists } from '@quorate/base/disk'
 import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './config-files.ts'
 import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul-files.ts'
 import { applyEnvironment, type Environment } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem } from './errors.ts'
-import { exists } from './exists.ts'
 import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
 import { fileFault } from './file-fault.ts'
 import { mergeDocuments } from './merge.ts'

@@ -1,7 +1,7 @@
 /** The key `cluster.mirrors`: which pins of other datacenters are copied to this one. `mirrors/` carries the rules out. */
 
 import * as z from 'zod'
-import type { MirrorRule } from '../mirrors/plan.ts'
+import type { MirrorRule } from '../datacenters/mirrors/plan.ts'
 import type { Field } from './field.ts'
 import { texts } from './field-types.ts'
 

@@ -3,8 +3,8 @@
  * `services`, `check` and `checks`. Each file may contain some. Called by `load.ts`.
  */
 
-import { DefinitionError, readCheck, readService } from '../catalog/read-definition.ts'
-import type { CheckDefinition, Definitions, ServiceDefinition } from '../catalog/types.ts'
+import { DefinitionError, readCheck, readService } from '../discovery/catalog/read-definition.ts'
+import type { CheckDefinition, Definitions, ServiceDefinition } from '../discovery/catalog/types.ts'
 import type { ConfigFile } from './config-files.ts'
 import { ConfigFolderError } from './errors.ts'
 import type { JsonObject, JsonValue } from './field.ts'

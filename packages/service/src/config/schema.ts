@@ -5,7 +5,7 @@
  * As in IPFS Cluster, each kind of component has a top-level key, which contains one key for each component.
  */
 
-import type { Definitions } from '../catalog/types.ts'
+import type { Definitions } from '../discovery/catalog/types.ts'
 import type { ConsulFiles } from './consul-files.ts'
 import type { JsonObject, Shape } from './field.ts'
 import { tcpRule } from './listen-options.ts'

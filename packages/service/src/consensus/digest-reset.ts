@@ -5,9 +5,9 @@
  * has no digest, and is not compared. A leader without a digest proposes a command at which all peers begin a new one (decision 0040).
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
-import type { Logger } from '../ports.ts'
 import { DIGEST_RESET, encodeOperation, type OpResult } from '../state/ops.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 

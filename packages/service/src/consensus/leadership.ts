@@ -5,6 +5,8 @@
  * Operators use peer IDs, so this file translates them to and from the names of Raft nodes.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import {
   ApiError,
   type PeerIdString,
@@ -14,9 +16,8 @@ import {
   type RaftVoice
 } from '@quorate/client/api'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
 import { nameOfPeer } from '../peer-names.ts'
-import type { AbortOptions, OwnRaftState, Servers } from '../ports.ts'
+import type { OwnRaftState, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'

@@ -7,17 +7,17 @@
  * A peer that rejoins without its data gets a new name. It is a learner under that name until it has caught up, and then replaces its old name
  * in one joint configuration change. It never votes under the old name again, and the number of voters never drops.
  *
- * `raft-consensus.ts` forwards requests to the leader. The joining peer runs `members/join.ts`.
+ * `raft-consensus.ts` forwards requests to the leader. The joining peer runs `bootstrap/join.ts`.
  */
 
+import type { AbortOptions, Logger } from '@quorate/base'
+import { retry } from '@quorate/base'
 import { ApiError, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../errors.ts'
 import type { Grants } from '../members/grants.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { AbortOptions, Logger } from '../ports.ts'
-import { retry } from '../retry.ts'
 import { encodeOperation, type OpResult, type PeerRecord } from '../state/ops.ts'
 import { namesIn, namesOf, peersOf } from './member-names.ts'
 import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'

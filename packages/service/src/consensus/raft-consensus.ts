@@ -4,10 +4,12 @@
  * sees its own write.
  *
  * A write is retried until its deadline, also when the leader changes. All attempts have the same number in a session (`write-session.ts`), so
- * the write is applied once, and a later attempt returns the result of the first. `pins/local-pins.ts` calls this.
+ * the write is applied once, and a later attempt returns the result of the first. `pins/requests/local-pins.ts` calls this.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { CallGroups, Deadline, errorMessage } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -26,10 +28,7 @@ import {
   type SessionCommand,
   type SessionStamp
 } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
-import { CallGroups } from '../call-groups.ts'
-import { Deadline } from '../deadline.ts'
-import type { AbortOptions, Logger, StoredToken } from '../ports.ts'
+import type { StoredToken } from '../ports.ts'
 import { type ProposeOutcome, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import {

@@ -9,12 +9,12 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { replaceFile } from '@quorate/base/disk'
 import { decodeCheckedJson, encodeCheckedJson } from '@quorate/raft'
 import * as z from 'zod'
-import { replaceFile } from '../config/atomic-file.ts'
-import { type FolderLock, lockFolder } from '../config/folder-lock.ts'
-import { folderLayout } from '../config/paths.ts'
+import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { refuseNewerVersion, type StoreFormat, type StoreName, storeFormats } from './formats.ts'
+import { folderLayout } from './paths.ts'
 
 const MARKER_FILE = 'formats.json'
 

@@ -7,13 +7,13 @@
 
 import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { spaceOf } from '@quorate/raft/disk'
+import type { Logger } from '@quorate/base'
+import { spaceOf } from '@quorate/base/disk'
+import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '@quorate/ipfs/dag/cids'
+import type { BlockStore } from '@quorate/ipfs/embedded/store/block-store'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '../ipfs/cids.ts'
-import type { BlockStore } from '../ipfs/embedded/block-store.ts'
-import type { Logger } from '../ports.ts'
 
 const EXTENSION = '.data'
 /** The limits of a batch, which is kept in memory. */

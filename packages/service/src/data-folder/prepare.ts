@@ -1,13 +1,13 @@
 /** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
 
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/wire'
-import { exists } from '../config/exists.ts'
-import { folderLayout } from '../config/paths.ts'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { exists } from '@quorate/base/disk'
 import type { ServiceConfig } from '../config/schema.ts'
-import type { Logger } from '../ports.ts'
 import { writeMarker } from './markers.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
+import { folderLayout } from './paths.ts'
 import { refuseNewerStores } from './stored-versions.ts'
 
 /**

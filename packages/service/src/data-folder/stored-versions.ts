@@ -9,14 +9,14 @@ import { copyFile, mkdtemp, readdir, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspectGroup, LogUnusableError, openSnapshotStore } from '@quorate/raft'
-import { folderLayout } from '../config/paths.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { SUPPORTED_LEVEL } from '../consensus/feature-levels.ts'
-import { readGroup, seedOf } from '../members/group-file.ts'
 import { openLevelStore } from '../state/level-store.ts'
 import { snapshotVersionOf } from '../state/snapshot-format.ts'
 import { stateVersionOf } from '../state/state-store.ts'
 import { NewerFormatError, refuseNewerVersion } from './formats.ts'
+import { readGroup, seedOf } from './group-file.ts'
+import { folderLayout } from './paths.ts'
 
 /** @throws {NewerFormatError} */
 export async function refuseNewerStores({ folder, consensus }: ServiceConfig): Promise<void> {

@@ -1,7 +1,7 @@
 /** Logs when a server of the wide-area pool fails and when it is back, once for each change. Used by `wide-area.ts`. */
 
+import type { Logger } from '@quorate/base'
 import type { Member } from '@quorate/gossip'
-import type { Logger } from '../ports.ts'
 
 /** @param placeOf - the host and port of a server @returns a follower of the pool's members */
 export function logFailures(

@@ -4,8 +4,8 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ApiError } from '@quorate/client/api'
-import { senderOf, whileAdmitted } from '../endpoints/authenticate.ts'
-import { mayBeForwarded } from '../endpoints/forwarded.ts'
+import { senderOf, whileAdmitted } from '../http/authenticate.ts'
+import { mayBeForwarded } from '../http/forwarded.ts'
 import type { Datacenters } from '../ports.ts'
 
 /** What another datacenter needs. The password and the cookies of the client stay here. */

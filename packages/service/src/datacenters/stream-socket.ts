@@ -2,8 +2,9 @@
 
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'
+import { asError } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { asError, ReadGate } from '@quorate/wire'
+import { ReadGate } from '@quorate/wire'
 
 /** After `pause`, the rest of yamux's window may still arrive, and must not count as an error. */
 const MAX_READ_BUFFER_BYTES = 17 * 1024 * 1024

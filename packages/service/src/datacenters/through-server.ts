@@ -6,6 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,
@@ -18,10 +20,9 @@ import {
   type JoinOutcome,
   type ServerReach
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { Pool } from '../members/pool.ts'
 import type { Network } from '../network/network.ts'
-import type { AbortOptions, DatacenterRequest, Datacenters } from '../ports.ts'
+import type { DatacenterRequest, Datacenters } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
 import { askDatacenter, otherDatacenter, withDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'

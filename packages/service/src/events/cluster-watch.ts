@@ -4,6 +4,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type {
   Alert,
   ClusterEvent,
@@ -15,8 +17,7 @@ import type {
   StateEvent,
   StatsEvent
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import type { ClusterPeer, Logger, Member, Members, PinsetReader } from '../ports.ts'
+import type { ClusterPeer, Member, Members, PinsetReader } from '../ports.ts'
 
 const WATCH_INTERVAL_MS = 1_000
 const STATS_INTERVAL_MS = 2_000

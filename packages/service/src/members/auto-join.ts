@@ -5,13 +5,13 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
-import { errorMessage } from '@quorate/wire'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { BOOTSTRAP_MULTIADDRS } from '@quorate/ipfs/embedded/network-config'
 import type { ServiceConfig } from '../config/schema.ts'
-import { BOOTSTRAP_MULTIADDRS } from '../ipfs/embedded/network-config.ts'
 import { withPeerId } from '../network/address-book.ts'
 import { hasAutoJoinName } from '../network/auto-join-name.ts'
 import type { Network } from '../network/network.ts'
-import type { Logger } from '../ports.ts'
 import type { Pool } from './pool.ts'
 import { visitRendezvous } from './rendezvous.ts'
 

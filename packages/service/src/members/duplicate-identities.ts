@@ -5,10 +5,10 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import { errorMessage } from '@quorate/wire'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { ClusterHost } from '../network/host.ts'
 import type { Sessions } from '../network/sessions.ts'
-import type { Logger } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 

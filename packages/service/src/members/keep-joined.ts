@@ -4,12 +4,12 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { JoinOutcome, PeerIdString } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import { isLookup, lookupLabel } from '../config/join-lookup.ts'
 import type { ClusterSection } from '../config/sections/cluster.ts'
 import { StartError } from '../errors.ts'
-import type { Logger } from '../ports.ts'
 import type { Pool } from './pool.ts'
 
 const MEET_INTERVAL_MS = 2_000

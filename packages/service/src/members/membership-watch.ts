@@ -8,12 +8,12 @@
  * is then one without this peer, so a single member cannot make a majority give up its data.
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { NodeId, NodeStart, Raft } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
 import { namesIn } from '../consensus/member-names.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { Logger } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'

@@ -3,12 +3,14 @@
  * others.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { PeerIdString, PeerInfo } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import { ipfsDeadline } from '../ipfs/deadline.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { ipfsDeadline } from '@quorate/ipfs'
 import { withPeerId } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'
-import type { AbortOptions, IpfsConnector, Members } from '../ports.ts'
+import type { Members } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { type PeerRpc, RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 

@@ -3,13 +3,13 @@
  * all members go into the address book, and from there into the `peerstore` file.
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { errorMessage } from '@quorate/wire'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import type { AddressBook } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'
-import type { Logger } from '../ports.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PeerRecords } from '../state/pinset-state.ts'
 

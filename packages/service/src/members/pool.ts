@@ -6,19 +6,19 @@
  */
 
 import { join } from 'node:path'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
-import { errorMessage } from '@quorate/wire'
+import { type KnownServer, knownServer, serverTags } from '../bootstrap/bootstrap-expect-plan.ts'
 import { resolveJoinAddress } from '../config/join-address.ts'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/join-lookup.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
 import { knowNames } from '../peer-names.ts'
-import type { AbortOptions, Logger } from '../ports.ts'
 import { hostAndPort, withBestAddressFirst } from './best-address.ts'
-import { Fence } from './fence.ts'
-import { type KnownServer, knownServer, serverTags } from './first-servers.ts'
+import { Fence } from './cluster-filter.ts'
 import { JoinErrors } from './join-errors.ts'
 
 /** Version of the gossip protocol, shown by `members`. */

@@ -4,8 +4,9 @@
  * can ask any peer. Read by `health.ts`.
  */
 
+import type { Logger } from '@quorate/base'
 import type { Alert, PeerIdString } from '@quorate/client/api'
-import type { Logger, Members, PeerMonitor } from '../ports.ts'
+import type { Members, PeerMonitor } from '../ports.ts'
 import { systemClock, type TrackerClock } from '../tracker/clock.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 

@@ -6,11 +6,11 @@
  * cluster, because each of them checks a few nodes.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage, retry } from '@quorate/base'
 import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import { nameOfPeer } from '../peer-names.ts'
-import type { AbortOptions, Datacenters, Member, Members } from '../ports.ts'
-import { retry } from '../retry.ts'
+import type { Datacenters, Member, Members } from '../ports.ts'
 import { MAX_CHECKED_PEERS, MAX_STALLED_PINS, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { PortChecks } from './port-checks.ts'

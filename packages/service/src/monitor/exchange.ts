@@ -7,9 +7,10 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger, Startable } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import type { Informer, Logger, Startable } from '../ports.ts'
+import type { Informer } from '../ports.ts'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 

@@ -3,9 +3,11 @@
  * `endpoints/rest/routes/health.ts`.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
-import { ipfsDeadline } from '../ipfs/deadline.ts'
-import type { AbortOptions, ClusterHealth, HealthReport, IpfsConnector, Members } from '../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { ipfsDeadline } from '@quorate/ipfs'
+import type { ClusterHealth, HealthReport, Members } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 

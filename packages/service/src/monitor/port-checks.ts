@@ -5,10 +5,11 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { GroupMember, MultiaddrString, PeerIdString, PortCheck } from '@quorate/client/api'
-import type { SwarmKeeper } from '../ipfs/swarm-keeper.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
 import { type Endpoint, endpointsOf, formatEndpoint, isLocal, type PortProbe } from '../network/port-probe.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { IpfsConnector, Member, Members } from '../ports.ts'
+import type { Member, Members } from '../ports.ts'
+import type { SwarmKeeper } from './swarm/swarm-keeper.ts'
 
 /** How long two IPFS nodes may take to connect, once the port is known to be open. */
 const CONNECT_MS = 3_000

@@ -12,12 +12,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/wire'
-import { machineAddresses } from '../config/machine.ts'
+import type { Logger } from '@quorate/base'
+import { errorMessage, machineAddresses } from '@quorate/base'
+import { isLoopbackAddress } from '@quorate/wire/hosts'
 import { peerIdOf } from '../config/peer-address.ts'
-import type { Logger } from '../ports.ts'
 import type { ClusterHost } from './host.ts'
-import { isLoopbackAddress } from './own-addresses.ts'
 
 const KEEPER_FIRST_MS = 500
 const KEEPER_LONGEST_MS = 15_000

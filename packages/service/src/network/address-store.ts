@@ -3,10 +3,10 @@
  * that cannot be written, for example to a full disk, stays in memory. The next start learns it again. Used by `network.ts`.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { openDatabase } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
-import type { AbortOptions } from '../ports.ts'
-import { openDatabase } from '../state/level-store.ts'
 
 /** More than a cluster has members. */
 const MAX_UNWRITTEN = 8192

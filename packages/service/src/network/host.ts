@@ -18,20 +18,19 @@ import { type Ping, ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { errorMessage } from '@quorate/base'
 import {
   boundedYamux,
-  errorMessage,
   fastNoise,
   type SecretMismatchError,
   type SecretProtectorInit,
   secretProtector
 } from '@quorate/wire'
+import { announceListenAddresses, DialOrder, offered, without, withoutPeerId } from '@quorate/wire/hosts'
 import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { autoJoinName } from './auto-join-name.ts'
 import { ConnectionLimits } from './connection-limits.ts'
-import { DialOrder } from './dial-order.ts'
-import { announceListenAddresses, offered, without, withoutPeerId } from './own-addresses.ts'
 
 /** The DHT protocol of the cluster network. It is separate from that of IPFS. */
 const DHT_PROTOCOL = '/quorate/kad/1'

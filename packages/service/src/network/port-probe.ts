@@ -6,8 +6,8 @@
 import { connect, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
+import { isLinkLocalIp, isLoopbackIp } from '@quorate/base'
 import type { MultiaddrString } from '@quorate/client/api'
-import { isLinkLocalIp, isLoopbackIp } from '../config/machine.ts'
 
 /** TCP repeats a lost request after one second and after three. */
 const CONNECT_TIMEOUT_MS = 4_000

@@ -1,6 +1,6 @@
 /** Logs why peers cannot connect or are refused. They try again and again, so the same problem is not logged each time. */
 
-import type { Logger } from '../ports.ts'
+import type { Logger } from '@quorate/base'
 
 /** Pause before the same problem with the same peer is logged again. */
 const REPORT_INTERVAL_MS = 30_000

@@ -27,7 +27,7 @@ import {
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
 import { MAX_PEERNAME_BYTES } from '../config/sections/cluster.ts'
-import { proposalSchema } from '../members/group-file.ts'
+import { proposalSchema } from '../data-folder/group-file.ts'
 import type { CopyLabel, CopyStatus, ListedCopy } from '../ports.ts'
 import { MAX_TOKENS } from '../state/access-token.ts'
 
@@ -110,7 +110,7 @@ const copyLabel = pinInfoShort
   .pick({ peername: true, ipfsPeerId: true, ipfsPeerAddresses: true })
   .transform((label): CopyLabel => ({ ...label, ipfsPeerId: label.ipfsPeerId }))
 
-/** Many items of a list (`pins/status-pages.ts`). */
+/** Many items of a list (`pins/status/status-pages.ts`). */
 const statusPage = z.object({
   /** Set on the first page if the pins that are not listed are settled. */
   others: copyLabel.optional(),
@@ -431,7 +431,7 @@ export const rpcMethods = {
       z.object({ voters: z.array(peerId).max(1024) })
     ),
     /**
-     * Asks a server to form a new cluster with others (`members/founding.ts`). `refused`: it never will. `undecided`: it may accept later. `round` is
+     * Asks a server to form a new cluster with others (`bootstrap/bootstrap-expect.ts`). `refused`: it never will. `undecided`: it may accept later. `round` is
      * the highest that it knows.
      */
     found: unary(
@@ -459,7 +459,7 @@ export const rpcMethods = {
     /** For clients: the changes of their pins after a log index, and the members. Does not end. */
     follow: stream('Cluster.follow', 'member', z.object({ after: after.optional() }), z.array(followed))
   },
-  /** The pinset, for clients (`clients/remote-pins.ts`). */
+  /** The pinset, for clients (`client-role/remote-pins.ts`). */
   pins: {
     get: unary('Pins.get', 'member', z.object({ cid, after }), z.object({ pin: pinRecord.optional() })),
     /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */

@@ -3,7 +3,7 @@
  * class, and the work and memory for them are limited. Called by `peer-rpc.ts`.
  */
 
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import { decode, encode, Tokenizer } from 'cborg'
 import type { z } from 'zod'
 import type { RpcMethod, RpcRequest, RpcResponse } from './methods.ts'

@@ -3,11 +3,11 @@
  * `members/`, `consensus/`, `pins/` and `monitor/`.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { threadTurns } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import type { ClusterHost } from '../network/host.ts'
 import { withPeerName } from '../peer-names.ts'
-import type { AbortOptions } from '../ports.ts'
-import { threadTurns } from '../turns.ts'
 import {
   methodsByName,
   type RpcRequest,

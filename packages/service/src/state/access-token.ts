@@ -1,6 +1,6 @@
 /**
  * Access tokens: their text, and the record that the cluster stores. The record has a hash of the text and not the text, so nobody can use what a peer or
- * a backup contains. `ops.ts` puts records into the log, and `endpoints/authenticate.ts` checks tokens.
+ * a backup contains. `ops.ts` puts records into the log, and `http/authenticate.ts` checks tokens.
  *
  * A text is `quorate_<id>_<secret>`. The secret has 256 random bits, so a fast hash is enough, and guesses are hopeless.
  */

@@ -6,7 +6,7 @@
 
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncFolder } from '@quorate/raft/disk'
+import { syncFolder } from '@quorate/base/disk'
 
 const CURRENT = 'current'
 /** The folder for the latest damaged database. */

@@ -3,13 +3,12 @@
  * datastore lacks: reading a key range page by page, and batches that survive a full disk (`level-writes.ts`). Used by `state/` and `tracker/`.
  */
 
+import { openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
-import { reserveBytes } from '../config/folder-reserve.ts'
 import { KeyFilter } from './key-filter.ts'
-import { startSafely, writeSafely } from './level-writes.ts'
 
-export { makeDurable } from './level-writes.ts'
+export { makeDurable } from '@quorate/base/disk'
 
 type LevelDatabase = LevelDatastore['db']
 /** A consistent view of a database. */
@@ -54,22 +53,6 @@ export async function openLevelStore(folder: string): Promise<LevelDatastore> {
   })
   await openDatabase(store, folder)
   return store
-}
-
-/** @throws {Error} if another process uses the folder or the database is damaged. Its causes have the error codes of LevelDB */
-export async function openDatabase(store: LevelDatastore, folder: string): Promise<void> {
-  try {
-    // Not with `open` of the datastore, which hides the reason of a failure.
-    await startSafely(store.db, () => store.db.open())
-  } catch (error) {
-    throw new Error(`Cannot open the database in ${folder}: ${reasonsOf(error)}`, { cause: error })
-  }
-}
-
-function reasonsOf(error: unknown): string {
-  const reasons: string[] = []
-  for (let at = error; at instanceof Error; at = at.cause) reasons.push(at.message)
-  return reasons.join(': ')
 }
 
 export interface LevelBatch {

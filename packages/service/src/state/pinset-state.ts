@@ -13,19 +13,11 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { AbortOptions } from '@quorate/base'
+import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
-import { spaceOf } from '@quorate/raft/disk'
-import { assertFree } from '../config/folder-reserve.ts'
-import type {
-  AbortOptions,
-  PageOptions,
-  PinRecord,
-  PinRecordReader,
-  PinsetListener,
-  PinsetView,
-  StoredToken
-} from '../ports.ts'
+import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, StoredToken } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import { MalformedError } from './byte-codec.ts'
 import { SnapshotUnreadableError } from './errors.ts'
@@ -37,7 +29,6 @@ import { cidToBytes, decodePin } from './pin-codec.ts'
 import { searchPins } from './pin-search.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
 import {
-  isDamage,
   type OnDamagedTable,
   PEER_PREFIX,
   PIN_PREFIX,

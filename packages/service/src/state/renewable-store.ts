@@ -6,12 +6,10 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/wire'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { isDamage, openDatabase, startSafely, withRoom } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
-import { withRoom } from '../config/folder-reserve.ts'
-import type { Logger } from '../ports.ts'
-import { openDatabase } from './level-store.ts'
-import { isDamage, startSafely } from './level-writes.ts'
 
 interface Repairing {
   repair(folder: string): Promise<void>

@@ -17,6 +17,7 @@
  */
 
 import { readdir } from 'node:fs/promises'
+import { isDamage } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { refuseNewerVersion, storeFormats } from '../data-folder/formats.ts'
 import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
@@ -30,7 +31,6 @@ import {
   scan
 } from './level-store.ts'
 import { DamagedTableError, openVerifiedStore } from './level-tables.ts'
-import { isDamage } from './level-writes.ts'
 
 export const PIN_PREFIX = '/p/'
 export const PEER_PREFIX = '/r/'

@@ -5,9 +5,9 @@
  * Callers must not log secrets. As an additional protection, fields with the names of secrets are redacted.
  */
 
+import type { Logger } from '@quorate/base'
 import { type LogQuery, logLevels } from '@quorate/client/api'
 import { type DestinationStream, pino } from 'pino'
-import type { Logger } from '../ports.ts'
 import { type LogLevels, parseLogLevels } from './levels.ts'
 import { formatLine } from './line-format.ts'
 

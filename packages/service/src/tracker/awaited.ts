@@ -3,7 +3,7 @@
  * than the copy of a small file. Called by `tracker.ts`.
  */
 
-import type { AbortOptions } from '../ports.ts'
+import type { AbortOptions } from '@quorate/base'
 import type { TrackerClock } from './clock.ts'
 import type { Update } from './operation-store.ts'
 

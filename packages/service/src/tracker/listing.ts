@@ -6,9 +6,10 @@
  * list of a million pins takes time to read.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinMode } from '@quorate/client/api'
-import { ipfsDeadline } from '../ipfs/deadline.ts'
-import type { AbortOptions, IpfsConnector } from '../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { ipfsDeadline } from '@quorate/ipfs'
 import type { IpfsPinState } from './decide.ts'
 
 /** After this many new pins, the IPFS node is asked for each CID that is missing from the list. */

@@ -1,10 +1,10 @@
 /**
  * Describes what happens next with a copy that is not pinned, when, and what the user can do. `status.ts` returns the text together with
- * the status and the last error, and `pins/global-status.ts` does the same for peers that do not answer.
+ * the status and the last error, and `pins/status/global-status.ts` does the same for peers that do not answer.
  */
 
 import { formatTime, type TrackerStatus } from '@quorate/client/api'
-import type { PinProgress } from '../ports.ts'
+import type { PinProgress } from '@quorate/ipfs'
 import { formatSeconds, type Operation, type TrackerConfig } from './operation.ts'
 
 /** The progress of a running operation. */

@@ -15,10 +15,11 @@
  * While the IPFS node is unavailable, no operation is started and no attempt is counted. The runner polls the node until it answers.
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { CidString, StalledPin } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import { MIRRORED_FROM } from '../mirrors/plan.ts'
-import type { IpfsConnector, Logger, PinProgress } from '../ports.ts'
+import type { IpfsConnector, PinProgress } from '@quorate/ipfs'
+import { MIRRORED_FROM } from '../datacenters/mirrors/plan.ts'
 import type { TrackerClock } from './clock.ts'
 import type { Attempt } from './next-step.ts'
 import {

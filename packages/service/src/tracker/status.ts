@@ -6,20 +6,12 @@
  * and a filter never changes the status that is shown.
  */
 
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import { ipfsDeadline } from '../ipfs/deadline.ts'
-import { IpfsTimeoutError } from '../ipfs/errors.ts'
-import type {
-  AbortOptions,
-  CopyLabel,
-  IpfsConnector,
-  ListedCopy,
-  PageOptions,
-  PinRecord,
-  PinRecordReader,
-  UnsettledCopy
-} from '../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
+import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, UnsettledCopy } from '../ports.ts'
 import { decodePin, encodePin, readPinHead } from '../state/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
 import type { AskedPin, IpfsPins, Listings } from './listing.ts'

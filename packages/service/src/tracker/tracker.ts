@@ -9,6 +9,9 @@
  * next comparison with the IPFS node finds them.
  */
 
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { isDamage } from '@quorate/base/disk'
 import type { StalledPin } from '@quorate/client/api'
 import {
   ApiError,
@@ -20,14 +23,11 @@ import {
   type StatusCounts,
   type TrackerStatus
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
+import type { IpfsConnector } from '@quorate/ipfs'
 import type {
-  AbortOptions,
   CopyLabel,
   CopyStatus,
-  IpfsConnector,
   ListedCopy,
-  Logger,
   PageOptions,
   PinRecordReader,
   PinsetChange,
@@ -37,7 +37,7 @@ import type {
 } from '../ports.ts'
 import { cidFromBytes } from '../state/pin-codec.ts'
 import { noteDamage, openRenewable } from '../state/renewable-store.ts'
-import { isDamage } from '../state/state-store.ts'
+import { Scout } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
@@ -46,7 +46,6 @@ import { type Operation, type OperationKind, queuedOperation, type TrackerConfig
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
 import { reconcile } from './reconcile.ts'
 import { isUnavailable, Runner } from './runner.ts'
-import { Scout } from './scout.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 
 /** Limit of changes in one batch on disk. */

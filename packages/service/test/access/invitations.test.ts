@@ -3,10 +3,10 @@ import { connect } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import type { Logger } from '@quorate/base'
 import { acceptInvitation } from '../../src/access/accept-invitation.ts'
 import { formatInvitation, parseInvitation } from '../../src/access/invitation-text.ts'
 import { Invitations, type InvitationsInit } from '../../src/access/invitations.ts'
-import type { Logger } from '../../src/ports.ts'
 import { openHost, type TestHost } from '../rpc/hosts.ts'
 
 const secret = new Uint8Array(32).fill(7)

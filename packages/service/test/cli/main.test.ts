@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { RunDaemonOptions } from '../../src/cli/daemon-options.ts'
 import { main } from '../../src/cli/main.ts'
-import { writeClientFile } from '../../src/clients/client-file.ts'
+import { writeClientFile } from '../../src/data-folder/client-file.ts'
 
 const id = '12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust'
 
@@ -397,7 +397,7 @@ describe('recover', () => {
   it('does not work in the folder of a daemon that runs', async (context) => {
     const folder = await temporaryFolder(context)
     await run(['-c', folder, 'init'])
-    const { lockFolder } = await import('../../src/config/folder-lock.ts')
+    const { lockFolder } = await import('../../src/data-folder/folder-lock.ts')
     const lock = lockFolder(folder)
     try {
       const { code, err } = await run(['-c', folder, 'recover', '--dry-run'])

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { MachineAddress } from '@quorate/base'
 import { type BindOptions, chooseAddresses, listenForClients } from '../../src/config/bind-address.ts'
 import { defaultDocument } from '../../src/config/document.ts'
 import { readDocument } from '../../src/config/load.ts'
-import type { MachineAddress } from '../../src/config/machine.ts'
 
 const lo = { name: 'lo', address: '127.0.0.1' }
 const eth0 = { name: 'eth0', address: '10.0.0.5' }

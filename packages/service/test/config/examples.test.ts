@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { loadConfig } from '../../src/config/load.ts'
-import { parsePeerstore } from '../../src/config/peerstore-file.ts'
+import { parsePeerstore } from '../../src/data-folder/peerstore-file.ts'
 
 const root = fileURLToPath(new URL('../../../../config/', import.meta.url))
 const env = { CLUSTER_SECRET: '0123456789abcdef'.repeat(4) }

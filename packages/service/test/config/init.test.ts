@@ -3,10 +3,10 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { ConfigError } from '../../src/config/errors.ts'
-import { lockFolder } from '../../src/config/folder-lock.ts'
-import { loadIdentity } from '../../src/config/identity.ts'
 import { type InitOptions, initFolder } from '../../src/config/init.ts'
 import { loadConfig } from '../../src/config/load.ts'
+import { lockFolder } from '../../src/data-folder/folder-lock.ts'
+import { loadIdentity } from '../../src/data-folder/identity.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
 const ids = ['12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust', 'QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC']

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { defaultDocument, saveConfig } from '../../src/config/document.ts'
 import { loadConfig } from '../../src/config/load.ts'
-import { parsePeerstore } from '../../src/config/peerstore-file.ts'
 import { jsonFault, plainJson } from '../../src/config/text-file.ts'
+import { parsePeerstore } from '../../src/data-folder/peerstore-file.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
 describe('a configuration file', () => {

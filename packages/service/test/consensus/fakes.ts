@@ -1,5 +1,6 @@
 /** A fake Raft node and a fake RPC endpoint, controlled by the test, without timers and network. */
 
+import type { Logger } from '@quorate/base'
 import type {
   ClusterConfig,
   Committed,
@@ -10,7 +11,6 @@ import type {
   RaftEvents,
   RaftMetrics
 } from '@quorate/raft'
-import type { Logger } from '../../src/ports.ts'
 import type { RpcMethod } from '../../src/rpc/methods.ts'
 import type { PeerRpc } from '../../src/rpc/peer-rpc.ts'
 import { decodeOperation, type OpResult } from '../../src/state/ops.ts'
@@ -20,17 +20,7 @@ export const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {},
 /** Admits peers without a grant. */
 export const noGrants = { issue: async () => new Uint8Array(0) }
 
-/** Waits for one turn of the event loop. */
-export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-
-export async function until(condition: () => boolean): Promise<void> {
-  // Without a limit, a failed test would keep its process running forever.
-  const endMs = performance.now() + 30_000
-  while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`waited 30 s in vain for ${condition}`)
-    await turn()
-  }
-}
+export { turn, until } from '../../../base/test/until.ts'
 
 export const named = (name: string, more: object = {}): Error =>
   Object.assign(new Error(`a ${name}`), { name, ...more })

@@ -6,12 +6,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync 
 import { dirname, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { BlockStore } from '@quorate/ipfs/embedded/store/block-store'
+import { PinStore } from '@quorate/ipfs/embedded/store/pin-store'
 import { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { BlockStore } from '../../src/ipfs/embedded/block-store.ts'
-import { PinStore } from '../../src/ipfs/embedded/pin-store.ts'
 import { temporaryFolder } from '../state/fixtures.ts'
 
 const MIGRATE = [process.execPath, '--conditions=quorate-source', fileURLToPath(new URL('migrate.ts', import.meta.url))]

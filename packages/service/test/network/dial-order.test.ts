@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
-import { DialOrder } from '../../src/network/dial-order.ts'
+import { DialOrder } from '@quorate/wire/hosts'
 
 const [LOOPBACK, PUBLIC, PRIVATE, NAME] = ['/ip4/127.0.0.1', '/ip4/11.0.0.1', '/ip4/10.0.0.1', '/dns4/a.example']
 

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, it } from 'node:test'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/wire'
-import { withoutPeerId } from '../../src/network/own-addresses.ts'
+import { errorMessage } from '@quorate/base'
+import { withoutPeerId } from '@quorate/wire/hosts'
 import { openHost } from '../rpc/hosts.ts'
 
 describe('a host of the cluster network', () => {

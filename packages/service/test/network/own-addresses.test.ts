@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { offered, offeredForIpfs } from '../../src/network/own-addresses.ts'
+import { offered } from '@quorate/wire/hosts'
+import { offeredForIpfs } from '../../src/network/ipfs-addresses.ts'
 
 const at = (host: string, port = 4001) => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${port}/p2p/node`
 const machine = [

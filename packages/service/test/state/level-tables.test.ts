@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
+import { makeDurable } from '@quorate/base/disk'
 import fc from 'fast-check'
+import { temporaryFolder } from '../../../ipfs/test/embedded/embedded-node.ts'
 import { openLevelStore } from '../../src/state/level-store.ts'
 import { DamagedTableError, isIntactTable, openVerifiedStore } from '../../src/state/level-tables.ts'
-import { makeDurable } from '../../src/state/level-writes.ts'
-import { temporaryFolder } from '../ipfs/embedded-node.ts'
 
 describe('the tables of LevelDB', () => {
   let folder: string

@@ -6,10 +6,10 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { readRegistered } from '../../src/catalog/registered-file.ts'
-import type { Logger } from '../../src/ports.ts'
+import type { Logger } from '@quorate/base'
+import { isDamage } from '@quorate/base/disk'
+import { readRegistered } from '../../src/discovery/catalog/registered-file.ts'
 import { openLevelStore, readKey } from '../../src/state/level-store.ts'
-import { isDamage } from '../../src/state/level-writes.ts'
 
 const silent = { error: () => undefined } as unknown as Logger
 const sourceOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}`, import.meta.url).href)
@@ -68,7 +68,7 @@ describe('too few file descriptors', () => {
     const file = join(folder, 'services.json')
     await writeFile(file, '{"services":[],"checks":[]}')
     const errors = sweepDescriptors(
-      `import { readRegistered } from ${sourceOf('catalog/registered-file.ts')}`,
+      `import { readRegistered } from ${sourceOf('discovery/catalog/registered-file.ts')}`,
       `await readRegistered(${JSON.stringify(file)}, console)`
     )
     assert.match(errors, /cannot read .*services\.json: EMFILE/)

@@ -1,16 +1,11 @@
 /** Fakes for tests of the tracker: a clock that the test advances, an IPFS node that it controls, and a pinset in memory. */
 
 import { once } from 'node:events'
+import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin, PinMode } from '@quorate/client/api'
+import type { IpfsConnector, IpfsPinOptions } from '@quorate/ipfs'
 import { CID } from 'multiformats/cid'
-import type {
-  AbortOptions,
-  IpfsConnector,
-  IpfsPinOptions,
-  Logger,
-  PinRecord,
-  PinRecordReader
-} from '../../src/ports.ts'
+import type { PinRecord, PinRecordReader } from '../../src/ports.ts'
 import { encodePin } from '../../src/state/pin-codec.ts'
 import type { TrackerClock } from '../../src/tracker/clock.ts'
 import { idOf } from '../../src/tracker/operation-store.ts'

@@ -254,7 +254,7 @@ const membership: readonly Rule[] = [
   ),
   rule(
     'A node that has lost its data gets a new name. If a removed node joins again, nothing from its earlier membership is used',
-    ['transport/node-name.ts', 'core/membership.ts trackPeers', 'packages/service/src/agent/plan.ts'],
+    ['transport/node-name.ts', 'core/membership.ts trackPeers', 'packages/service/src/bootstrap/plan.ts'],
     [
       'member-returns-empty.txt',
       'transport/identity.test.ts',
@@ -286,8 +286,8 @@ const membership: readonly Rule[] = [
   ),
   rule(
     'A forced recovery creates a new cluster with one voter, and does not change the old one',
-    ['driver/recovery.ts foundFromLog', 'packages/service/src/members/recover.ts'],
-    ['driver/recovery.test.ts', 'packages/service/test/members/recover.test.ts', 'test/e2e/identity.e2e.ts'],
+    ['driver/recovery.ts foundFromLog', 'packages/service/src/bootstrap/recover.ts'],
+    ['driver/recovery.test.ts', 'packages/service/test/bootstrap/recover.test.ts', 'test/e2e/identity.e2e.ts'],
     'the simulator does not recover a group by force'
   )
 ]

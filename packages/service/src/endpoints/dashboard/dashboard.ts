@@ -6,7 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError } from '@quorate/client/api'
 import type { FastifyInstance } from 'fastify'
-import { mayBeForwarded } from '../forwarded.ts'
+import { mayBeForwarded } from '../../http/forwarded.ts'
 import { dashboardFiles } from './files.ts'
 
 /** The page loads nothing from other origins, and no other page can show it in a frame. Content of users never becomes a script. */

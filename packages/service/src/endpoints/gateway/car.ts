@@ -6,12 +6,12 @@
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { decode as decodePb } from '@ipld/dag-pb'
+import { inlineBytes } from '@quorate/ipfs/dag/cids'
+import { contentOf } from '@quorate/ipfs/dag/file-content'
+import { linksOf } from '@quorate/ipfs/dag/links'
+import { NodeSet } from '@quorate/ipfs/dag/multihash-set'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
-import { inlineBytes } from '../../ipfs/cids.ts'
-import { linksOf } from '../../ipfs/embedded/links.ts'
-import { NodeSet } from '../../ipfs/embedded/multihash-set.ts'
-import { contentOf } from '../../ipfs/file-content.ts'
 
 /** Links in memory, about 200 MB. Only a DAG that was made for an attack has so many in one branch. */
 const MAX_LINKS = 1_000_000
@@ -72,7 +72,7 @@ async function* blocksOfRange(
   { start, length }: { start: number; length: number },
   read: Read
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
-  const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+  const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
   const needed: [CID, Uint8Array][] = []
   const entry: UnixFSEntry = await exporter(root, {
     async *get(cid) {

@@ -5,24 +5,25 @@
  * @see https://specs.ipfs.tech/http-gateways/
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, RouteNotFoundError } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { DAG_PB, inlineBytes, SHA2_256 } from '@quorate/ipfs/dag/cids'
+import { contentOf, isSymlink } from '@quorate/ipfs/dag/file-content'
+import { linksOf } from '@quorate/ipfs/dag/links'
+import { type ReadableBlocks, readableBlocks } from '@quorate/ipfs/dag/readable-blocks'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { PathEntry, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { HttpApiSection } from '../../config/sections/api.ts'
-import { DAG_PB, inlineBytes, SHA2_256 } from '../../ipfs/cids.ts'
-import { linksOf } from '../../ipfs/embedded/links.ts'
-import { contentOf, isSymlink } from '../../ipfs/file-content.ts'
-import { type ReadableBlocks, readableBlocks } from '../../ipfs/readable-blocks.ts'
-import type { AccessTokens, IpfsConnector, Logger, Pins } from '../../ports.ts'
-import { threadTurns } from '../../turns.ts'
-import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '../error-response.ts'
-import { mayBeForwarded } from '../forwarded.ts'
-import { type EndpointContext, HttpListener } from '../http-listener.ts'
+import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
+import { mayBeForwarded } from '../../http/forwarded.ts'
+import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
+import { type Gated, holdDuringStart, requestSignal } from '../../http/start-gate.ts'
+import type { AccessTokens, Pins } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes } from '../rest/stream-answer.ts'
-import { type Gated, holdDuringStart, requestSignal } from '../start-gate.ts'
 import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
@@ -155,7 +156,7 @@ class Answer {
     }
     if (form === 'raw') return this.#sendBlock(cid)
     if (form === 'car') return this.#sendCar(cid, above)
-    const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
     const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
     if (form === 'tar') return this.#sendTar(entry, names.at(-1) ?? cid.toString())
     return entry.type === 'directory' ? this.#sendDirectory(entry) : this.#sendFile(entry, names.at(-1) ?? '')
@@ -204,7 +205,7 @@ class Answer {
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
   async #redirectRule(): Promise<Redirect | undefined> {
     const { root, names } = this.#wanted
-    const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
     let file: UnixFSEntry
     try {
       file = await exporter(`${root}/_redirects`, this.#blocks, { signal: this.#signal })
@@ -226,7 +227,7 @@ class Answer {
     const names = decodeURIComponent(to.split(/[?#]/, 1)[0]!)
       .split('/')
       .filter((name) => name !== '')
-    const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
     const { cid } = (await this.#walk(names)).at(-1)!
     const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
     const page = entry.type === 'directory' ? await this.#indexOf(entry) : entry
@@ -242,7 +243,7 @@ class Answer {
    */
   async #walk(names: readonly string[], needed: CID[] = []): Promise<readonly PathEntry[]> {
     const { root } = this.#wanted
-    const { walkPath } = await import('../../ipfs/unixfs-exporter.ts')
+    const { walkPath } = await import('@quorate/ipfs/dag/unixfs-exporter')
     const path = [root.toString(), ...names].join('/')
     const entries: PathEntry[] = []
     const get = (cid: CID): AsyncGenerator<Uint8Array> => {
@@ -288,7 +289,7 @@ class Answer {
     // The number changes whenever the choice of blocks does, so that caches do not keep other files.
     const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}"`
     if (isCached(this.#request.raw, etag)) return this.#notModified(etag)
-    const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
     const entry =
       range !== null || scope === 'entity' ? await exporter(root, this.#blocks, { signal: this.#signal }) : undefined
     const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
@@ -403,7 +404,7 @@ class Answer {
   }
 
   async #indexOf(directory: UnixFSDirectory): Promise<Exclude<UnixFSEntry, UnixFSDirectory> | undefined> {
-    const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
     try {
       const entry = await exporter(`${directory.cid}/index.html`, this.#blocks, { signal: this.#signal })
       return entry.type === 'directory' || entry.type === 'object' ? undefined : entry

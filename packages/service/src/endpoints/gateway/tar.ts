@@ -5,9 +5,9 @@
  */
 
 import { BadRequestError } from '@quorate/client/api'
+import { contentOf } from '@quorate/ipfs/dag/file-content'
+import type { ReadableBlocks } from '@quorate/ipfs/dag/readable-blocks'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
-import { contentOf } from '../../ipfs/file-content.ts'
-import type { ReadableBlocks } from '../../ipfs/readable-blocks.ts'
 
 const BLOCK_BYTES = 512
 /** The largest number in the 11 octal digits of a header. */
@@ -38,7 +38,7 @@ export async function* tarFile(
   blocks: ReadableBlocks,
   signal: AbortSignal
 ): AsyncGenerator<Uint8Array> {
-  const { exporter } = await import('../../ipfs/unixfs-exporter.ts')
+  const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
   const waiting: { path: string; load: () => Promise<UnixFSEntry> }[] = [{ path: name, load: async () => root }]
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const entry = await next.load()

@@ -1,5 +1,6 @@
 /** The commands that the IPFS proxy answers for the whole cluster, as IPFS Cluster does. */
 
+import { errorMessage } from '@quorate/base'
 import {
   BadRequestError,
   type CidString,
@@ -11,9 +12,8 @@ import {
   parseContentPath,
   readAddOptions
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
-import { IpfsRequestError } from '../../ipfs/errors.ts'
-import { refuseProtected } from '../../pins/pin-request.ts'
+import { IpfsRequestError } from '@quorate/ipfs'
+import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { ClusterPeer } from '../../ports.ts'
 import { isMultipart, readUpload } from '../rest/upload.ts'
 import { type CommandParts, type Commands, jsonOfItems, type ProxyCall } from './commands.ts'

@@ -1,7 +1,8 @@
 /** What the commands of the IPFS proxy get and return. */
 
 import type { IncomingMessage } from 'node:http'
-import type { ClusterPeer, IpfsConnector } from '../../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { ClusterPeer } from '../../ports.ts'
 
 export interface ProxyCall {
   /** The arguments `arg`, in their order. */

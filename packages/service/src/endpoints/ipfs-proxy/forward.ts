@@ -9,10 +9,10 @@ import {
 } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { pipeline } from 'node:stream/promises'
-import { errorMessage } from '@quorate/wire'
-import { IpfsUnavailableError } from '../../ipfs/errors.ts'
-import { type Endpoint, parseEndpoint } from '../../ipfs/kubo/endpoint.ts'
-import { senderOf, whileAdmitted } from '../authenticate.ts'
+import { errorMessage } from '@quorate/base'
+import { IpfsUnavailableError } from '@quorate/ipfs'
+import { type Endpoint, parseEndpoint } from '@quorate/ipfs/kubo/endpoint'
+import { senderOf, whileAdmitted } from '../../http/authenticate.ts'
 
 /** These belong to one connection, so they are not passed on (RFC 9110, section 7.6.1). */
 const OWN_HEADERS = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trailer', 'transfer-encoding', 'upgrade']

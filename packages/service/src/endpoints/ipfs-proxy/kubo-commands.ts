@@ -1,7 +1,7 @@
 /** The commands that store content in Kubo and pin it. Kubo stores it, and the cluster pins it, so that it gets as many copies as other pins. */
 
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
-import { IpfsRequestError } from '../../ipfs/errors.ts'
+import { IpfsRequestError } from '@quorate/ipfs'
 import type { ClusterPeer } from '../../ports.ts'
 import type { Command, Commands } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'

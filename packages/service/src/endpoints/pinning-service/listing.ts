@@ -5,8 +5,8 @@
  * local pinset, unless the query names the CIDs.
  */
 
+import { errorMessage } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, PinNotFoundError, parseCid, parseTime } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { ClusterPeer } from '../../ports.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 import {

@@ -7,6 +7,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { errorMessage } from '@quorate/base'
 import {
   BadRequestError,
   type CidString,
@@ -19,7 +20,6 @@ import {
   parseMultiaddr,
   type TrackerStatus
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 
 export type RequestStatus = 'queued' | 'pinning' | 'pinned' | 'failed'
 export const requestStatuses: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']

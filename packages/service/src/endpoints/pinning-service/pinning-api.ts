@@ -5,6 +5,8 @@
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
 
+import type { Logger } from '@quorate/base'
+import { errorMessage, Semaphore } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
@@ -14,18 +16,16 @@ import {
   type Pin,
   parseCid
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection } from '../../config/sections/api.ts'
-import { refuseProtected } from '../../pins/pin-request.ts'
-import type { AccessTokens, ClusterPeer, Logger } from '../../ports.ts'
-import { Semaphore } from '../../semaphore.ts'
-import { senderOf } from '../authenticate.ts'
-import { cleanLocation } from '../clean-path.ts'
-import { type ErrorResponse, errorResponse as restErrorResponse } from '../error-response.ts'
-import { type EndpointContext, HttpListener, pathOf } from '../http-listener.ts'
-import { userToken } from '../json-web-token.ts'
-import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../start-gate.ts'
+import { senderOf } from '../../http/authenticate.ts'
+import { cleanLocation } from '../../http/clean-path.ts'
+import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
+import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
+import { userToken } from '../../http/json-web-token.ts'
+import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
+import { refuseProtected } from '../../pins/requests/pin-request.ts'
+import type { AccessTokens, ClusterPeer } from '../../ports.ts'
 import { listPins, readListQuery } from './listing.ts'
 import { createdOf, detailsOf, pinStatus, readPin, requestStatusOf } from './objects.ts'
 

@@ -3,16 +3,17 @@
  * requests that this peer cannot answer yet. Created by `agent/endpoints.ts`.
  */
 
+import type { Logger } from '@quorate/base'
 import { ApiError, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, Datacenters, Logger } from '../../ports.ts'
-import { cleanLocation } from '../clean-path.ts'
+import { cleanLocation } from '../../http/clean-path.ts'
+import { errorResponse } from '../../http/error-response.ts'
+import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
+import { type Gated, holdDuringStart, markIfStale, type Need } from '../../http/start-gate.ts'
+import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, Datacenters } from '../../ports.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
-import { errorResponse } from '../error-response.ts'
-import { atOnce, type EndpointContext, HttpListener, pathOf } from '../http-listener.ts'
-import { type Gated, holdDuringStart, markIfStale, type Need } from '../start-gate.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'

@@ -4,6 +4,7 @@
  */
 
 import type { ServerResponse } from 'node:http'
+import { errorMessage, threadTurns } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
@@ -14,12 +15,10 @@ import {
   type Route,
   type StreamAnswer
 } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { threadTurns } from '../../turns.ts'
-import { type Sender, senderOf } from '../authenticate.ts'
-import { errorResponse } from '../error-response.ts'
-import type { StartGate } from '../start-gate.ts'
+import { type Sender, senderOf } from '../../http/authenticate.ts'
+import { errorResponse } from '../../http/error-response.ts'
+import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
 
 /** The request that a handler receives. */

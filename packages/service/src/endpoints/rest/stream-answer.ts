@@ -5,10 +5,10 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { threadTurns } from '@quorate/base'
 import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer } from '@quorate/client/api'
-import { threadTurns } from '../../turns.ts'
-import { codeOf, failureTrailer } from '../error-response.ts'
-import { mayBeForwarded } from '../forwarded.ts'
+import { codeOf, failureTrailer } from '../../http/error-response.ts'
+import { mayBeForwarded } from '../../http/forwarded.ts'
 
 const CHUNK_BYTES = 32 * 1024
 

@@ -12,9 +12,9 @@ import type { IncomingMessage } from 'node:http'
 import { posix } from 'node:path'
 import type { Readable } from 'node:stream'
 import { Busboy, type BusboyInstance } from '@fastify/busboy'
+import { asError, errorMessage } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
-import { asError, errorMessage } from '@quorate/wire'
-import type { AddEntry } from '../../ports.ts'
+import type { AddEntry } from '@quorate/ipfs'
 
 /** Limit of the path of a part. */
 const MAX_PATH_BYTES = 4096

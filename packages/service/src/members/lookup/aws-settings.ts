@@ -5,7 +5,7 @@
 
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/wire'
+import { errorMessage } from '@quorate/base'
 import type { Environment } from '../../config/environment.ts'
 import { type AwsCredentials, type AwsLookup, endpointUrl, isRegion } from '../../config/join-lookup.ts'
 import { readTextFile } from '../../config/text-file.ts'

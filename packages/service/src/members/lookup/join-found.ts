@@ -1,7 +1,7 @@
 /** Carries out one lookup of `retry_join`, and joins the nodes that it finds. Loaded by `keep-joined.ts` when it is needed, and by nothing else. */
 
+import { errorMessage } from '@quorate/base'
 import type { JoinOutcome } from '@quorate/client/api'
-import { errorMessage } from '@quorate/wire'
 import type { Environment } from '../../config/environment.ts'
 import { lookupLabel, parseLookup } from '../../config/join-lookup.ts'
 import type { Pool } from '../pool.ts'

@@ -7,7 +7,8 @@
  */
 
 import type { StatusCounts } from '@quorate/client/api'
-import type { Informer, IpfsConnector } from '../../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { Informer } from '../../ports.ts'
 
 /** The assumed size of a copy while the node has none. Any size spreads new pins evenly over empty disks. */
 const FIRST_COPY_BYTES = 1_000_000

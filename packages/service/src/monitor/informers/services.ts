@@ -1,12 +1,12 @@
 /**
  * Publishes the services of this node and the results of their checks to the other nodes. The value is `NodeServices` as JSON. Called by
- * `monitor/exchange.ts`, and read by `catalog/catalog.ts` on the other nodes.
+ * `monitor/exchange.ts`, and read by `discovery/catalog/catalog.ts` on the other nodes.
  */
 
 import type { PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import { checkSchema, metaSchema, serviceSchema } from '../../catalog/schema.ts'
-import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../catalog/types.ts'
+import { checkSchema, metaSchema, serviceSchema } from '../../discovery/catalog/schema.ts'
+import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../discovery/catalog/types.ts'
 import type { Informer } from '../../ports.ts'
 
 export const SERVICES_METRIC = 'services'

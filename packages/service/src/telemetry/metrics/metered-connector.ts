@@ -1,6 +1,6 @@
 /** Counts the requests to the IPFS node. Always active, so that the counts are complete when metrics are requested later. */
 
-import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '../../ports.ts'
+import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 
 /** Counts since the start of the peer. */
 export interface IpfsCounts {

@@ -6,10 +6,10 @@ import { connect } from 'node:net'
 import { after, describe, it } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import { decode } from '@ipld/dag-pb'
+import { blockKey, DAG_CBOR, RAW } from '@quorate/ipfs/dag/cids'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { sha256 } from 'multiformats/hashes/sha2'
-import { blockKey, DAG_CBOR, RAW } from '../../../src/ipfs/cids.ts'
 import { readCar, serveFiles } from './gateway-server.ts'
 
 const files = Array.from({ length: 200 }, (_, at) => ({ path: `folder/${at}.txt`, content: `file ${at}` }))

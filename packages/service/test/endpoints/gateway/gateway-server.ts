@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import { IpfsRequestError } from '@quorate/ipfs'
+import { blockKey, matchesCid } from '@quorate/ipfs/dag/cids'
 import { type ImporterOptions, importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import { createGateway } from '../../../src/endpoints/gateway/gateway.ts'
-import { blockKey, matchesCid } from '../../../src/ipfs/cids.ts'
-import { IpfsRequestError } from '../../../src/ipfs/errors.ts'
 import { silent } from '../../consensus/fakes.ts'
 import { examplePin, section } from '../rest/api-server.ts'
 

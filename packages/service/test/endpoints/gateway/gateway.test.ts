@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { encode } from '@ipld/dag-pb'
+import { blockKey, matchesCid } from '@quorate/ipfs/dag/cids'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
-import { blockKey, matchesCid } from '../../../src/ipfs/cids.ts'
 import { readCar, serveFiles } from './gateway-server.ts'
 
 const text = 'hello gateway\n'

@@ -6,7 +6,7 @@ import { type ClientRequest, request as httpRequest } from 'node:http'
 import { describe, it } from 'node:test'
 import { defaultAddOptions } from '@quorate/client'
 import type { AddedOutput } from '@quorate/client/api'
-import type { AddEntry } from '../../../src/ports.ts'
+import type { AddEntry } from '@quorate/ipfs'
 import { ApiServer, cidV0, collect } from './api-server.ts'
 
 const output = (name: string, bytes = 0): AddedOutput => ({ name, cid: cidV0, bytes, size: 1, allocations: [] })

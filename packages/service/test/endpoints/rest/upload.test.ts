@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import { describe, it } from 'node:test'
+import type { AddEntry } from '@quorate/ipfs'
 import { readUpload } from '../../../src/endpoints/rest/upload.ts'
-import type { AddEntry } from '../../../src/ports.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

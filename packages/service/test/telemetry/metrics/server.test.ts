@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { PinInfo, TrackerStatus } from '@quorate/client/api'
-import type { IpfsConnector } from '../../../src/ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
 import { meterConnector } from '../../../src/telemetry/metrics/metered-connector.ts'
 import { MetricsServer, type MetricsServerComponents } from '../../../src/telemetry/metrics/server.ts'
 import { silent, until } from '../../consensus/fakes.ts'

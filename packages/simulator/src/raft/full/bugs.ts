@@ -4,9 +4,9 @@
  * code contains no trace of them. `../bugs/core-patches.ts` has the bugs of the core.
  */
 
+import type { FileSystem, WritableFile } from '@quorate/base/disk'
 import type { Index } from '../../../../raft/src/core/types.ts'
 import type { LoadedLog, LogContent, LogStorage, PersistBatch, SnapshotStore } from '../../../../raft/src/ports.ts'
-import type { FileSystem, WritableFile } from '../../../../raft/src/storage/file-system.ts'
 
 export const DRIVER_BUGS = [
   // Messages that must wait for a write are sent when the write begins.

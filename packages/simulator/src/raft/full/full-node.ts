@@ -5,7 +5,7 @@
  * Called by `simulate-full.ts` with events, and by nemesis, workload and service through `SimActor`. It reports to the judges.
  */
 
-import { asError } from '@quorate/wire'
+import { asError } from '@quorate/base'
 import type { Raft } from '../../../../raft/src/api.ts'
 import { EMPTY_CONFIG } from '../../../../raft/src/core/members.ts'
 import type {

@@ -3,10 +3,10 @@
  * which is replaced as a whole, so that index and content always belong together. Called by the real driver.
  */
 
+import { type FileSystem, writeFileAtomically } from '@quorate/base/disk'
 import type { Index } from '../../../../raft/src/core/types.ts'
 import type { Command, StateMachine, StateSnapshot } from '../../../../raft/src/ports.ts'
 import { decodeCheckedJson, encodeCheckedJson } from '../../../../raft/src/storage/checked-json.ts'
-import { type FileSystem, writeFileAtomically } from '../../../../raft/src/storage/file-system.ts'
 import { mix32 } from '../../prng.ts'
 import { registerOf } from '../applier.ts'
 import type { StateImage } from '../disk.ts'

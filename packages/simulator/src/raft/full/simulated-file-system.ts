@@ -6,7 +6,7 @@
  * that is full for a while, so that only the beginning of a write succeeds. Created by `full-node.ts` for each start.
  */
 
-import type { FileSystem, OpenMode, WritableFile } from '../../../../raft/src/storage/file-system.ts'
+import type { FileSystem, OpenMode, WritableFile } from '@quorate/base/disk'
 import type { Prng } from '../../prng.ts'
 import type { DiskProfile } from '../swarm.ts'
 import { type FileChange, FileNode, FolderNode, findNode, partsOf } from './disk-content.ts'

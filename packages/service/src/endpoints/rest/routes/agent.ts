@@ -1,8 +1,8 @@
 /** This node and the nodes around it: `/agent` and what is below. Served also while the node has no cluster yet. */
 
 import { routes } from '@quorate/client/api'
+import { whileAdmitted } from '../../../http/authenticate.ts'
 import type { Agent } from '../../../ports.ts'
-import { whileAdmitted } from '../../authenticate.ts'
 import type { RouteServer } from '../route-server.ts'
 
 export function agentRoutes(server: RouteServer, agent: Agent): void {

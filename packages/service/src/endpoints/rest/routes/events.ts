@@ -1,11 +1,11 @@
 /** Sends what happens in the cluster as server-sent events: `/events`. */
 
 import { once } from 'node:events'
+import { threadTurns } from '@quorate/base'
 import { routes } from '@quorate/client/api'
 import type { FastifyRequest } from 'fastify'
+import { whileAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterEvents, SentEvent } from '../../../ports.ts'
-import { threadTurns } from '../../../turns.ts'
-import { whileAdmitted } from '../../authenticate.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 
 /** A client that reads nothing for this time is disconnected. */

@@ -1,7 +1,7 @@
 /** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/mirrors`, which the leader measures. */
 
 import { ApiError, routes } from '@quorate/client/api'
-import { MIRRORS_METRIC, mirrorsIn } from '../../../mirrors/mirrors-metric.ts'
+import { MIRRORS_METRIC, mirrorsIn } from '../../../datacenters/mirrors/mirrors-metric.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 

@@ -16,8 +16,8 @@ import {
   splitLines,
   statedOptions
 } from '@quorate/client/api'
+import { whileAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer, PinLine } from '../../../ports.ts'
-import { whileAdmitted } from '../../authenticate.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines } from '../stream-answer.ts'
 

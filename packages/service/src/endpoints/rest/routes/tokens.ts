@@ -1,8 +1,8 @@
 /** The access tokens of the cluster, `/tokens`, and the JSON Web Tokens of IPFS Cluster, `/token`. */
 
 import { routes } from '@quorate/client/api'
+import { userToken } from '../../../http/json-web-token.ts'
 import type { AccessTokens } from '../../../ports.ts'
-import { userToken } from '../../json-web-token.ts'
 import type { RouteServer } from '../route-server.ts'
 
 /** @param passwords - by user */

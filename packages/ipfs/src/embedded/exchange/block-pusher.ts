@@ -1,0 +1,219 @@
+/**
+ * Sends the blocks of an upload to the IPFS nodes of other members while the upload is still arriving. `node.ts` creates one for each
+ * upload; `pushed-blocks.ts` receives the blocks.
+ *
+ * This only saves time. If a node is slow, full or unreachable, this stops sending to it, and the node fetches the missing blocks when it
+ * pins the root. The queue of a node keeps a few megabytes of blocks in memory. Further blocks are read from disk when they are sent, so a
+ * slow node costs little memory.
+ */
+
+import type { Logger } from '@quorate/base'
+import type { RpcEndpoint } from '@quorate/wire'
+import type { CID } from 'multiformats/cid'
+import { encodeRecord, encodeUploadId } from './block-frames.ts'
+import type { LocalBlocks } from './exchange.ts'
+
+/** Blocks of this size in total fill a message: four of the usual size. */
+const FULL_BYTES = 1024 * 1024
+/** The same with their headers. */
+const MESSAGE_BYTES = FULL_BYTES + 1024
+/** Unanswered messages to one node. Four keep a link with a latency of 100 ms busy at about 40 MB/s. */
+const CONCURRENT_CALLS = 4
+/** A queue with more bytes in memory than this gets only CIDs, and so does every queue if all together have more than the second limit. */
+const HELD_BYTES = 16 * 1024 * 1024
+const ALL_HELD_BYTES = 64 * 1024 * 1024
+/** The upload waits while the fastest nodes have more bytes than this in their queues. */
+const WAITING_BYTES = 4 * 1024 * 1024
+/** `room` does not wait for nodes that have accepted no message for this time. */
+const STALLED_MS = 100
+/** A node with more blocks in its queue gets no more of this upload. */
+const MAX_BEHIND = 100_000
+/** `finish` stops waiting when no node has accepted a message for this time. */
+const SILENCE_MS = 2000
+/** Once enough nodes have all blocks, the others get this share of the time spent so far to finish, and at least 100 ms. */
+const EXTRA_SHARE = 0.2
+const LEAST_EXTRA_MS = 100
+const CALL_TIMEOUT_MS = 30_000
+
+interface QueuedBlock {
+  readonly cid: CID
+  /** Undefined if the block must be read from disk. */
+  readonly bytes: Uint8Array | undefined
+}
+
+interface Target {
+  readonly node: string
+  /** Blocks that were not sent yet, oldest first. */
+  queue: QueuedBlock[]
+  /** The bytes of the blocks in `queue`. */
+  heldBytes: number
+  calls: number
+  isGivenUp: boolean
+}
+
+export interface BlockPusherComponents {
+  readonly rpc: RpcEndpoint
+  readonly blocks: LocalBlocks
+  readonly logger: Logger
+  /** The bytes in the queues of all uploads. */
+  readonly held: { bytes: number }
+}
+
+export class BlockPusher {
+  readonly #components: BlockPusherComponents
+  readonly #id: Uint8Array
+  readonly #targets: readonly Target[]
+  readonly #startMs = performance.now()
+  #progressAtMs = this.#startMs
+  #isFinishing = false
+  #wake: (() => void) | undefined
+
+  /** @param id - unique among the running uploads of this node */
+  constructor(components: BlockPusherComponents, id: number, nodes: readonly string[]) {
+    this.#components = components
+    this.#id = encodeUploadId(id)
+    this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
+  }
+
+  /** Queues a block that is stored on this node. */
+  add(cid: CID, bytes: Uint8Array): void {
+    for (const target of this.#targets) {
+      if (target.isGivenUp) continue
+      const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
+      if (isHeld) this.#hold(target, bytes.length)
+      target.queue.push({ cid, bytes: isHeld ? bytes : undefined })
+      if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
+      else this.#send(target)
+    }
+  }
+
+  /** Slows the upload down to the speed of `count` nodes, so that their blocks need not be read from disk. */
+  async room(count: number): Promise<void> {
+    const isBehind = (): boolean => {
+      const open = this.#targets.filter((target) => !target.isGivenUp)
+      const inTime = open.filter(({ heldBytes }) => heldBytes < WAITING_BYTES)
+      return inTime.length < Math.min(count, open.length)
+    }
+    while (isBehind() && performance.now() - this.#progressAtMs < STALLED_MS) await this.#changeOrTimeout(STALLED_MS)
+  }
+
+  /**
+   * Resolves when `count` nodes have all blocks and the extra time of the others is over, or when no node makes progress. Discards what was
+   * not sent.
+   */
+  async finish(count: number, signal: AbortSignal): Promise<void> {
+    this.#isFinishing = true
+    for (const target of this.#targets) this.#send(target)
+    let enoughAtMs: number | undefined
+    const onAbort = () => this.#wake?.()
+    signal.addEventListener('abort', onAbort)
+    try {
+      for (;;) {
+        const open = this.#targets.filter((target) => !target.isGivenUp && !isDone(target))
+        if (open.length === 0 || signal.aborted) break
+        const nowMs = performance.now()
+        const done = this.#targets.filter((target) => !target.isGivenUp && isDone(target)).length
+        if (done >= count) enoughAtMs ??= nowMs
+        const extraMs = Math.max(LEAST_EXTRA_MS, ((enoughAtMs ?? 0) - this.#startMs) * EXTRA_SHARE)
+        const untilMs = Math.min(
+          this.#progressAtMs + SILENCE_MS,
+          enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs
+        )
+        if (nowMs >= untilMs) break
+        await this.#changeOrTimeout(untilMs - nowMs)
+      }
+    } finally {
+      signal.removeEventListener('abort', onAbort)
+      for (const target of this.#targets) this.#clear(target)
+    }
+  }
+
+  /** Tells the nodes that the upload is over. From then on, only a pin protects its blocks from their garbage collection. */
+  end(): void {
+    for (const target of this.#targets) {
+      this.#clear(target)
+      target.isGivenUp = true
+      this.#components.rpc.call(target.node, 'end', this.#id, { timeoutMs: CALL_TIMEOUT_MS }).catch(() => undefined)
+    }
+  }
+
+  #changeOrTimeout(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, timeoutMs)
+      this.#wake = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+
+  /** While other calls are unanswered, blocks wait until they fill a message. Blocks that must be read from disk do not wait. */
+  #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
+    if (queue.length === 0) return false
+    return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.bytes === undefined
+  }
+
+  /** Sends the queue after this turn of the event loop, so that small blocks share a message. */
+  #send(target: Target): void {
+    if (target.calls >= CONCURRENT_CALLS || !this.#isDue(target, target.calls)) return
+    target.calls++
+    setImmediate(() => void this.#sendQueue(target))
+  }
+
+  /** Never rejects. */
+  async #sendQueue(target: Target): Promise<void> {
+    try {
+      while (this.#isDue(target, target.calls - 1)) {
+        const message = this.#nextMessage(target)
+        await this.#components.rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS })
+        this.#progressAtMs = performance.now()
+        this.#wake?.()
+      }
+    } catch (error) {
+      this.#giveUp(target, (error as Error).message)
+    }
+    target.calls--
+    this.#wake?.()
+  }
+
+  #nextMessage(target: Target): readonly Uint8Array[] {
+    const parts: Uint8Array[] = [this.#id]
+    let count = 0
+    for (let bytes = 0; count < target.queue.length && bytes < MESSAGE_BYTES; count++) {
+      const { cid, bytes: held } = target.queue[count] as QueuedBlock
+      const block = held ?? this.#components.blocks.get(cid)
+      if (block !== undefined && bytes > 0 && bytes + block.length > MESSAGE_BYTES) break
+      if (held !== undefined) this.#hold(target, -held.length)
+      if (block === undefined) continue
+      for (const part of encodeRecord({ cid, bytes: block })) {
+        parts.push(part)
+        bytes += part.length
+      }
+    }
+    target.queue.splice(0, count)
+    return parts
+  }
+
+  #giveUp(target: Target, reason: string): void {
+    if (!target.isGivenUp) {
+      this.#components.logger.debug(
+        { peer: target.node, reason },
+        'stopped copying an upload to an IPFS node of the cluster'
+      )
+    }
+    target.isGivenUp = true
+    this.#clear(target)
+  }
+
+  #hold(target: Target, bytes: number): void {
+    target.heldBytes += bytes
+    this.#components.held.bytes += bytes
+  }
+
+  #clear(target: Target): void {
+    target.queue = []
+    this.#hold(target, -target.heldBytes)
+  }
+}
+
+const isDone = ({ queue, calls }: Target): boolean => queue.length === 0 && calls === 0

@@ -1,0 +1,119 @@
+/**
+ * Lets two members exchange blocks although neither can connect to the other, for example because both are behind a router. The node of a server passes
+ * their requests and answers on, and stores nothing. It only calls `has` and `get`, which no node passes on, so there are no loops. `network.ts` registers
+ * `relayBlocks`, and `cluster-exchange.ts` calls `findThroughServers`.
+ *
+ * @see docs/decisions/0044-servers-pass-on.md
+ */
+
+import { Semaphore } from '@quorate/base'
+import type { RpcEndpoint } from '@quorate/wire'
+import { IpfsRequestError } from '../../errors.ts'
+import { inBatches } from './batches.ts'
+import { decodeRelayed, encodeCids, encodeRelayed, MAX_RELAYED_NODES } from './block-frames.ts'
+
+/** How long a server waits for the answers to `has`, and how long a member waits for the server. */
+const HAS_TIMEOUT_MS = 1500
+const FIND_TIMEOUT_MS = 3000
+/** Concurrent calls of each kind to one node. It accepts 16 from this server, which also needs some for itself. */
+const CALLS_OF_NODE = 3
+/** Concurrent transfers through this server. Each keeps one window and two messages in memory. */
+const TRANSFERS = 16
+/** A transfer ends if one of the two members does not send or read a message for this time. */
+const IDLE_MS = 60_000
+
+/**
+ * Answers two calls, whose requests name nodes and CIDs:
+ *
+ * - `find`: one byte for each node, 1 if it has answered. Then two bytes for each CID: the position of a node that has the block, counted from 1, or 0.
+ * - `pass`: the answer of the one node to `get`.
+ *
+ * @param isReachable - true for the connected nodes of this cluster's members. Other datacenters decide themselves who reads there
+ */
+export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boolean): void {
+  const transfers = new Semaphore(TRANSFERS)
+  const calls = new Map<string, { readonly has: Semaphore; readonly get: Semaphore }>()
+  const callsOf = (node: string) => {
+    const known = calls.get(node) ?? { has: new Semaphore(CALLS_OF_NODE), get: new Semaphore(CALLS_OF_NODE) }
+    calls.set(node, known)
+    return known
+  }
+
+  rpc.handle('find', async (request) => {
+    const { nodes, cids } = decodeRelayed(request)
+    const question = encodeCids(cids)
+    const answer = Buffer.alloc(nodes.length + 2 * cids.length)
+    const signal = AbortSignal.timeout(HAS_TIMEOUT_MS)
+    const asking = nodes.map(async (node, at) => {
+      if (!isReachable(node)) return
+      const release = await callsOf(node).has.acquire()
+      const has = await firstItem(rpc.stream(node, 'has', question, { signal })).finally(release)
+      if (has?.length !== cids.length) return
+      answer[at] = 1
+      for (const i of cids.keys()) if (has[i] === 1) answer.writeUInt16LE(at + 1, nodes.length + 2 * i)
+    })
+    await Promise.allSettled(asking)
+    return answer
+  })
+
+  rpc.handle('pass', async function* (request, { signal }) {
+    const { nodes, cids } = decodeRelayed(request)
+    const [node = ''] = nodes
+    if (!isReachable(node)) throw new IpfsRequestError(`this server is not connected to '${node}'`, 'not-found')
+    using held = new DisposableStack()
+    held.defer(await callsOf(node).get.acquire())
+    held.defer(await transfers.acquire())
+    const messages = rpc.stream(node, 'get', encodeCids(cids), { signal, timeoutMs: IDLE_MS })
+    held.defer(() => void messages.return())
+    for await (const message of messages) {
+      // A member that stops reading must not keep the others waiting.
+      const idle = setTimeout(() => held.dispose(), IDLE_MS)
+      try {
+        yield message
+      } finally {
+        clearTimeout(idle)
+      }
+    }
+  })
+}
+
+/** Unlike `rpc.call`, this does not collect an answer of any size. */
+async function firstItem(items: AsyncIterable<Uint8Array>): Promise<Uint8Array | undefined> {
+  for await (const item of items) return item
+  return undefined
+}
+
+/** A node that has a block, and the server that reaches it. `nowhere`: all nodes have answered that they lack it. */
+export type Found = { readonly node: string; readonly server: string } | 'nowhere' | undefined
+
+export interface FindComponents {
+  readonly rpc: RpcEndpoint
+  /** The connected nodes of servers. */
+  readonly servers: () => readonly string[]
+  /** The nodes to ask. */
+  readonly unreached: () => readonly string[]
+}
+
+/** Returns a function that looks for a block at the members that are not connected. It asks one server after the other, until all members have answered. */
+export function findThroughServers({ rpc, servers, unreached }: FindComponents) {
+  return inBatches<Found>(async (questions) => {
+    const cids = questions.map(({ cid }) => cid)
+    const silent = new Set(unreached())
+    const open = new Set(questions)
+    for (const server of servers()) {
+      if (silent.size === 0 || open.size === 0) break
+      const nodes = [...silent].slice(0, MAX_RELAYED_NODES)
+      const answer = await rpc.call(server, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS }).then(
+        (bytes) => Buffer.from(bytes),
+        () => undefined
+      )
+      if (answer?.length !== nodes.length + 2 * cids.length) continue
+      for (const [at, node] of nodes.entries()) if (answer[at] === 1) silent.delete(node)
+      for (const [i, question] of questions.entries()) {
+        const node = nodes[answer.readUInt16LE(nodes.length + 2 * i) - 1]
+        if (node !== undefined && open.delete(question)) question.resolve({ node, server })
+      }
+    }
+    for (const { resolve } of open) resolve(silent.size === 0 ? 'nowhere' : undefined)
+  })
+}

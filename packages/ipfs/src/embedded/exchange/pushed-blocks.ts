@@ -1,0 +1,80 @@
+/**
+ * Receives blocks that the IPFS nodes of other members send during an upload, so that the blocks are here before the pin starts. Created by
+ * `network.ts`; `block-pusher.ts` sends them.
+ *
+ * Garbage collection keeps the blocks until the sender ends the upload, which it does after enough peers have pinned the root, or until the
+ * sender has been silent for too long.
+ */
+
+import type { RpcEndpoint } from '@quorate/wire'
+import type { CID } from 'multiformats/cid'
+import { IpfsRequestError } from '../../errors.ts'
+import type { Hold } from '../store/garbage.ts'
+import { decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
+
+/** The maximum number of concurrent uploads of one member. */
+const MAX_UPLOADS = 64
+/** An upload ends after this time without a message. */
+const SILENCE_MS = 120_000
+
+/** Stores the received blocks. */
+export interface BlockKeeper {
+  hold(): Hold
+  /** @throws {IpfsRequestError} if the bytes do not match the CID or there is no space */
+  keep(cid: CID, bytes: Uint8Array, hold: Hold): Promise<void>
+  release(hold: Hold): void
+}
+
+interface Upload {
+  readonly hold: Hold
+  readonly silence: NodeJS.Timeout
+}
+
+export class PushedBlocks {
+  readonly #keeper: BlockKeeper
+  readonly #uploads = new Map<string, Map<number, Upload>>()
+
+  constructor(rpc: RpcEndpoint, keeper: BlockKeeper) {
+    this.#keeper = keeper
+    rpc.handle('put', async (request, { peer }) => {
+      const { hold } = this.#upload(peer, readUploadId(request))
+      for (const { cid, bytes } of decodeRecords(request.subarray(UPLOAD_ID_BYTES))) {
+        if (bytes !== undefined) await keeper.keep(cid, bytes, hold)
+      }
+      return new Uint8Array(0)
+    })
+    rpc.handle('end', (request, { peer }) => {
+      this.#end(peer, readUploadId(request))
+      return new Uint8Array(0)
+    })
+  }
+
+  stop(): void {
+    for (const [peer, uploads] of this.#uploads) for (const id of uploads.keys()) this.#end(peer, id)
+  }
+
+  #upload(peer: string, id: number): Upload {
+    const uploads = this.#uploads.get(peer) ?? new Map<number, Upload>()
+    this.#uploads.set(peer, uploads)
+    let upload = uploads.get(id)
+    if (upload === undefined) {
+      if (uploads.size >= MAX_UPLOADS) {
+        throw new IpfsRequestError(`node ${peer} already has ${uploads.size} uploads on this node`, 'failed')
+      }
+      upload = { hold: this.#keeper.hold(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
+      uploads.set(id, upload)
+    }
+    upload.silence.refresh()
+    return upload
+  }
+
+  #end(peer: string, id: number): void {
+    const uploads = this.#uploads.get(peer)
+    const upload = uploads?.get(id)
+    if (uploads === undefined || upload === undefined) return
+    clearTimeout(upload.silence)
+    this.#keeper.release(upload.hold)
+    uploads.delete(id)
+    if (uploads.size === 0) this.#uploads.delete(peer)
+  }
+}

@@ -1,0 +1,41 @@
+/** The key pair of the embedded node, which determines its peer ID. It is created once and stored in the folder of the node. */
+
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import type { PrivateKey } from '@libp2p/interface'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+
+/** Reads `identity.key` (libp2p's protobuf form of a private key). Creates an Ed25519 key if the file is missing or damaged. */
+export async function loadOrCreateIdentity(folder: string, logger: Logger): Promise<PrivateKey> {
+  const path = join(folder, 'identity.key')
+  let bytes: Uint8Array | undefined
+  try {
+    bytes = readFileSync(path)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+  }
+  if (bytes !== undefined) {
+    try {
+      const key = privateKeyFromProtobuf(bytes)
+      // Most damaged keys can be decoded, but no other node accepts their signatures.
+      if (await key.publicKey.verify(bytes, await key.sign(bytes))) return key
+      throw new Error('its two parts do not match')
+    } catch (error) {
+      // The other nodes learn the new ID from the cluster. Without a key, the content of this node could not be read.
+      logger.warn({ path, error: errorMessage(error) }, 'the key of the IPFS node is damaged: it gets a new ID')
+    }
+  }
+  const key = await generateKeyPair('Ed25519')
+  const temporary = `${path}.new`
+  const file = openSync(temporary, 'w', 0o600)
+  try {
+    writeSync(file, privateKeyToProtobuf(key))
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+  renameSync(temporary, path)
+  return key
+}

@@ -1,0 +1,584 @@
+/**
+ * An IPFS node with a block store, a pin set and block exchange. It runs in a worker thread (`worker.ts`). Its methods correspond to those of
+ * `IpfsConnector`, through which the tracker and the HTTP API use it.
+ *
+ * When `pin` resolves, every block of the DAG and the pin itself survive a loss of power, and no garbage collection
+ * removes them until `unpin`. The block store writes a pin together with its last blocks, or after them (`block-store.ts`).
+ */
+
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
+import { LevelDatastore } from 'datastore-level'
+import type { CID } from 'multiformats/cid'
+import type {
+  AnnounceStatus,
+  BlockCopies,
+  IpfsBlock,
+  PinProgress,
+  PinRoot,
+  RepoStat,
+  SwarmRoles
+} from '../connector.ts'
+import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../dag/cids.ts'
+import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
+import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
+import { NodeSet } from '../dag/multihash-set.ts'
+import { readFile, resolvePath } from '../dag/unixfs.ts'
+import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
+import type { BlockPusher } from './exchange/block-pusher.ts'
+import type { Supply } from './exchange/suppliers.ts'
+import type { EmbeddedNodeInit } from './init.ts'
+import { Network } from './network.ts'
+import { Announcer } from './routing/announcer.ts'
+import { loadSweep, saveSweep } from './routing/sweep-store.ts'
+import { BlockStore, COPY_SHARE } from './store/block-store.ts'
+import { Garbage, type Hold } from './store/garbage.ts'
+import { NewLeaves } from './store/new-leaves.ts'
+import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
+import { isComplete } from './store/pin-audit.ts'
+import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
+import { RepoLimit, spaceOf } from './store/repo-limit.ts'
+import { Upkeep } from './store/upkeep.ts'
+
+/** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
+const MAX_FETCHES = 320
+/** How often the progress of a pin is reported. */
+const PROGRESS_INTERVAL_MS = 50
+/** The number of blocks of an upload that are verified and written concurrently. */
+const CONCURRENT_PUTS = 16
+/** Garbage is collected when this part of the possible size of the repository is in use, as Kubo does by default. */
+const COLLECT_AT = 0.9
+/** If the repository stays that full, it must grow by this part before the next collection, because each one reads all pinned content. */
+const COLLECT_AGAIN_AFTER = 0.01
+/** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
+const RESTORE_TIMEOUT_MS = 30_000
+/** The same while no other node is connected. */
+const RESTORE_ALONE_TIMEOUT_MS = 1000
+/** How long the start waits for the check of the store. The check of a large store continues in the background. */
+const CHECK_AT_START_MS = 3000
+/** How long a garbage collection waits for that check, before it says why it cannot run. */
+const CHECK_BEFORE_COLLECTION_MS = 60_000
+/** The pause after an automatic collection has failed. */
+const COLLECT_RETRY_MS = 2000
+
+/** What the node needs from the program that uses it. */
+export interface NodeOwner {
+  /** The pins that the owner wants, and for which `lacks` is true. @throws if the owner does not know all of its pins */
+  missingPins(signal: AbortSignal): Promise<readonly PinRoot[]>
+  /** Some pins count as absent from now on, because they have lost blocks. */
+  onPinsLost(): void
+  /** The node cannot continue. A new one on the same folder can. */
+  onStuck(error: unknown): void
+}
+
+export interface NodePinOptions {
+  readonly mode: PinMode
+  readonly origins?: readonly MultiaddrString[] | undefined
+  readonly isMirrored?: boolean | undefined
+}
+
+export class EmbeddedNode {
+  readonly #init: EmbeddedNodeInit
+  readonly #logger: Logger
+  readonly #owner: NodeOwner
+  readonly #upkeep: Upkeep
+  readonly #database: LevelDatastore
+  readonly #blocks: BlockStore
+  readonly #pins: PinStore
+  readonly #garbage: Garbage
+  readonly #limit: RepoLimit
+  readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
+  readonly #newLeaves = new NewLeaves()
+  readonly #stopped = new AbortController()
+  #reserve: AsyncDisposable | undefined
+  #network: Network | undefined
+  #announcer: Announcer | undefined
+  /** The garbage collection that runs because the repository is nearly full. */
+  #collecting: Promise<void> | undefined
+  /** Why the last of these collections has failed. Undefined after a collection has succeeded. */
+  #collectFailure: { readonly reason: string; readonly atMs: number } | undefined
+  #isIndexUnusable = false
+  /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
+  #mayHaveGarbage = true
+  /** The size of the repository at the end of the last collection. */
+  #bytesAfterCollection = 0
+  /** Pins that are being fetched. */
+  #fetching = 0
+
+  constructor(init: EmbeddedNodeInit, logger: Logger, owner: NodeOwner) {
+    this.#owner = owner
+    this.#init = init
+    this.#logger = logger
+    this.#database = new LevelDatastore(join(init.folder, 'index'), { compression: false })
+    this.#blocks = new BlockStore({
+      folder: init.folder,
+      database: this.#database,
+      maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY,
+      onStuck: (error) => owner.onStuck(error),
+      onLoss: () => this.#upkeep.audit()
+    })
+    this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
+    this.#garbage = new Garbage({
+      blocks: this.#blocks,
+      pins: this.#pins,
+      restore: (cid, signal) => this.#restore(cid, signal),
+      missingPins: (signal) => this.#missingPins(signal)
+    })
+    this.#upkeep = new Upkeep(
+      {
+        blocks: this.#blocks,
+        pins: this.#pins,
+        logger,
+        onIndexDamaged: () => {
+          logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
+          return noteLostPins(init.folder)
+        },
+        onFound: (cid, bytes) => this.#network?.exchange.stored(cid, bytes),
+        onPinsLost: () => owner.onPinsLost(),
+        onUnusable: (error) => this.noteFailure(error)
+      },
+      this.#stopped.signal
+    )
+    this.#limit = new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder))
+  }
+
+  async start(): Promise<void> {
+    const { folder, reserveFolder } = this.#init
+    mkdirSync(folder, { recursive: true })
+    if (reserveFolder !== undefined)
+      this.#reserve = keepReserve(folder, this.#logger, this.#stopped.signal, ballastFolderFor(folder, reserveFolder))
+    try {
+      await openIndex(this.#database, folder, this.#logger)
+      this.#blocks.open()
+      await this.#pins.open()
+      this.#upkeep.start(this.#init.scrubIntervalMs ?? 0)
+      const keeper = {
+        hold: () => this.#garbage.hold(),
+        keep: (cid: CID, bytes: Uint8Array, hold: Hold) => this.#keep(cid, bytes, hold),
+        release: (hold: Hold) => this.#release(hold)
+      }
+      this.#network = await Network.start({ blocks: this.#blocks, keeper, logger: this.#logger }, this.#init)
+    } catch (error) {
+      if (isDamage(error)) await noteDamagedIndex(folder)
+      await this.stop()
+      throw error
+    }
+    this.#startAnnouncing()
+    await this.#upkeepSettled(CHECK_AT_START_MS, this.#stopped.signal)
+  }
+
+  async #upkeepSettled(limitMs: number, signal: AbortSignal): Promise<void> {
+    const done = new AbortController()
+    const limit = delay(limitMs, undefined, { signal: AbortSignal.any([signal, done.signal]) })
+    await Promise.race([this.#upkeep.settled(), limit]).finally(() => done.abort())
+  }
+
+  /** Has the index replaced if its damage is the reason of a failure. Some damage is noticed only when a record is read. */
+  noteFailure(error: unknown): void {
+    // The message of a request error may begin with text of a client, which must not pass for one of LevelDB.
+    if (error instanceof IpfsRequestError) this.noteFailure(error.cause)
+    else if (isDamage(error) && !this.#isIndexUnusable) this.#replaceIndex(error)
+  }
+
+  #replaceIndex(error: unknown): void {
+    this.#isIndexUnusable = true
+    this.#logger.error(
+      { error: errorMessage(error) },
+      'the index of the IPFS node is damaged. The node restarts, and makes it again from the packs'
+    )
+    const stuck = (): void => this.#owner.onStuck(error)
+    void noteDamagedIndex(this.#init.folder).then(stuck, stuck)
+  }
+
+  #startAnnouncing(): void {
+    const { network, announce = 'none' } = this.#init
+    if (network === 'private' || announce === 'none') return
+    this.#announcer = new Announcer({
+      dht: this.#net.dht,
+      content: () => (announce === 'all' ? this.#blocks.multihashes() : this.#pinnedMultihashes()),
+      loadProgress: () => loadSweep(this.#database),
+      saveProgress: (progress) => saveSweep(this.#blocks, progress),
+      logger: this.#logger
+    })
+    this.#announcer.start()
+  }
+
+  async *#pinnedMultihashes(): AsyncGenerator<Uint8Array> {
+    for await (const { cid } of this.#pins.list()) if (inlineBytes(cid) === undefined) yield cid.multihash.bytes
+  }
+
+  /** Undefined if this node does not announce content. */
+  get announceStatus(): AnnounceStatus | undefined {
+    return this.#announcer?.status
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
+    await this.#upkeep.ended()
+    await this.#announcer?.stop()
+    await this.#network?.stop()
+    await this.#collecting
+    await this.#blocks.close()
+    await this.#database.close()
+    await this.#reserve?.[Symbol.asyncDispose]()
+  }
+
+  get #net(): Network {
+    if (this.#network === undefined) throw new Error('the node has not been started')
+    return this.#network
+  }
+
+  id(): IpfsId {
+    return { id: this.#net.peerId, addresses: this.#net.addresses(), error: '' }
+  }
+
+  // --- pins -----------------------------------------------------------------------------------------------------------------
+
+  async pin(
+    cidString: CidString,
+    options: NodePinOptions,
+    signal: AbortSignal,
+    onProgress: (progress: PinProgress) => void
+  ): Promise<void> {
+    const cid = parseCid(cidString)
+    assertHashKnown(cid)
+    if (options.mode === 'recursive') assertCodecKnown(cid)
+    // After a loss, any pin may be incomplete.
+    if (!this.#blocks.hasLoss && this.#pins.get(cid) === options.mode) {
+      // An interrupted unpin may not be on disk yet. After this, it is there, or has failed.
+      await this.#blocks.commit().catch(() => undefined)
+      if (this.#pins.get(cid) === options.mode) return
+    }
+    const { mark: since, losses } = this.#blocks
+    const pin = { cid, mode: options.mode }
+    await this.#garbage.whilePinning(pin, async () => {
+      this.#net.connectToOrigins(options.origins ?? [], signal)
+      await this.#fetchAll(cid, options, signal, onProgress)
+      signal.throwIfAborted()
+      await this.#pins.put(cid, options.mode, since)
+    })
+    // The search that follows a loss has not seen this pin.
+    if (this.#blocks.losses !== losses && !(await isComplete(this.#blocks, pin, this.#stopped.signal))) {
+      await this.#pins.markIncomplete(cid)
+      throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
+    }
+    if (inlineBytes(cid) === undefined) this.#announcer?.add(cid.multihash.bytes)
+  }
+
+  async #fetchAll(
+    root: CID,
+    { mode, origins = [], isMirrored = false }: NodePinOptions,
+    signal: AbortSignal,
+    onProgress: (progress: PinProgress) => void
+  ): Promise<void> {
+    let blocks = 0
+    let bytes = 0
+    const isRepair = this.#pins.isIncomplete(root)
+    const supply = this.#net.supplyOf(origins, isRepair || isMirrored)
+    // Progress is not reported for each block, because a message to the other thread costs more than a small block.
+    let reporting: NodeJS.Timeout | undefined
+    const report = () => {
+      reporting = undefined
+      onProgress({ blocks, bytes })
+    }
+    const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
+      const inline = inlineBytes(cid)
+      if (inline !== undefined) return inline
+      assertHashKnown(cid)
+      assertCodecKnown(cid)
+      this.#garbage.touch(cid)
+      let data: Uint8Array | undefined
+      const isHere = this.#blocks.has(cid)
+      const isLeaf = isLeafCodec(cid) || this.#newLeaves.take(cid)
+      if (isHere && !isLeaf) data = this.#blocks.get(cid)
+      if (data === undefined && !(isHere && isLeaf)) {
+        if (isHere) this.#logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
+        data = await this.#fetch(cid, visitSignal, isRepair, supply)
+        bytes += data.byteLength
+      }
+      blocks++
+      reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+      return data
+    }
+    this.#fetching++
+    try {
+      if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
+      else {
+        const reread = (cid: CID, rereadSignal: AbortSignal) => this.#read(cid, rereadSignal)
+        const concurrency = () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_FETCHES / this.#fetching))
+        await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
+      }
+      if (reporting !== undefined) report()
+    } finally {
+      this.#fetching--
+      clearTimeout(reporting)
+    }
+  }
+
+  async unpin(cid: CidString): Promise<void> {
+    await this.#pins.delete(parseCid(cid))
+    this.#mayHaveGarbage = true
+  }
+
+  async *pinLs(): AsyncGenerator<PinLine> {
+    for await (const pin of this.#pins.list()) if (!this.#pins.isIncomplete(pin.cid)) yield pinLine(pin)
+  }
+
+  async pinLsCid(cid: CidString): Promise<PinMode | undefined> {
+    return this.#pins.get(parseCid(cid))
+  }
+
+  pinLsMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
+    return this.#pins.getMany(cids)
+  }
+
+  /** For each pin, whether blocks of it may be here although the node does not have it as a complete pin. */
+  async lacks(pins: readonly PinRoot[]): Promise<readonly boolean[]> {
+    const modes = await this.#pins.getMany(pins.map(({ cid }) => cid))
+    return pins.map(({ cid: text, mode }, at) => {
+      if (modes[at] === 'recursive' || modes[at] === mode) return false
+      const cid = parseCid(text)
+      return inlineBytes(cid) !== undefined || this.#blocks.has(cid) || this.#pins.isIncomplete(cid)
+    })
+  }
+
+  async findNear(cids: readonly CidString[]): Promise<readonly CidString[]> {
+    const isNear = async (text: CidString): Promise<boolean> => {
+      const cid = parseCid(text)
+      return inlineBytes(cid) !== undefined || this.#blocks.has(cid) || (await this.#net.isNear(cid))
+    }
+    const near = await Promise.all(cids.map(isNear))
+    return cids.filter((_cid, at) => near[at])
+  }
+
+  // --- blocks ---------------------------------------------------------------------------------------------------------------
+
+  /**
+   * Stores blocks, and protects them from garbage collection until `release` is called with the same ID. Resolves when they are durable
+   * here and were copied to the nodes of `copyTo` that keep up.
+   */
+  async putBlocks(
+    source: AsyncIterable<IpfsBlock>,
+    uploadId: number,
+    signal: AbortSignal,
+    copyTo: BlockCopies = { nodes: [], count: 0 }
+  ): Promise<void> {
+    const hold = this.#garbage.hold()
+    const pusher = this.#net.pushTo(copyTo.nodes, uploadId)
+    this.#uploads.set(uploadId, { hold, pusher })
+    const since = this.#blocks.mark
+    const running = new Set<Promise<void>>()
+    let failure: { error: unknown } | undefined
+    try {
+      for await (const block of source) {
+        signal.throwIfAborted()
+        if (failure !== undefined) break
+        const putting: Promise<void> = this.#putBlock(block, hold, pusher)
+          .catch((error) => {
+            failure ??= { error }
+          })
+          .finally(() => running.delete(putting))
+        running.add(putting)
+        if (running.size >= CONCURRENT_PUTS) await Promise.race(running)
+        await pusher.room(copyTo.count)
+      }
+      await Promise.all(running)
+      if (failure !== undefined) throw failure.error
+      signal.throwIfAborted()
+      await Promise.all([this.#blocks.commit([], since), pusher.finish(copyTo.count, signal)])
+      signal.throwIfAborted()
+    } catch (error) {
+      await Promise.all(running)
+      this.release(uploadId)
+      throw error
+    }
+  }
+
+  async #putBlock(block: IpfsBlock, hold: Hold, pusher: BlockPusher): Promise<void> {
+    const cid = parseCid(block.cid)
+    if (inlineBytes(cid) !== undefined) return
+    await this.#keep(cid, block.bytes, hold, block.isHashed)
+    pusher.add(cid, block.bytes)
+  }
+
+  async #keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {
+    if (bytes.byteLength > MAX_BLOCK_BYTES) {
+      throw new IpfsRequestError(
+        `block ${cid} has ${bytes.byteLength} bytes; at most ${MAX_BLOCK_BYTES} can be exchanged`,
+        'bad-request'
+      )
+    }
+    if (!isHashed && !matchesCid(cid, bytes)) {
+      throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
+    }
+    hold.blocks.add(cid)
+    // So that adding content again repairs a damaged copy.
+    this.#blocks.verify(cid)
+    if (await this.#store(cid, bytes)) this.#newLeaves.note(cid, bytes)
+  }
+
+  release(uploadId: number): void {
+    const upload = this.#uploads.get(uploadId)
+    if (upload === undefined) return
+    this.#uploads.delete(uploadId)
+    upload.pusher.end()
+    this.#release(upload.hold)
+  }
+
+  #release(hold: Hold): void {
+    this.#garbage.release(hold)
+    this.#mayHaveGarbage = true
+  }
+
+  async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {
+    const cid = parseCid(cidString)
+    if (!isLocal) return this.#read(cid, signal)
+    const bytes = inlineBytes(cid) ?? this.#blocks.get(cid)
+    if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
+    return bytes
+  }
+
+  cat(cid: CidString, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    return readFile(parseCid(cid), (block, readSignal) => this.#read(block, readSignal), signal)
+  }
+
+  async resolve(path: string, signal: AbortSignal): Promise<CidString> {
+    return (await resolvePath(path, (block, readSignal) => this.#read(block, readSignal), signal)).toString()
+  }
+
+  async *repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
+    this.#mayHaveGarbage = false
+    try {
+      for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
+      this.#bytesAfterCollection = this.#blocks.bytes
+      this.#collectFailure = undefined
+    } catch (error) {
+      this.#mayHaveGarbage = true
+      throw error
+    }
+  }
+
+  /** The proof that a collection needs. */
+  async #missingPins(signal: AbortSignal): Promise<readonly StoredPin[]> {
+    await this.#upkeepSettled(CHECK_BEFORE_COLLECTION_MS, signal)
+    try {
+      const { doubt } = this.#upkeep
+      if (doubt !== undefined) throw new Error(doubt)
+      return (await this.#owner.missingPins(signal)).map(({ cid, mode }) => ({ cid: parseCid(cid), mode }))
+    } catch (cause) {
+      signal.throwIfAborted()
+      const message = `garbage is not collected before all pins are known: ${errorMessage(cause)}`
+      throw new IpfsRequestError(message, 'failed', { cause })
+    }
+  }
+
+  repoStat(): RepoStat {
+    const { bytes } = this.#blocks
+    return { repoSizeBytes: bytes, storageMaxBytes: this.#limit.bytes(bytes) }
+  }
+
+  // --- peers ----------------------------------------------------------------------------------------------------------------
+
+  swarmPeers(): PeerIdString[] {
+    return this.#net.peers()
+  }
+
+  async connectSwarm(addresses: readonly MultiaddrString[], signal: AbortSignal, roles?: SwarmRoles): Promise<void> {
+    await this.#net.connectSwarm(addresses, signal, roles)
+  }
+
+  // --- internal ---------------------------------------------------------------------------------------------------------------
+
+  /** Reads a block from disk, or fetches it from other nodes. */
+  async #read(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+    const inline = inlineBytes(cid)
+    if (inline !== undefined) return inline
+    assertHashKnown(cid)
+    this.#garbage.touch(cid)
+    // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
+    return this.#blocks.get(cid) ?? new Uint8Array(await this.#fetch(cid, signal))
+  }
+
+  /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
+  async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: Supply): Promise<Uint8Array> {
+    const data = await this.#net.exchange.want(cid, signal, supply)
+    await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
+    return data
+  }
+
+  /** Stores a verified block. Resolves to false if it already existed. */
+  async #store(cid: CID, data: Uint8Array): Promise<boolean> {
+    const exceeds = (part: number): boolean => {
+      const { bytes } = this.#blocks
+      return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
+    }
+    if (exceeds(COLLECT_AT)) {
+      const { repoSizeBytes, storageMaxBytes } = this.repoStat()
+      const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
+      const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
+      if (this.#mayHaveGarbage && isDue && (hasGrown || exceeds(1))) {
+        this.#collecting ??= this.#collect().finally(() => {
+          this.#collecting = undefined
+        })
+      }
+      // The collection needs the rest.
+      if (exceeds(1 - COPY_SHARE)) await this.#collecting
+    }
+    if (exceeds(1)) {
+      const { repoSizeBytes, storageMaxBytes } = this.repoStat()
+      const why = storageMaxBytes === this.#init.storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
+      const failure = this.#collectFailure === undefined ? '' : `, and ${this.#collectFailure.reason}`
+      throw new IpfsRequestError(
+        `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})${failure}`,
+        'no-space'
+      )
+    }
+    return await this.#put(cid, data)
+  }
+
+  async #put(cid: CID, data: Uint8Array): Promise<boolean> {
+    // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
+    // parents.
+    this.#garbage.touch(cid)
+    const isNew = await this.#blocks.put(cid, data)
+    this.#net.exchange.stored(cid, data)
+    return isNew
+  }
+
+  async #collect(): Promise<void> {
+    const { repoSizeBytes: bytesBefore, storageMaxBytes } = this.repoStat()
+    let blocks = 0
+    try {
+      for await (const _cid of this.repoGc(this.#stopped.signal)) blocks++
+      this.#logger.info(
+        { blocks, bytesBefore, bytes: this.#blocks.bytes, storageMaxBytes },
+        'collected garbage because the repository is nearly full'
+      )
+    } catch (error) {
+      this.#collectFailure = { reason: errorMessage(error), atMs: performance.now() }
+      if (!this.#stopped.signal.aborted)
+        this.#logger.error(
+          { error: (error as Error).message },
+          'cannot collect garbage, although the repository is nearly full'
+        )
+    }
+  }
+
+  async #restore(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+    this.#logger.warn({ cid: cid.toString() }, 'a pinned block is missing or damaged and is fetched again')
+    const timeout = AbortSignal.timeout(this.#net.peers().length === 0 ? RESTORE_ALONE_TIMEOUT_MS : RESTORE_TIMEOUT_MS)
+    try {
+      return await this.#fetch(cid, AbortSignal.any([signal, timeout]), true)
+    } catch (cause) {
+      signal.throwIfAborted()
+      throw new IpfsRequestError(`pinned block ${cid} is missing here, and no other node sends it`, 'corrupt', {
+        cause
+      })
+    }
+  }
+}

@@ -1,0 +1,589 @@
+/**
+ * Stores the blocks of the embedded node. Many blocks share a file, called a pack (`pack-format.ts`), and LevelDB stores the location of each block. Called by
+ * `node.ts` and `garbage.ts`.
+ *
+ * Two rules hold for the whole node (`docs/decisions/0039-proof-before-deleting.md`):
+ *
+ * 1. **Deleting needs proof.** No block is deleted unless the list of pins is known to be complete. Every start begins without that proof. A collection waits
+ *    until the index agrees with the packs (`store-check.ts`), and compares the list with the current pinset of the same cluster (`pins/placement/wanted-pins.ts`).
+ * 2. **`pinned` means that the bytes are there**, as far as the node can know without reading them all. A block counts as stored only while its pack is
+ *    long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
+ *
+ * Why packs: with one file for each block, each block needs its own fsync. 400 blocks of 10 KB took 500 ms as files and 15 ms in a pack
+ * (`docs/decisions/0025-blocks-in-packs.md`).
+ *
+ * **Writing.** New blocks wait in memory while the previous group is written. The store appends a group to the newest pack and syncs the
+ * pack. Then one synced LevelDB batch adds the locations and the other changes given to `commit`, such as pins. A pin is therefore never on
+ * disk without its blocks, and concurrent writes share two syncs. After a crash, the end of a pack may contain bytes without a location.
+ * The next start adds them to the index as garbage, and begins a new pack.
+ *
+ * **Deleting** removes locations. `sweep` frees the space by copying the remaining blocks of a pack into the newest one.
+ *
+ * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
+ * must check and delete a block in one step.
+ */
+
+import { join } from 'node:path'
+import { isDiskFull, repairLog, spaceOf, syncFolder, withRoom } from '@quorate/base/disk'
+import type { LevelDatastore } from 'datastore-level'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
+import { PackBuffer } from './pack-buffer.ts'
+import { isReadFailure, PackFiles } from './pack-files.ts'
+import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
+import { PackWriter } from './pack-writer.ts'
+import { SegmentPool } from './segment-pool.ts'
+
+/** A pack of this size gets no more blocks. */
+const MAX_PACK_BYTES = 64 * 1024 * 1024
+/** If no `commit` waits for them, new blocks are written when they reach this size in total, or this age. */
+const GATHER_BYTES = 4 * 1024 * 1024
+const GATHER_MS = 100
+/** `put` waits while more bytes than this are not on disk. */
+const UNWRITTEN_BYTES = 16 * 1024 * 1024
+/** A pack is compacted when at least this share of it is garbage. */
+const GARBAGE_SHARE = 0.2
+/** Compaction needs about this share of the repository as free space, because a pack is deleted only when its copy is on disk. */
+export const COPY_SHARE = 0.05
+/** On a full disk, compaction copies about this much at a time. */
+const STEP_BYTES = 256 * 1024
+/** This key is in the index from the loss of a block until the pins that needed it are marked as incomplete. */
+const LOSS_KEY = '/loss'
+
+interface Commit {
+  readonly changes: readonly Change[]
+  /** The `mark` of the caller: the number of failed writes when it began to rely on blocks. */
+  readonly since: number
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Blocks and changes that are written together. The keys of blocks are multihashes as latin1 strings. */
+class Group {
+  readonly blocks: PackBuffer
+  readonly deleted = new Set<string>()
+  /** Changes that the store itself makes. Like `deleted`, they go to the next group if this one fails. */
+  notes: Change[] = []
+  commits: Commit[] = []
+  /** True once the oldest block has waited for `GATHER_MS`. */
+  isOld = false
+  /** True once the size of a pack includes the blocks. Their locations are written after that. */
+  isInPack = false
+
+  constructor(pool: SegmentPool) {
+    this.blocks = new PackBuffer(pool)
+  }
+
+  get bytes(): number {
+    return this.blocks.bytes
+  }
+
+  get isDue(): boolean {
+    return this.commits.length > 0 || this.bytes >= GATHER_BYTES || this.isOld
+  }
+}
+
+export interface BlockStoreInit {
+  readonly folder: string
+  /** The caller opens and closes it. It must stay open while the store is open. */
+  readonly database: LevelDatastore
+  /** The largest size that the repository may have. @default no limit */
+  readonly maxBytes?: number
+  /** Called when the database was closed after a failed write, and could not be opened again. */
+  readonly onStuck?: (error: unknown) => void
+  /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
+  readonly onLoss?: () => void
+}
+
+export class BlockStore {
+  readonly index: BlockIndex
+  readonly packs: PackFiles
+  readonly #database: LevelDatastore['db']
+  readonly #onStuck: BlockStoreInit['onStuck']
+  readonly #onLoss: BlockStoreInit['onLoss']
+  readonly #fullPackBytes: number
+  /** Packs that may have blocks without a location. They are not compacted. */
+  readonly #kept = new Set<number>()
+  /** The number of losses since the start, and how many of them are explained. A loss from before the start counts as one. */
+  #losses = 0
+  #explainedLosses = 0
+  /**
+   * Blocks that the disk failed to read. They count as missing, so that a copy from another node is stored. Until then they keep their locations,
+   * because the disk may be able to read them later.
+   */
+  readonly #unreadable = new Set<string>()
+  /** The pack that new blocks are appended to. */
+  #newest: PackWriter | undefined
+  readonly #pool: SegmentPool
+  #next: Group
+  #writing: Group | undefined
+  #running: Promise<void> | undefined
+  #timer: NodeJS.Timeout | undefined
+  #room: (() => void)[] = []
+  /** The number of groups that could not be written, and the error of the last one. */
+  #failures = 0
+  #lastFailure: unknown
+
+  constructor(init: BlockStoreInit) {
+    this.index = new BlockIndex(init.database)
+    this.packs = new PackFiles(join(init.folder, 'packs'))
+    this.#onLoss = init.onLoss
+    this.#database = init.database.db
+    this.#pool = new SegmentPool(join(this.#database.location, 'CURRENT'))
+    this.#next = new Group(this.#pool)
+    this.#onStuck = init.onStuck
+    this.#fullPackBytes = Math.min(MAX_PACK_BYTES, (init.maxBytes ?? Number.POSITIVE_INFINITY) * COPY_SHARE)
+  }
+
+  open(): void {
+    this.index.open()
+    this.packs.open()
+    for (const pack of this.packs.sizes.keys()) this.index.lastPack = Math.max(this.index.lastPack, pack)
+    if (this.index.get(LOSS_KEY) !== undefined) this.#losses++
+  }
+
+  /** Writes all waiting blocks and closes all files. */
+  async close(): Promise<void> {
+    await this.commit().catch(() => undefined)
+    clearTimeout(this.#timer)
+    await this.#running
+    this.#pool.clear()
+    this.#newest?.close()
+    this.#newest = undefined
+    this.packs.close()
+  }
+
+  /** Bytes on disk, including garbage, and bytes that are not written yet. */
+  get bytes(): number {
+    return this.packs.bytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
+  }
+
+  get #unwrittenBytes(): number {
+    return this.#next.bytes + (this.#writing?.bytes ?? 0)
+  }
+
+  has(cid: CID): boolean {
+    return this.#has(blockKey(cid))
+  }
+
+  #has(key: string): boolean {
+    return this.#unwritten(key) !== undefined || (!this.#unreadable.has(key) && this.#find(key) !== undefined)
+  }
+
+  /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. */
+  get(cid: CID): Uint8Array | undefined {
+    const key = blockKey(cid)
+    const unwritten = this.#unwritten(key)
+    if (unwritten !== undefined) return unwritten.get(key)
+    const place = this.#find(key)
+    if (place === undefined) return undefined
+    try {
+      const bytes = this.packs.read(place)
+      if (bytes === undefined) this.forget(key, place)
+      this.#unreadable.delete(key)
+      return bytes
+    } catch (error) {
+      if (!isReadFailure(error)) throw error
+      if (!this.#unreadable.has(key)) this.#lose()
+      this.#unreadable.add(key)
+      return undefined
+    }
+  }
+
+  /** Reads a block from the file that is on disk now. If it is damaged, the store accepts it again. */
+  verify(cid: CID): 'intact' | 'damaged' | 'absent' {
+    const key = blockKey(cid)
+    if (this.#unwritten(key) !== undefined) return 'intact'
+    const place = this.#find(key)
+    if (place === undefined) return 'absent'
+    this.lookAt(place.pack)
+    return this.get(cid) === undefined ? 'damaged' : 'intact'
+  }
+
+  /**
+   * Stores a copy of a block, whose bytes the caller has verified. The block can be read at once, and is durable
+   * after the next `commit`. Waits while too many bytes are not on disk. Resolves to false if the block already existed.
+   */
+  async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
+    const key = blockKey(cid)
+    if (this.#has(key)) return false
+    this.#add(key, bytes)
+    await this.room()
+    return true
+  }
+
+  /** Resolves when the store can accept more blocks without using much memory. */
+  async room(): Promise<void> {
+    while (this.#unwrittenBytes > UNWRITTEN_BYTES) {
+      await new Promise<void>((resolve) => this.#room.push(resolve))
+    }
+  }
+
+  /** Get this value before the first `put` or `has` whose result a later `commit` relies on. */
+  get mark(): number {
+    return this.#failures
+  }
+
+  /**
+   * Resolves when these changes and all blocks stored before them are durable.
+   *
+   * @param since - the `mark` from when the caller began to rely on blocks that may not have been on disk
+   * @throws {IpfsRequestError} if a write has failed since then, `no-space` if the disk is full. None of the changes is made.
+   */
+  commit(changes: readonly Change[] = [], since = this.#failures): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#next.commits.push({ changes, since, resolve, reject })
+      this.#schedule()
+    })
+  }
+
+  /**
+   * Deletes all blocks for which `isNeeded` returns false, yields their multihashes, then frees their space. Calls `isNeeded` and deletes
+   * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
+   */
+  async *sweep(isNeeded: (multihash: Uint8Array) => boolean, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    await this.commit()
+    // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
+    // locations in older packs.
+    this.#beginPack()
+    const firstNew = this.index.lastPack + 1
+    await this.commit()
+    const neededBytes = new Map<number, number>()
+    for await (const page of this.index.places(signal)) {
+      const deleted: Uint8Array[] = []
+      for (const [key, place] of page) {
+        const multihash = Buffer.from(key, 'latin1')
+        if (isNeeded(multihash) || !this.#delete(key)) {
+          const recordBytes = HEADER_BYTES + multihash.length + place.bytes
+          neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
+        } else deleted.push(multihash)
+      }
+      yield* deleted
+    }
+    const sparse = new Set<number>()
+    for (const [pack, bytes] of this.packs.sizes) {
+      if (pack >= firstNew || (neededBytes.get(pack) ?? 0) > bytes * (1 - GARBAGE_SHARE)) continue
+      // A pack that has grown was put back from a backup. The next start finds its blocks.
+      if (!this.#kept.has(pack) && (this.packs.sizeOnDisk(pack) ?? 0) <= bytes) sparse.add(pack)
+    }
+    // Deletes packs without any needed block first, because this frees space for copying the others.
+    const empty = [...sparse].filter((pack) => !neededBytes.has(pack))
+    await this.commit()
+    for (const pack of empty) {
+      this.#remove(pack)
+      sparse.delete(pack)
+    }
+    const sizeOf = (pack: number): number => neededBytes.get(pack) ?? 0
+    const packs = [...sparse].sort((a, b) => sizeOf(a) - sizeOf(b))
+    while (packs.length > 0) {
+      const together = new Set<number>()
+      let bytes = 0
+      do {
+        bytes += sizeOf(packs[0]!)
+        together.add(packs.shift()!)
+      } while (packs.length > 0 && bytes + sizeOf(packs[0]!) <= COPY_SHARE * this.packs.bytes)
+      const freeBytes = spaceOf(this.packs.folder)?.freeBytes ?? Number.POSITIVE_INFINITY
+      if (freeBytes > 2 * (bytes + STEP_BYTES)) await this.#compact(together, signal)
+      else for (const pack of together) await this.#compactInSteps(pack, signal)
+    }
+  }
+
+  /** Copies the blocks of these packs into the newest one, and deletes the packs. */
+  async #compact(sparse: Set<number>, signal: AbortSignal): Promise<void> {
+    const { mark } = this
+    for await (const page of this.index.places(signal)) {
+      for (const [key, { pack }] of page) {
+        if (!sparse.has(pack)) continue
+        const place = this.#unwritten(key) === undefined ? this.#find(key) : undefined
+        if (place === undefined || !sparse.has(place.pack)) continue
+        try {
+          const bytes = this.packs.read(place)
+          if (bytes !== undefined) this.#add(key, bytes)
+          else this.forget(key, place)
+        } catch (error) {
+          if (!isReadFailure(error)) throw error
+          sparse.delete(place.pack)
+        }
+        await this.room()
+      }
+    }
+    await this.commit([], mark)
+    for (const pack of sparse) this.#remove(pack)
+  }
+
+  /**
+   * Compacts a pack on a full disk. Each step copies the last blocks with space from the reserve and cuts them off, which gives that space back. A crash
+   * loses nothing, because the pack is cut only when the new locations are durable.
+   */
+  async #compactInSteps(pack: number, signal: AbortSignal): Promise<void> {
+    const left: { readonly key: string; readonly place: Place }[] = []
+    for await (const page of this.index.places(signal)) {
+      for (const [key, place] of page) if (place.pack === pack) left.push({ key, place })
+    }
+    left.sort((a, b) => a.place.offset - b.place.offset)
+    while (left.length > 0) {
+      signal.throwIfAborted()
+      const step: typeof left = []
+      let bytes = 0
+      while (left.length > 0 && (bytes === 0 || bytes + left.at(-1)!.place.bytes <= STEP_BYTES)) {
+        step.push(left.pop()!)
+        bytes += HEADER_BYTES + step.at(-1)!.key.length + step.at(-1)!.place.bytes
+      }
+      const last = left.at(-1)?.place
+      const end = last === undefined ? 0 : last.offset + last.bytes
+      const move = async (): Promise<void> => {
+        const { mark } = this
+        for (const { key, place } of step) {
+          if (this.#unwritten(key) !== undefined || this.#find(key)?.pack !== pack) continue
+          const block = this.packs.read(place)
+          if (block !== undefined) this.#add(key, block)
+          else this.forget(key, place)
+        }
+        await this.commit([], mark)
+        // A pack that has lost its end must not grow.
+        if (end < (this.packs.sizes.get(pack) ?? 0)) this.packs.truncate(pack, end)
+      }
+      await withRoom(this.packs.folder, bytes, move, { frees: true })
+    }
+    await this.commit()
+    this.#remove(pack)
+  }
+
+  /** The multihashes of all blocks on disk. */
+  async *multihashes(): AsyncGenerator<Uint8Array> {
+    for await (const page of this.index.places(new AbortController().signal))
+      for (const [key] of page) yield Buffer.from(key, 'latin1')
+  }
+
+  // --- losses ---------------------------------------------------------------------------------------------------------------
+
+  /** Removes the location of a block whose bytes are not there, and reports the loss. Returns false if the block has another location by now. */
+  forget(key: string, place: Place): boolean {
+    if (this.#unwritten(key) !== undefined || this.#isDeleted(key) || !isSamePlace(this.index.place(key), place))
+      return false
+    this.#next.deleted.add(key)
+    // The pack may be put back from a backup.
+    this.#next.notes.push(packChange(place.pack))
+    this.#lose()
+    return true
+  }
+
+  /** Reports a loss if the pack is gone or has become shorter. */
+  lookAt(pack: number): void {
+    const known = this.packs.sizes.get(pack)
+    const bytes = this.packs.sizeOnDisk(pack)
+    if (known === undefined || (bytes !== undefined && bytes >= known)) return
+    this.packs.setSize(pack, bytes)
+    if (this.#newest?.number === pack) this.#beginPack()
+    this.#lose()
+  }
+
+  /** Protects a pack from compaction until the next start. */
+  keepPack(pack: number): void {
+    this.#kept.add(pack)
+  }
+
+  /** Reports that unknown blocks may be lost. Resolves when the next start would know it too. */
+  noteLoss(): Promise<void> {
+    this.#lose()
+    return this.commit()
+  }
+
+  /** Grows with each loss. */
+  get losses(): number {
+    return this.#losses
+  }
+
+  /** Whether blocks were lost, and the pins that needed them are not known yet. */
+  get hasLoss(): boolean {
+    return this.#losses > this.#explainedLosses
+  }
+
+  /** @returns a function to call when the pins are marked that needed the blocks which were lost until now */
+  beginExplainingLoss(): () => Promise<void> {
+    const losses = this.#losses
+    return async () => {
+      this.#explainedLosses = losses
+      if (!this.hasLoss) this.#next.notes.push({ type: 'del', key: LOSS_KEY })
+      await this.commit()
+    }
+  }
+
+  #lose(): void {
+    this.#losses++
+    this.#next.notes.push({ type: 'put', key: LOSS_KEY, value: Uint8Array.of(1) })
+    this.#gather()
+    this.#onLoss?.()
+  }
+
+  // --- locations ---------------------------------------------------------------------------------------------------------------
+
+  /** Returns the buffer that contains a block, if the block is not on disk yet. */
+  #unwritten(key: string): PackBuffer | undefined {
+    if (this.#next.blocks.places.has(key)) return this.#next.blocks
+    return !this.#next.deleted.has(key) && this.#writing?.blocks.places.has(key) ? this.#writing.blocks : undefined
+  }
+
+  /** Returns the location of a block on disk. */
+  #find(key: string): Place | undefined {
+    const place = this.#isDeleted(key) ? undefined : this.index.place(key)
+    if (place === undefined || !this.packs.contains(place)) return undefined
+    return place.bytes === 0 && !isEmptyBlock(key) ? undefined : place
+  }
+
+  #isDeleted(key: string): boolean {
+    return this.#next.deleted.has(key) || this.#writing?.deleted.has(key) === true
+  }
+
+  /** Returns false if the block is not on disk, or if it is being written again, because then a caller wants it. */
+  #delete(key: string): boolean {
+    if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
+    this.#next.deleted.add(key)
+    this.#gather()
+    return true
+  }
+
+  // --- packs ----------------------------------------------------------------------------------------------------------------
+
+  #remove(pack: number): void {
+    this.packs.remove(pack)
+    this.#next.notes.push(packChange(pack))
+    this.#gather()
+  }
+
+  /** Makes the next group go to a new pack. */
+  #beginPack(): void {
+    const newest = this.#newest
+    this.#newest = undefined
+    // A group that is being written uses the file until its sync ends.
+    if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
+  }
+
+  async #packToWrite(): Promise<PackWriter> {
+    // A deleted file still accepts writes.
+    if (this.#newest !== undefined) this.lookAt(this.#newest.number)
+    if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
+    if (this.#newest !== undefined) return this.#newest
+    const number = ++this.index.lastPack
+    const pack = new PackWriter(number, this.packs.path(number))
+    this.packs.setSize(number, 0)
+    this.#newest = pack
+    await syncFolder(this.packs.folder)
+    return pack
+  }
+
+  // --- writing --------------------------------------------------------------------------------------------------------------
+
+  #add(key: string, bytes: Uint8Array): void {
+    this.#unreadable.delete(key)
+    this.#next.blocks.add(key, bytes)
+    this.#gather()
+  }
+
+  /** Starts the timer for the next group. Waiting briefly lets more blocks share the sync. */
+  #gather(): void {
+    if (this.#next.isDue) this.#schedule()
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined
+      this.#next.isOld = true
+      this.#schedule()
+    }, GATHER_MS)
+  }
+
+  #schedule(): void {
+    this.#running ??= new Promise<void>((resolve) => setImmediate(resolve))
+      .then(() => this.#writeAll())
+      .finally(() => {
+        this.#running = undefined
+        if (this.#next.isDue) this.#schedule()
+      })
+  }
+
+  /** Never rejects. Errors go to the waiting commits. */
+  async #writeAll(): Promise<void> {
+    while (this.#next.isDue) {
+      clearTimeout(this.#timer)
+      this.#timer = undefined
+      const group = this.#next
+      this.#next = new Group(this.#pool)
+      this.#writing = group
+      // These commits relied on blocks that could not be written.
+      for (const { since, reject } of group.commits) {
+        if (since !== this.#failures) reject(writeError(this.#lastFailure))
+      }
+      group.commits = group.commits.filter(({ since }) => since === this.#failures)
+      try {
+        await this.#write(group)
+        this.#writing = undefined
+        for (const { resolve } of group.commits) resolve()
+      } catch (error) {
+        this.#writing = undefined
+        // The next group makes these deletions. `sweep` removes packs and relies on them.
+        for (const key of group.deleted) this.#next.deleted.add(key)
+        this.#next.notes = [...group.notes, ...this.#next.notes]
+        this.#failures++
+        this.#lastFailure = error
+        for (const { reject } of group.commits) reject(writeError(error))
+      }
+      group.blocks.clear()
+      const room = this.#room
+      this.#room = []
+      for (const resolve of room) resolve()
+    }
+  }
+
+  async #write(group: Group): Promise<void> {
+    // Before blocks are appended whose locations could not be written.
+    await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
+    const batch: Change[] = []
+    // Deletions come first, because a block may have been stored again after its deletion.
+    for (const key of group.deleted) batch.push({ type: 'del', key: PLACE_PREFIX + key })
+    const appended = group.bytes > 0 ? await this.#append(group) : []
+    const changes = batch.concat(
+      appended,
+      group.notes,
+      group.commits.flatMap(({ changes }) => changes)
+    )
+    if (changes.length > 0) await this.index.write(changes).catch((error: unknown) => this.#failed(error))
+  }
+
+  #failed(error: unknown): never {
+    if (this.#database.status === 'closed' && isDiskFull(error)) this.#onStuck?.(error)
+    throw error
+  }
+
+  /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
+  async #append(group: Group): Promise<Change[]> {
+    const pack = await this.#packToWrite()
+    const start = await pack.append(group.blocks).catch((error: unknown) => {
+      if (this.#newest === pack) this.#newest = undefined
+      throw error
+    })
+    this.packs.setSize(pack.number, pack.bytes)
+    group.isInPack = true
+    const changes = Array.from(group.blocks.places, ([key, place]) =>
+      placeChange(key, { ...place, pack: pack.number, offset: start + place.offset })
+    )
+    changes.push(packChange(pack.number, pack.bytes))
+    return changes
+  }
+}
+
+/** Earlier versions wrote some blocks without their bytes, with a valid checksum. Such a block is missing: another node must send it again. */
+function isEmptyBlock(key: string): boolean {
+  const multihash = Digest.decode(Buffer.from(key, 'latin1'))
+  return matchesCid(CID.createV1(RAW, multihash), new Uint8Array())
+}
+
+function writeError(error: unknown): Error {
+  if (error instanceof IpfsRequestError) return error
+  const full = isDiskFull(error)
+  return new IpfsRequestError(
+    `cannot store blocks: ${full ? 'the disk is full' : (error as Error).message}`,
+    full ? 'no-space' : 'failed',
+    { cause: error }
+  )
+}

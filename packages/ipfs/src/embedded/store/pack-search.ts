@@ -1,0 +1,85 @@
+/**
+ * Finds the intact blocks in a pack without the help of the index. Called by `store-check.ts`.
+ *
+ * A damaged header does not say where the next record begins. The search then tries each following byte, so that the blocks behind it are not lost. Content
+ * can look like a record, so a block counts only if it matches its hash.
+ */
+
+import { readSync } from 'node:fs'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { MAX_BLOCK_BYTES, matchesCid, RAW } from '../../dag/cids.ts'
+import { HEADER_BYTES, type Place, readBlock } from './pack-format.ts'
+
+const LONGEST_HEADER_BYTES = HEADER_BYTES + 255
+const WINDOW_BYTES = 8192
+
+export interface PackRecord {
+  /** The `blockKey`. */
+  readonly key: string
+  readonly place: Place
+  /** Undefined if the record was known, and therefore not read. */
+  readonly bytes: Uint8Array | undefined
+}
+
+export interface SearchInit {
+  readonly pack: number
+  /** Open for reading. */
+  readonly file: number
+  readonly start: number
+  readonly end: number
+  /** Whether the index has exactly this location. */
+  readonly isKnown: (key: string, place: Place) => boolean
+}
+
+/** The CID of a `blockKey`; undefined if it is no multihash. */
+export function cidOfKey(key: string): CID | undefined {
+  try {
+    return CID.createV1(RAW, Digest.decode(Buffer.from(key, 'latin1')))
+  } catch {
+    return undefined
+  }
+}
+
+export function* searchPack(init: SearchInit): Generator<PackRecord> {
+  const { pack, file, end, isKnown } = init
+  const window = Buffer.alloc(WINDOW_BYTES)
+  let windowStart = Number.NEGATIVE_INFINITY
+  const headerAt = (start: number): Omit<PackRecord, 'bytes'> | undefined => {
+    if (start < windowStart || start + LONGEST_HEADER_BYTES > windowStart + WINDOW_BYTES) {
+      window.fill(0, readSync(file, window, 0, WINDOW_BYTES, start))
+      windowStart = start
+    }
+    const at = start - windowStart
+    const [bytes, keyBytes] = [window.readUInt32LE(at), window.readUInt8(at + 8)]
+    const offset = start + HEADER_BYTES + keyBytes
+    if (keyBytes < 2 || bytes > MAX_BLOCK_BYTES || offset + bytes > end) return undefined
+    const key = window.toString('latin1', at + HEADER_BYTES, at + HEADER_BYTES + keyBytes)
+    return { key, place: { pack, offset, bytes, checksum: window.readUInt32LE(at + 4) } }
+  }
+  const recordAt = (start: number): PackRecord | undefined => {
+    const header = headerAt(start)
+    const cid = header && cidOfKey(header.key)
+    if (header === undefined || cid === undefined) return undefined
+    if (isKnown(header.key, header.place)) return { ...header, bytes: undefined }
+    const bytes = readBlock(file, header.place)
+    return bytes !== undefined && matches(cid, bytes) ? { ...header, bytes } : undefined
+  }
+  for (let { start } = init; start < end; ) {
+    const record = recordAt(start)
+    if (record === undefined) start++
+    else {
+      yield record
+      start = record.place.offset + record.place.bytes
+    }
+  }
+}
+
+function matches(cid: CID, bytes: Uint8Array): boolean {
+  try {
+    return matchesCid(cid, bytes)
+  } catch {
+    // The hash function is unknown.
+    return false
+  }
+}

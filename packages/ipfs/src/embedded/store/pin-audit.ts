@@ -1,0 +1,39 @@
+/** Finds out whether a pin lacks a block, after the block store has lost some. Called by `upkeep.ts` and `node.ts`. */
+
+import type { CID } from 'multiformats/cid'
+import { inlineBytes } from '../../dag/cids.ts'
+import { walkDag } from '../../dag/dag-walk.ts'
+import { isLeafCodec } from '../../dag/links.ts'
+import { NodeSet } from '../../dag/multihash-set.ts'
+import type { BlockStore } from './block-store.ts'
+import type { StoredPin } from './pin-store.ts'
+
+/** Made once, because a lost pack can affect a million pins. */
+const MISSING = new Error('a block is missing')
+
+/** Whether the store has all blocks of a pin. Reads only the blocks that can have links. */
+export async function isComplete(
+  blocks: Pick<BlockStore, 'has' | 'get'>,
+  { cid: root, mode }: StoredPin,
+  signal: AbortSignal
+): Promise<boolean> {
+  const isHere = (cid: CID): boolean => inlineBytes(cid) !== undefined || blocks.has(cid)
+  if (mode === 'direct' || isLeafCodec(root)) return isHere(root)
+  const read = async (cid: CID): Promise<Uint8Array> => {
+    const bytes = inlineBytes(cid) ?? blocks.get(cid)
+    if (bytes === undefined) throw MISSING
+    return bytes
+  }
+  const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
+    if (!isLeafCodec(cid)) return await read(cid)
+    if (!isHere(cid)) throw MISSING
+    return undefined
+  }
+  try {
+    await walkDag({ root, seen: new NodeSet(), visit, reread: read, signal })
+    return true
+  } catch (error) {
+    if (error !== MISSING) throw error
+    return false
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * Limits the size of the repository by `storage_max` and by the space on the disk. The consensus log and the pinset of the peer are usually on the
+ * same disk. On a full disk they stop working, and then even the pins that fill it cannot be removed. Used by `node.ts`.
+ */
+
+import type { DiskSpace } from '@quorate/base/disk'
+
+export { type DiskSpace, spaceOf } from '@quorate/base/disk'
+
+/** The repository leaves this much of the disk free. That is more than consensus needs to accept writes (`disk-reserve.ts` of `@quorate/raft`). */
+const FREE_BYTES = 256 * 1024 * 1024
+/** On a small disk it leaves this part free. */
+const FREE_PART = 0.25
+/** The space on the disk is read again after this time. */
+const READ_INTERVAL_MS = 1_000
+
+export class RepoLimit {
+  readonly #storageMaxBytes: number
+  readonly #readSpace: () => DiskSpace | undefined
+  #bytes = 0
+  #readAtMs = Number.NEGATIVE_INFINITY
+
+  /**
+   * @param storageMaxBytes - 0: only the disk limits the repository
+   * @param readSpace - returns undefined if the space is not known: then only `storage_max` limits the repository
+   */
+  constructor(storageMaxBytes: number, readSpace: () => DiskSpace | undefined) {
+    this.#storageMaxBytes = storageMaxBytes || Number.POSITIVE_INFINITY
+    this.#readSpace = readSpace
+  }
+
+  /** The number of bytes that the repository may have, if it has `usedBytes` now. */
+  bytes(usedBytes: number): number {
+    const nowMs = performance.now()
+    // Blocks that are stored in the meantime do not change the result, because they use what was free.
+    if (nowMs - this.#readAtMs >= READ_INTERVAL_MS) {
+      const space = this.#readSpace()
+      const spareBytes =
+        space === undefined
+          ? Number.POSITIVE_INFINITY
+          : space.freeBytes - Math.min(FREE_BYTES, space.totalBytes * FREE_PART)
+      this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, Math.floor(spareBytes)))
+      this.#readAtMs = nowMs
+    }
+    return this.#bytes
+  }
+}

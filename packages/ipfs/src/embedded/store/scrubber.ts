@@ -1,0 +1,102 @@
+/**
+ * Reads every block from time to time, so that the block store notices damage. Without this, damage is found only when the block is needed, and by then the
+ * other copies may be damaged too. The progress is stored, because a pass can take longer than a peer runs. Started by `upkeep.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { BlockStore } from './block-store.ts'
+import { cidOfKey } from './pack-search.ts'
+
+/** Slow enough not to delay pins and uploads. Reads 1 TB in 36 hours. */
+const BYTES_PER_SECOND = 8 * 1024 * 1024
+/** A smaller block counts as this much, because a disk reads no less. */
+const LEAST_BYTES = 4096
+/** Shorter pauses are added up. */
+const LEAST_PAUSE_MS = 10
+/** A process that is killed repeats this much of a pass. */
+const SAVE_INTERVAL_MS = 5000
+const LONGEST_TIMER_MS = 2 ** 31 - 1
+const KEY = '/scrubbed'
+const TIME_BYTES = 8
+
+interface Progress {
+  /** When the last pass ended, or when the store was first used. Milliseconds since the Unix epoch. */
+  readonly endedAtMs: number
+  /** The `blockKey` of the last block that the current pass has read. Empty between two passes. */
+  readonly after: string
+}
+
+export interface ScrubInit {
+  readonly blocks: Pick<BlockStore, 'index' | 'verify' | 'commit'>
+  readonly logger: Logger
+  /** From the end of a pass to the start of the next. */
+  readonly intervalMs: number
+}
+
+/** Runs until the signal aborts. Never rejects. */
+export async function scrub(init: ScrubInit, signal: AbortSignal): Promise<void> {
+  const { blocks, logger, intervalMs } = init
+  while (!signal.aborted) {
+    try {
+      let progress = load(blocks)
+      // The second case follows a clock that was set back.
+      if (progress === undefined || progress.endedAtMs > Date.now()) {
+        progress = { endedAtMs: Date.now(), after: progress?.after ?? '' }
+        await save(blocks, progress)
+      }
+      const waitMs = progress.after === '' ? progress.endedAtMs + intervalMs - Date.now() : 0
+      await pause(waitMs, signal)
+      if (waitMs <= LONGEST_TIMER_MS) await pass(init, progress, signal)
+    } catch (error) {
+      if (signal.aborted) return
+      logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
+      await pause(Math.min(intervalMs, 60_000), signal).catch(() => undefined)
+    }
+  }
+}
+
+async function pass({ blocks, logger }: ScrubInit, from: Progress, signal: AbortSignal): Promise<void> {
+  let { after } = from
+  let damaged = 0
+  let allowedAtMs = performance.now()
+  let savedAtMs = allowedAtMs
+  try {
+    for await (const page of blocks.index.places(signal, after)) {
+      for (const [key, place] of page) {
+        const cid = cidOfKey(key)
+        if (cid !== undefined && blocks.verify(cid) === 'damaged') damaged++
+        after = key
+        const nowMs = performance.now()
+        const readMs = (Math.max(place.bytes, LEAST_BYTES) * 1000) / BYTES_PER_SECOND
+        allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + readMs
+        if (allowedAtMs - nowMs >= LEAST_PAUSE_MS) await pause(allowedAtMs - nowMs, signal)
+        if (nowMs - savedAtMs < SAVE_INTERVAL_MS) continue
+        savedAtMs = nowMs
+        await save(blocks, { ...from, after })
+      }
+    }
+  } catch (error) {
+    await save(blocks, { ...from, after })
+    throw error
+  }
+  await save(blocks, { endedAtMs: Date.now(), after: '' })
+  logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
+}
+
+const pause = (ms: number, signal: AbortSignal): Promise<void> =>
+  delay(Math.min(Math.max(0, ms), LONGEST_TIMER_MS), undefined, { signal })
+
+function load(blocks: ScrubInit['blocks']): Progress | undefined {
+  const value = Buffer.from(blocks.index.get(KEY) ?? [])
+  if (value.length < TIME_BYTES || !Number.isFinite(value.readDoubleBE())) return undefined
+  return { endedAtMs: value.readDoubleBE(), after: value.toString('latin1', TIME_BYTES) }
+}
+
+function save(blocks: ScrubInit['blocks'], { endedAtMs, after }: Progress): Promise<void> {
+  const value = Buffer.alloc(TIME_BYTES + after.length)
+  value.writeDoubleBE(endedAtMs)
+  value.write(after, TIME_BYTES, 'latin1')
+  return blocks.commit([{ type: 'put', key: KEY, value }])
+}

@@ -1,0 +1,164 @@
+/**
+ * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs, the scrub
+ * (`scrubber.ts`), and after each loss of blocks the search for the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
+ * tracker reports them and fetches their blocks again. Started by `node.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage, retry } from '@quorate/base'
+import { isDamage } from '@quorate/base/disk'
+import type { BlockStore } from './block-store.ts'
+import { isComplete } from './pin-audit.ts'
+import type { PinStore } from './pin-store.ts'
+import { scrub } from './scrubber.ts'
+import { type CheckListener, checkStore } from './store-check.ts'
+
+/** The sizes of this many packs, 64 GiB, are looked up in each interval. */
+const WATCHED_PACKS = 1000
+const WATCH_INTERVAL_MS = 2000
+const RETRY_MS = 1000
+/** During a long search, the tracker is told this often, because it then compares all pins. */
+const REPORT_INTERVAL_MS = 5000
+const MARKS_AT_A_TIME = 1024
+
+export interface UpkeepComponents extends Required<CheckListener> {
+  readonly blocks: BlockStore
+  readonly pins: PinStore
+  readonly logger: Logger
+  /** Some pins count as absent from now on. */
+  readonly onPinsLost: () => void
+  /** The index cannot be corrected while it is open. */
+  readonly onUnusable: (error: unknown) => void
+}
+
+export class Upkeep {
+  /** Why the index may not agree with the packs. Undefined once it does. */
+  doubt: string | undefined = 'the IPFS node is still comparing its index with its packs'
+  readonly #parts: UpkeepComponents
+  readonly #signal: AbortSignal
+  #checking: Promise<void> = Promise.resolve()
+  #auditing: Promise<void> | undefined
+  #loops: readonly Promise<void>[] = []
+
+  /** @param signal - ends all work */
+  constructor(components: UpkeepComponents, signal: AbortSignal) {
+    this.#parts = components
+    this.#signal = signal
+  }
+
+  /** @param scrubIntervalMs - 0: no scrub */
+  start(scrubIntervalMs: number): void {
+    const { blocks, logger } = this.#parts
+    this.#checking = this.#persist('compare the index with the packs', () => this.#check())
+    this.#loops = [this.#watch()]
+    if (scrubIntervalMs === 0) return
+    const scrubbing = this.#checking.then(() => scrub({ blocks, logger, intervalMs: scrubIntervalMs }, this.#signal))
+    this.#loops = [...this.#loops, scrubbing]
+  }
+
+  /** Resolves when the check has ended, and the pins that lack blocks are known, or when the work was ended. */
+  async settled(): Promise<void> {
+    await this.#checking
+    await this.#auditing
+  }
+
+  /** Resolves after the signal has aborted. */
+  async ended(): Promise<void> {
+    await Promise.all([this.settled(), ...this.#loops])
+  }
+
+  /** Begins the search for incomplete pins if the store has lost blocks. */
+  audit(): void {
+    if (this.doubt !== undefined || this.#auditing !== undefined || !this.#parts.blocks.hasLoss) return
+    if (this.#signal.aborted) return
+    this.#auditing = this.#persist('find the pins that lack blocks', () => this.#audit()).finally(() => {
+      this.#auditing = undefined
+      this.audit()
+    })
+  }
+
+  async #check(): Promise<void> {
+    const { blocks, logger } = this.#parts
+    try {
+      const { found, lost } = await checkStore(blocks, this.#parts, this.#signal)
+      if (found > 0) logger.info({ found }, 'added blocks to the index that were only in the packs')
+      if (lost > 0) logger.error({ lost }, `blocks are lost: files in ${blocks.packs.folder} are missing or too short`)
+    } catch (error) {
+      this.doubt = `the IPFS node cannot compare its index with its packs: ${errorMessage(error)}`
+      throw error
+    }
+    this.doubt = undefined
+    this.audit()
+  }
+
+  async #audit(): Promise<void> {
+    const { blocks, pins, logger, onPinsLost } = this.#parts
+    // The loss is reported in the middle of a read.
+    await delay(0)
+    const explained = blocks.beginExplainingLoss()
+    let marks: Promise<void>[] = []
+    let count = 0
+    let reportedAtMs = performance.now()
+    const report = (): void => {
+      if (count === 0) return
+      logger.error({ count }, 'pins have lost blocks on this disk. They are fetched again if another node has them')
+      onPinsLost()
+      count = 0
+      reportedAtMs = performance.now()
+    }
+    try {
+      for await (const pin of pins.list()) {
+        this.#signal.throwIfAborted()
+        if (performance.now() - reportedAtMs >= REPORT_INTERVAL_MS) report()
+        if (pins.isIncomplete(pin.cid) || (await isComplete(blocks, pin, this.#signal))) continue
+        count++
+        const mark = pins.markIncomplete(pin.cid)
+        // The error is thrown below.
+        mark.catch(() => undefined)
+        if (marks.push(mark) === MARKS_AT_A_TIME) {
+          await Promise.all(marks)
+          marks = []
+        }
+      }
+    } finally {
+      report()
+    }
+    await Promise.all(marks)
+    await explained()
+  }
+
+  async #watch(): Promise<void> {
+    const { blocks } = this.#parts
+    let packs: Iterator<number> = blocks.packs.sizes.keys()
+    await this.#persist('look at the packs', async () => {
+      for (;;) {
+        await delay(WATCH_INTERVAL_MS, undefined, { signal: this.#signal })
+        for (let count = 0; count < WATCHED_PACKS; count++) {
+          const next = packs.next()
+          if (next.done === true) {
+            packs = blocks.packs.sizes.keys()
+            break
+          }
+          blocks.lookAt(next.value)
+        }
+      }
+    })
+  }
+
+  /** Repeats `work` until it succeeds or the signal aborts. Never rejects. */
+  async #persist(what: string, work: () => Promise<void>): Promise<void> {
+    const signal = this.#signal
+    let logged = ''
+    const attempt = (): Promise<void> =>
+      work().catch((error: unknown) => {
+        if (signal.aborted) throw error
+        const reason = errorMessage(error)
+        if (isDamage(error)) this.#parts.onUnusable(error)
+        else if (reason !== logged) this.#parts.logger.error({ error: reason }, `cannot ${what}, will try again`)
+        logged = reason
+        throw error
+      })
+    await retry(attempt, { firstPauseMs: RETRY_MS, longestPauseMs: 60_000, signal }).catch(() => undefined)
+  }
+}

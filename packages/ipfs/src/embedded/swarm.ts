@@ -1,0 +1,230 @@
+/**
+ * Keeps the embedded node connected to the nodes of the other members, and in a public network also to the bootstrap nodes. libp2p does not
+ * do this, because it gives up after five attempts. For each peer, a loop dials, waits until the connection closes, and dials again. The
+ * pause between failed attempts grows.
+ */
+
+import type { Libp2p, PeerId } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { SwarmRoles } from '../connector.ts'
+
+const FIRST_PAUSE_MS = 250
+const LONGEST_PAUSE_MS = 30_000
+/** A server that has restarted cannot connect to a member behind a router, so the member must not wait long. */
+const LONGEST_SERVER_PAUSE_MS = 2000
+const DIAL_TIMEOUT_MS = 10_000
+/** libp2p closes connections with this tag last. */
+const TAG = 'quorate-cluster'
+const TAG_VALUE = 100
+
+const ONLY_MEMBERS: SwarmRoles = { servers: [], far: [], readers: [], isComplete: false }
+
+interface Member {
+  readonly id: PeerId
+  addresses: readonly Multiaddr[]
+  readonly stop: AbortController
+  /** Resolves after the first attempt, even if it failed. */
+  readonly firstAttempt: Promise<void>
+}
+
+export class Swarm {
+  readonly #libp2p: Libp2p
+  readonly #logger: Logger
+  /** All nodes that are kept connected. */
+  readonly #members = new Map<string, Member>()
+  #clusterNodes: ReadonlySet<string> = new Set()
+  #far: ReadonlySet<string> = new Set()
+  #readers: ReadonlySet<string> = new Set()
+  #roles = ONLY_MEMBERS
+  /** Ends the pause of a member's loop. */
+  readonly #wake = new Map<string, () => void>()
+
+  constructor(libp2p: Libp2p, logger: Logger) {
+    this.#libp2p = libp2p
+    this.#logger = logger
+    libp2p.addEventListener('peer:disconnect', (event) => this.#wake.get(event.detail.toString())?.())
+  }
+
+  /** True for the nodes that are asked for blocks: those of the members, and those of the datacenters in which this one may read. */
+  isClusterNode(peer: string): boolean {
+    return this.#clusterNodes.has(peer)
+  }
+
+  /** True for the nodes of this cluster's members. */
+  isMember(peer: string): boolean {
+    return this.#clusterNodes.has(peer) && !this.#far.has(peer)
+  }
+
+  /** True for the nodes of the members, and of the datacenters that may read here. */
+  mayRead(peer: string): boolean {
+    return this.isMember(peer) || this.#readers.has(peer)
+  }
+
+  isConnected(peer: string): boolean {
+    const id = this.#members.get(peer)?.id
+    return id !== undefined && this.#libp2p.getConnections(id).length > 0
+  }
+
+  connectedClusterNodes(): string[] {
+    return [...this.#clusterNodes].filter((peer) => this.isConnected(peer))
+  }
+
+  connectedServers(): string[] {
+    return this.#roles.servers.filter((peer) => this.isConnected(peer))
+  }
+
+  /** The nodes of members that are not connected. */
+  unreachedMembers(): string[] {
+    return [...this.#clusterNodes].filter((peer) => !this.#far.has(peer) && !this.isConnected(peer))
+  }
+
+  /** Whether the node of every member is known, and all nodes of other datacenters are connected. */
+  isComplete(): boolean {
+    return this.#roles.isComplete && this.#roles.far.every((peer) => this.isConnected(peer))
+  }
+
+  /**
+   * Replaces the set of peers to stay connected to. Resolves after one attempt to dial each new peer, and continues in the background. The new
+   * roles apply as soon as this returns its promise.
+   *
+   * @param cluster - addresses of the IPFS nodes of the cluster's members
+   * @param others - addresses of further nodes, such as bootstrap nodes
+   */
+  async set(
+    cluster: readonly string[],
+    others: readonly string[],
+    signal: AbortSignal,
+    roles = ONLY_MEMBERS
+  ): Promise<void> {
+    this.#roles = roles
+    this.#far = new Set(roles.far)
+    this.#readers = new Set(roles.readers)
+    const wanted = new Map<string, Multiaddr[]>()
+    addByPeer(wanted, cluster, this.#libp2p.peerId.toString(), this.#logger)
+    this.#clusterNodes = new Set(wanted.keys())
+    addByPeer(wanted, others, this.#libp2p.peerId.toString(), this.#logger)
+    for (const [name, member] of this.#members) {
+      if (wanted.has(name)) continue
+      this.#members.delete(name)
+      member.stop.abort()
+      this.#libp2p.peerStore.merge(member.id, { tags: { [TAG]: undefined } }).catch(() => undefined)
+    }
+    const attempts: Promise<void>[] = []
+    for (const [name, peerAddresses] of wanted) {
+      const known = this.#members.get(name)
+      if (known !== undefined) {
+        known.addresses = peerAddresses
+        this.#wake.get(name)?.()
+        attempts.push(known.firstAttempt)
+      } else attempts.push(this.#add(name, peerAddresses))
+    }
+    let stopWaiting = (): void => undefined
+    const aborted = new Promise<void>((_resolve, reject) => {
+      stopWaiting = () => reject(signal.reason)
+    })
+    aborted.catch(() => undefined)
+    signal.addEventListener('abort', stopWaiting)
+    try {
+      signal.throwIfAborted()
+      await Promise.race([Promise.all(attempts), aborted])
+    } finally {
+      signal.removeEventListener('abort', stopWaiting)
+    }
+  }
+
+  stop(): void {
+    for (const member of this.#members.values()) member.stop.abort()
+    this.#members.clear()
+  }
+
+  #add(name: string, addresses: readonly Multiaddr[]): Promise<void> {
+    let attempted = (): void => undefined
+    const member: Member = {
+      id: peerIdFromString(name),
+      addresses,
+      stop: new AbortController(),
+      firstAttempt: new Promise((resolve) => {
+        attempted = resolve
+      })
+    }
+    this.#members.set(name, member)
+    void this.#keepConnected(name, member, attempted)
+    return member.firstAttempt
+  }
+
+  async #keepConnected(name: string, member: Member, attempted: () => void): Promise<void> {
+    const stopped = member.stop.signal
+    let pauseMs = FIRST_PAUSE_MS
+    let reported = false
+    await this.#libp2p.peerStore.merge(member.id, { tags: { [TAG]: { value: TAG_VALUE } } }).catch(() => undefined)
+    while (!stopped.aborted) {
+      if (this.#libp2p.getConnections(member.id).length === 0) {
+        try {
+          await this.#libp2p.dial([...member.addresses], {
+            signal: AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
+          })
+          this.#logger.debug({ peer: name }, 'connected to an IPFS node')
+          reported = false
+        } catch (error) {
+          if (stopped.aborted) break
+          if (!reported) {
+            const addressList = member.addresses.map(String)
+            const what = this.isClusterNode(name) ? 'an IPFS node of the cluster' : 'an IPFS bootstrap node'
+            this.#logger.info(
+              { peer: name, addresses: addressList, error: errorMessage(error) },
+              `cannot reach ${what} yet`
+            )
+          }
+          reported = true
+        }
+      }
+      attempted()
+      const connected = this.#libp2p.getConnections(member.id).length > 0
+      // While connected, the loop waits for `peer:disconnect`. The long pause covers a missed event.
+      await this.#pause(name, connected ? LONGEST_PAUSE_MS : pauseMs * (0.75 + Math.random() / 2), stopped)
+      const longestMs = this.#roles.servers.includes(name) ? LONGEST_SERVER_PAUSE_MS : LONGEST_PAUSE_MS
+      pauseMs = connected ? FIRST_PAUSE_MS : Math.min(pauseMs * 2, longestMs)
+    }
+    attempted()
+  }
+
+  async #pause(name: string, pauseMs: number, stopped: AbortSignal): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const done = () => {
+        clearTimeout(timer)
+        stopped.removeEventListener('abort', done)
+        if (this.#wake.get(name) === done) this.#wake.delete(name)
+        resolve()
+      }
+      const timer = setTimeout(done, pauseMs)
+      stopped.addEventListener('abort', done)
+      this.#wake.set(name, done)
+      if (stopped.aborted) done()
+    })
+  }
+}
+
+/** The last peer ID in an address. Undefined if there is none. */
+export function peerOf(address: Multiaddr): string | undefined {
+  return address.getComponents().findLast((component) => component.name === 'p2p')?.value
+}
+
+function addByPeer(peers: Map<string, Multiaddr[]>, addresses: readonly string[], self: string, logger: Logger): void {
+  for (const text of addresses) {
+    try {
+      const address = multiaddr(text)
+      const peer = peerOf(address)
+      if (peer === undefined) throw new Error('it does not end in /p2p/<peer ID>')
+      if (peer === self) continue
+      const name = peerIdFromString(peer).toString()
+      const known = peers.get(name)
+      if (known === undefined) peers.set(name, [address])
+      else known.push(address)
+    } catch (error) {
+      logger.warn({ address: text, error: (error as Error).message }, 'ignored an address of an IPFS node')
+    }
+  }
+}

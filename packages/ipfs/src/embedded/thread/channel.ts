@@ -1,0 +1,455 @@
+/**
+ * The protocol between the connector on the main thread (`embedded-connector.ts`) and the embedded node in its worker thread (`worker.ts`). It
+ * provides calls over a `MessagePort`, with streams in both directions. Flow control limits the memory that a stream uses in the receiving
+ * thread. An abort is passed to the other thread. When the worker ends, all pending calls fail with `IpfsUnavailableError`.
+ *
+ * The caller chooses the ID of a call and sends `call`. Then follow any number of `progress`, `chunk` (in both directions) and `credit`, and
+ * finally one `result` or `error`. `abort` asks the other thread to stop. Its response is ignored.
+ */
+
+import type { IpfsBlock } from '../../connector.ts'
+import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
+
+/** The maximum number of bytes of a stream that were sent but not consumed yet, and of all streams in one direction. */
+const WINDOW_BYTES = 4 * 1024 * 1024
+const ALL_WINDOWS_BYTES = 64 * 1024 * 1024
+/** The receiver reports consumed bytes in steps of this size, so no window may be smaller. */
+const CREDIT_BYTES = 1024 * 1024
+/** A chunk is sent when it reaches this size, or at the end of the event-loop turn. */
+const CHUNK_BYTES = 1024 * 1024
+const CHUNK_ITEMS = 512
+/** The estimated size of an item without its bytes. */
+const ITEM_BYTES = 128
+
+/** The window of each of several streams. */
+const windowBytes = (streams: number): number =>
+  Math.max(CREDIT_BYTES, Math.min(WINDOW_BYTES, ALL_WINDOWS_BYTES / streams))
+
+export interface WireError {
+  readonly name: string
+  readonly message: string
+  readonly code?: IpfsRequestErrorCode
+}
+
+export type Message =
+  | { readonly type: 'call'; readonly id: number; readonly method: string; readonly args: readonly unknown[] }
+  | { readonly type: 'abort'; readonly id: number }
+  | { readonly type: 'chunk'; readonly id: number; readonly items: readonly unknown[] }
+  | { readonly type: 'end'; readonly id: number; readonly error?: WireError }
+  | { readonly type: 'credit'; readonly id: number; readonly bytes: number }
+  | { readonly type: 'progress'; readonly id: number; readonly value: unknown }
+  | { readonly type: 'result'; readonly id: number; readonly value: unknown }
+  | { readonly type: 'error'; readonly id: number; readonly error: WireError }
+
+/** The part of `MessagePort` and `Worker` that both ends use. */
+export interface Port {
+  postMessage(message: unknown, transfer?: readonly ArrayBuffer[]): void
+}
+
+export function toWireError(error: unknown): WireError {
+  if (error instanceof IpfsRequestError) return { name: error.name, message: error.message, code: error.code }
+  if (error instanceof Error) return { name: error.name, message: error.message }
+  return { name: 'Error', message: String(error) }
+}
+
+export function fromWireError(error: WireError): Error {
+  if (error.name === 'IpfsUnavailableError') return new IpfsUnavailableError(error.message)
+  if (error.name === 'AbortError') return new DOMException(error.message, 'AbortError')
+  return new IpfsRequestError(error.message, error.code ?? 'failed')
+}
+
+function sizeOf(item: unknown): number {
+  if (item instanceof Uint8Array) return ITEM_BYTES + item.byteLength
+  const bytes = (item as { bytes?: unknown } | null)?.bytes
+  return ITEM_BYTES + (bytes instanceof Uint8Array ? bytes.byteLength : 0)
+}
+
+/** Sends a stream. It batches items, and waits while the window is full. `sent - acknowledged <= window + one item`. */
+class StreamSender {
+  readonly #port: Port
+  readonly #id: number
+  readonly #owned: boolean
+  readonly #windowBytes: () => number
+  #batch: unknown[] = []
+  #batchBytes = 0
+  #outstandingBytes = 0
+  #flushScheduled = false
+  #wake: (() => void) | undefined
+
+  constructor(port: Port, id: number, owned: boolean, windowBytes: () => number) {
+    this.#port = port
+    this.#id = id
+    this.#owned = owned
+    this.#windowBytes = windowBytes
+  }
+
+  async send(source: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
+    const stop = () => this.#wake?.()
+    signal.addEventListener('abort', stop)
+    try {
+      signal.throwIfAborted()
+      for await (const item of source) {
+        signal.throwIfAborted()
+        this.#add(item)
+        while (this.#outstandingBytes >= this.#windowBytes()) {
+          await new Promise<void>((resolve) => {
+            this.#wake = resolve
+          })
+          this.#wake = undefined
+          signal.throwIfAborted()
+        }
+      }
+      this.#flush()
+    } finally {
+      signal.removeEventListener('abort', stop)
+      this.#batch = []
+    }
+  }
+
+  credit(bytes: number): void {
+    this.#outstandingBytes -= bytes
+    this.#wake?.()
+  }
+
+  #add(item: unknown): void {
+    const bytes = sizeOf(item)
+    this.#batch.push(item)
+    this.#batchBytes += bytes
+    this.#outstandingBytes += bytes
+    if (this.#batchBytes >= CHUNK_BYTES || this.#batch.length >= CHUNK_ITEMS) this.#flush()
+    else if (!this.#flushScheduled) {
+      this.#flushScheduled = true
+      setImmediate(() => {
+        this.#flushScheduled = false
+        this.#flush()
+      })
+    }
+  }
+
+  #flush(): void {
+    if (this.#batch.length === 0) return
+    const items = this.#batch
+    this.#batch = []
+    this.#batchBytes = 0
+    const transfer: ArrayBuffer[] = []
+    const packed = items.map((item) => pack(item, this.#owned, transfer))
+    this.#port.postMessage({ type: 'chunk', id: this.#id, items: packed } satisfies Message, transfer)
+  }
+}
+
+/**
+ * Prepares an item for the other thread. `postMessage` would copy the whole buffer behind a view twice, so the bytes are copied to a new buffer, which is
+ * transferred. A complete buffer needs no copy, but only if the caller owns it, because it becomes unusable in this thread.
+ */
+function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
+  const bytes = item instanceof Uint8Array ? item : (item as { bytes?: unknown } | null)?.bytes
+  if (!(bytes instanceof Uint8Array)) return item
+  const whole = bytes.byteLength === bytes.buffer.byteLength && bytes.buffer instanceof ArrayBuffer
+  const packed =
+    whole && (owned || (item as Partial<IpfsBlock>).isTransferable === true) ? bytes : new Uint8Array(bytes)
+  transfer.push(packed.buffer as ArrayBuffer)
+  return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
+}
+
+/** Receives a stream. It returns credit to the sender when items are consumed. */
+class StreamReceiver implements AsyncIterableIterator<unknown> {
+  readonly #port: Port
+  readonly #id: number
+  readonly #onReturn: () => void
+  #items: unknown[] = []
+  #next = 0
+  #owedBytes = 0
+  #ended = false
+  #error: unknown
+  #wake: (() => void) | undefined
+
+  constructor(port: Port, id: number, onReturn: () => void) {
+    this.#port = port
+    this.#id = id
+    this.#onReturn = onReturn
+  }
+
+  push(items: readonly unknown[]): void {
+    if (this.#ended) return
+    if (this.#next === this.#items.length) {
+      this.#items = [...items]
+      this.#next = 0
+    } else this.#items.push(...items)
+    this.#wake?.()
+  }
+
+  end(error?: unknown): void {
+    if (this.#ended) return
+    this.#ended = true
+    this.#error = error
+    // Items received before a normal end are still returned. After an error they are dropped.
+    if (error !== undefined) this.#items = []
+    this.#wake?.()
+  }
+
+  async next(): Promise<IteratorResult<unknown>> {
+    for (;;) {
+      if (this.#next < this.#items.length) {
+        const item = this.#items[this.#next]
+        this.#items[this.#next] = undefined
+        this.#next++
+        this.#owedBytes += sizeOf(item)
+        if (this.#owedBytes >= CREDIT_BYTES) {
+          this.#port.postMessage({ type: 'credit', id: this.#id, bytes: this.#owedBytes } satisfies Message)
+          this.#owedBytes = 0
+        }
+        return { done: false, value: item }
+      }
+      if (this.#ended) {
+        const error = this.#error
+        this.#error = undefined
+        if (error !== undefined) throw error
+        return { done: true, value: undefined }
+      }
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
+      this.#wake = undefined
+    }
+  }
+
+  return(): Promise<IteratorResult<unknown>> {
+    this.#onReturn()
+    this.end()
+    this.#items = []
+    this.#next = 0
+    return Promise.resolve({ done: true, value: undefined })
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+}
+
+export interface CallOptions {
+  readonly signal?: AbortSignal | undefined
+  readonly onProgress?: ((value: unknown) => void) | undefined
+  /** A stream that is sent with the call. */
+  readonly upload?: AsyncIterable<unknown> | undefined
+}
+
+interface PendingCall {
+  readonly settle: (outcome: { value: unknown } | { error: unknown }) => void
+  readonly onProgress: ((value: unknown) => void) | undefined
+  readonly sender: StreamSender | undefined
+  readonly receiver: StreamReceiver | undefined
+}
+
+/** Sends calls. Used on the main thread. */
+export class Caller {
+  readonly #port: Port
+  readonly #pending = new Map<number, PendingCall>()
+  #uploads = 0
+  #nextId = 1
+
+  constructor(port: Port) {
+    this.#port = port
+  }
+
+  /** Makes a call with a single result. The ID of the call identifies resources that the call leaves in the worker, such as an upload. */
+  call(method: string, args: readonly unknown[], options: CallOptions = {}): { id: number; result: Promise<unknown> } {
+    const id = this.#nextId++
+    return { id, result: this.#call(id, method, args, options) }
+  }
+
+  async #call(id: number, method: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
+    const { signal, upload } = options
+    signal?.throwIfAborted()
+    const uploadEnd = upload === undefined ? undefined : new AbortController()
+    const sender = upload && new StreamSender(this.#port, id, false, () => windowBytes(this.#uploads))
+    if (sender !== undefined) this.#uploads++
+    let onAbort: (() => void) | undefined
+    let sending: Promise<void> | undefined
+    try {
+      return await new Promise<unknown>((resolve, reject) => {
+        this.#pending.set(id, {
+          settle: (outcome) => ('error' in outcome ? reject(outcome.error) : resolve(outcome.value)),
+          onProgress: options.onProgress,
+          sender,
+          receiver: undefined
+        })
+        onAbort = () => {
+          this.#port.postMessage({ type: 'abort', id } satisfies Message)
+          reject(abortReason(signal as AbortSignal))
+        }
+        signal?.addEventListener('abort', onAbort)
+        this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
+        if (sender !== undefined && upload !== undefined && uploadEnd !== undefined) {
+          sending = sender.send(upload, uploadEnd.signal).then(
+            () => this.#port.postMessage({ type: 'end', id } satisfies Message),
+            (error) => {
+              // The source failed. The worker stops the call, and the caller gets the error of the source.
+              this.#port.postMessage({ type: 'abort', id } satisfies Message)
+              reject(error)
+            }
+          )
+        }
+      })
+    } finally {
+      this.#pending.delete(id)
+      if (sender !== undefined) this.#uploads--
+      if (onAbort !== undefined) signal?.removeEventListener('abort', onAbort)
+      uploadEnd?.abort()
+      void sending
+    }
+  }
+
+  /** Makes a call that returns a stream. Stopping the iteration also stops the call in the worker. */
+  async *stream(method: string, args: readonly unknown[], options: CallOptions = {}): AsyncGenerator<unknown> {
+    const { signal } = options
+    signal?.throwIfAborted()
+    const id = this.#nextId++
+    let finished = false
+    const abort = () => {
+      if (!finished) this.#port.postMessage({ type: 'abort', id } satisfies Message)
+      finished = true
+    }
+    const receiver = new StreamReceiver(this.#port, id, abort)
+    const onAbort = () => {
+      abort()
+      receiver.end(abortReason(signal as AbortSignal))
+    }
+    this.#pending.set(id, {
+      settle: (outcome) => {
+        finished = true
+        receiver.end('error' in outcome ? outcome.error : undefined)
+      },
+      onProgress: undefined,
+      sender: undefined,
+      receiver
+    })
+    signal?.addEventListener('abort', onAbort)
+    try {
+      this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
+      yield* receiver
+    } finally {
+      abort()
+      this.#pending.delete(id)
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** Makes a call without waiting for a result. */
+  tell(method: string, args: readonly unknown[]): void {
+    this.#port.postMessage({ type: 'call', id: 0, method, args } satisfies Message)
+  }
+
+  receive(message: Message): void {
+    const call = this.#pending.get(message.id)
+    if (call === undefined) return
+    switch (message.type) {
+      case 'result':
+        call.settle({ value: message.value })
+        return
+      case 'error':
+        call.settle({ error: fromWireError(message.error) })
+        return
+      case 'progress':
+        call.onProgress?.(message.value)
+        return
+      case 'chunk':
+        call.receiver?.push(message.items)
+        return
+      case 'credit':
+        call.sender?.credit(message.bytes)
+        return
+      default:
+        return
+    }
+  }
+
+  /** Fails all pending calls. */
+  failAll(error: Error): void {
+    for (const call of [...this.#pending.values()]) call.settle({ error })
+    this.#pending.clear()
+  }
+}
+
+export interface ServedCall {
+  readonly id: number
+  readonly signal: AbortSignal
+  readonly progress: (value: unknown) => void
+  /** The stream that the caller sends, if any. */
+  readonly upload: AsyncIterable<unknown>
+}
+
+/** A function of the worker. It returns a promise or a stream. */
+export type Handler = (args: readonly unknown[], call: ServedCall) => Promise<unknown> | AsyncIterable<unknown>
+
+/** Receives calls and runs their handlers. Used in the worker. */
+export class Answerer {
+  readonly #port: Port
+  readonly #handlers: Readonly<Record<string, Handler>>
+  readonly #onFailure: (error: unknown) => void
+  readonly #running = new Map<number, { controller: AbortController; upload: StreamReceiver; sender: StreamSender }>()
+
+  /** @param onFailure - called with the error of each call that fails */
+  constructor(port: Port, handlers: Readonly<Record<string, Handler>>, onFailure: (error: unknown) => void = () => {}) {
+    this.#port = port
+    this.#handlers = handlers
+    this.#onFailure = onFailure
+  }
+
+  receive(message: Message): void {
+    if (message.type === 'call') {
+      void this.#serve(message.id, message.method, message.args)
+      return
+    }
+    const call = this.#running.get(message.id)
+    if (call === undefined) return
+    switch (message.type) {
+      case 'abort':
+        call.controller.abort()
+        call.upload.end(call.controller.signal.reason)
+        return
+      case 'chunk':
+        call.upload.push(message.items)
+        return
+      case 'end':
+        call.upload.end()
+        return
+      case 'credit':
+        call.sender.credit(message.bytes)
+        return
+      default:
+        return
+    }
+  }
+
+  /** Aborts all running calls. */
+  abortAll(): void {
+    for (const { controller, upload } of this.#running.values()) {
+      controller.abort()
+      upload.end(controller.signal.reason)
+    }
+  }
+
+  async #serve(id: number, method: string, args: readonly unknown[]): Promise<void> {
+    const controller = new AbortController()
+    const upload = new StreamReceiver(this.#port, id, () => undefined)
+    const sender = new StreamSender(this.#port, id, true, () => windowBytes(this.#running.size))
+    if (id !== 0) this.#running.set(id, { controller, upload, sender })
+    try {
+      const handler = this.#handlers[method]
+      if (handler === undefined) throw new Error(`no method ${method}`)
+      const progress = (value: unknown) => this.#port.postMessage({ type: 'progress', id, value } satisfies Message)
+      const answer = handler(args, { id, signal: controller.signal, progress, upload })
+      let value: unknown
+      if (Symbol.asyncIterator in answer) await sender.send(answer, controller.signal)
+      else value = await answer
+      const transfer: ArrayBuffer[] = []
+      this.#port.postMessage({ type: 'result', id, value: pack(value, true, transfer) } satisfies Message, transfer)
+    } catch (error) {
+      this.#onFailure(error)
+      this.#port.postMessage({ type: 'error', id, error: toWireError(error) } satisfies Message)
+    } finally {
+      this.#running.delete(id)
+      upload.end(new Error('the call has ended'))
+    }
+  }
+}

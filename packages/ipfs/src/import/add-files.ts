@@ -1,0 +1,86 @@
+/**
+ * Adds an upload to an IPFS node. Blocks are stored while the upload is still being read. They are protected from garbage collection until the
+ * caller has pinned the root. Called by `cluster-peer.ts` (`add`), which commits the pin.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import type { AddedOutput, AddOptions, CidString } from '@quorate/client/api'
+import type { AddEntry, BlockCopies, IpfsConnector } from '../connector.ts'
+import { BlockQueue } from './block-queue.ts'
+import { AddError } from './errors.ts'
+import { importFiles, isTopEntry } from './import-files.ts'
+
+/** Each is a pin of its own, and is kept in memory until the upload is complete. */
+const MAX_TOP_ENTRIES = 100_000
+
+export interface AddFilesInit extends AbortOptions {
+  readonly entries: AsyncIterable<AddEntry>
+  readonly options: AddOptions
+  readonly connector: Pick<IpfsConnector, 'putBlocks'>
+  readonly copyTo?: BlockCopies | undefined
+}
+
+export interface AddedFiles {
+  readonly root: CidString
+  /** The other files and directories at the top of an upload that is not wrapped. The root does not contain them. */
+  readonly others: readonly CidString[]
+  /** Ends the protection from garbage collection. Call it once all of them are pinned, or if they will not be pinned. */
+  readonly release: () => void
+}
+
+/**
+ * Yields the output for the client, the root last, and returns when all blocks are stored. If the caller stops early, the blocks are released.
+ * @throws {AddError} if the upload or an option is invalid
+ * @throws {IpfsRequestError} if the node rejects a block
+ */
+export async function* addFiles({
+  entries,
+  options,
+  connector,
+  copyTo,
+  signal
+}: AddFilesInit): AsyncGenerator<AddedOutput, AddedFiles> {
+  const queue = new BlockQueue()
+  const abandoned = new AbortController()
+  const putSignal = signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal])
+  const putting = connector.putBlocks(queue, { signal: putSignal, ...(copyTo === undefined ? {} : { copyTo }) })
+  // If storing fails, `push` must not wait any longer.
+  putting.catch((error) => queue.fail(error))
+  const top = new Set<CidString>()
+  let finished = false
+  const importing = importFiles(entries, options, signal === undefined ? {} : { signal })
+  try {
+    for (;;) {
+      const step = await importing.next()
+      if (step.done === true) {
+        queue.end()
+        const { release } = await putting
+        finished = true
+        top.delete(step.value)
+        return { root: step.value, others: [...top], release }
+      }
+      if ('block' in step.value) await queue.push(step.value.block)
+      else {
+        const { output } = step.value
+        if (isTopEntry(output, options)) top.add(output.cid!)
+        if (top.size > MAX_TOP_ENTRIES) {
+          throw new AddError(
+            'unacceptable-content',
+            `the upload has more than ${MAX_TOP_ENTRIES} entries at the top: add it in parts, or wrap it with a directory`
+          )
+        }
+        yield output
+      }
+    }
+  } finally {
+    if (!finished) {
+      await importing.return('').catch(() => undefined)
+      queue.end()
+      abandoned.abort()
+      await putting.then(
+        ({ release }) => release(),
+        () => undefined
+      )
+    }
+  }
+}

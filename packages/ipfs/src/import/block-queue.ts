@@ -1,0 +1,56 @@
+/** A queue with a limit between the importer, which makes blocks, and the IPFS node, which stores them. One producer and one consumer. */
+
+import type { IpfsBlock } from '../connector.ts'
+
+/** Limit of blocks that wait for the IPFS node. Reading the upload pauses when it is reached. */
+const QUEUE_BYTES = 512 * 1024
+
+export class BlockQueue implements AsyncIterable<IpfsBlock> {
+  readonly #blocks: IpfsBlock[] = []
+  #bytes = 0
+  #ended = false
+  #failure: { readonly error: unknown } | undefined
+  #wake: (() => void) | undefined
+
+  async push(block: IpfsBlock): Promise<void> {
+    while (this.#bytes >= QUEUE_BYTES && this.#failure === undefined) await this.#wait()
+    if (this.#failure !== undefined) throw this.#failure.error
+    this.#blocks.push(block)
+    this.#bytes += block.bytes.byteLength
+    this.#notify()
+  }
+
+  end(): void {
+    this.#ended = true
+    this.#notify()
+  }
+
+  fail(error: unknown): void {
+    this.#failure ??= { error }
+    this.#notify()
+  }
+
+  async *[Symbol.asyncIterator](): AsyncIterator<IpfsBlock> {
+    for (;;) {
+      const block = this.#blocks.shift()
+      if (block !== undefined) {
+        this.#bytes -= block.bytes.byteLength
+        this.#notify()
+        yield block
+      } else if (this.#ended) return
+      else await this.#wait()
+    }
+  }
+
+  /** Only one side waits at a time: the producer if the queue is full, the consumer if it is empty. */
+  async #wait(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve
+    })
+  }
+
+  #notify(): void {
+    this.#wake?.()
+    this.#wake = undefined
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * Converts an upload into UnixFS blocks, with the same CIDs as Kubo for the same options. Called by `add-files.ts`.
+ *
+ * The generator yields blocks, children before parents, and output for the client in the order of IPFS Cluster: first the files as they arrive, with
+ * optional progress, then the directories, the root last. Memory use does not depend on the size of a file.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { threadTurns } from '@quorate/base'
+import type { AddedOutput, AddOptions, CidString } from '@quorate/client/api'
+import type { AddEntry, IpfsBlock } from '../connector.ts'
+import { importCar } from './car.ts'
+import { Directory } from './directory.ts'
+import { AddError } from './errors.ts'
+import { handOff } from './hand-off.ts'
+import { type DagNode, UnixfsWriter } from './unixfs.ts'
+
+/** Progress is reported after this many bytes. */
+const PROGRESS_BYTES = 256 * 1024
+const MAX_SYMLINK_BYTES = 64 * 1024
+/** Far more than file systems have in practice. Each level creates a block, and a line of output with the whole path. */
+const MAX_PATH_LEVELS = 256
+
+export type ImportOptions = Pick<
+  AddOptions,
+  'layout' | 'chunker' | 'hash' | 'format' | 'wrapWithDirectory' | 'progress' | 'cidVersion' | 'rawLeaves'
+>
+
+export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: AddedOutput }
+
+/**
+ * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
+ * @throws {AddError} `invalid-parameter` before anything is read, `invalid-content` if the upload cannot be encoded
+ */
+export async function* importFiles(
+  entries: AsyncIterable<AddEntry>,
+  options: ImportOptions,
+  call: AbortOptions = {}
+): AsyncGenerator<ImportEvent, CidString> {
+  if (options.format === 'car') return yield* importCar(entries, options, call)
+  return yield* new Importer(options, call.signal).run(entries)
+}
+
+/** Whether an output is a tree of its own, and not a part of another one. */
+export const isTopEntry = (
+  { name, cid }: AddedOutput,
+  { format, wrapWithDirectory }: Pick<AddOptions, 'format' | 'wrapWithDirectory'>
+): boolean => cid !== undefined && !wrapWithDirectory && (format === 'car' || !name.includes('/'))
+
+class Importer {
+  readonly #options: ImportOptions
+  readonly #signal: AbortSignal | undefined
+  readonly #writer: UnixfsWriter
+
+  constructor(options: ImportOptions, signal: AbortSignal | undefined) {
+    this.#options = options
+    this.#signal = signal
+    this.#writer = new UnixfsWriter(options)
+  }
+
+  async *run(entries: AsyncIterable<AddEntry>): AsyncGenerator<ImportEvent, CidString> {
+    let tree: { readonly name: string; readonly directory: Directory } | undefined
+    let root: DagNode | undefined
+    for await (const entry of entries) {
+      await this.#giveWay()
+      const path = splitPath(entry.path)
+      const top = this.#options.wrapWithDirectory ? '' : (path.shift() ?? '')
+      // Without `wrapWithDirectory`, each top-level entry is a separate tree. It is completed before the next one starts.
+      if (tree !== undefined && tree.name !== top) {
+        root = yield* this.#finish(tree.name, tree.directory)
+        tree = undefined
+      }
+      if (entry.type === 'directory') {
+        tree ??= { name: top, directory: new Directory() }
+        tree.directory.directoryAt(path)
+        for await (const _piece of entry.content) this.#signal?.throwIfAborted()
+        continue
+      }
+      const node = entry.type === 'file' ? yield* this.#file(entry) : yield* this.#symlink(entry)
+      yield { output: outputOf(entry.path, node) }
+      if (path.length > 0) {
+        tree ??= { name: top, directory: new Directory() }
+        tree.directory.addFile(path, node)
+      } else if (this.#options.wrapWithDirectory) {
+        // A file without a name gets its CID as its name, as in Kubo.
+        tree ??= { name: '', directory: new Directory() }
+        tree.directory.addFile([node.cid.toString()], node)
+      } else if (tree !== undefined)
+        throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
+      else root = node
+    }
+    if (tree !== undefined) root = yield* this.#finish(tree.name, tree.directory)
+    if (root === undefined) {
+      if (!this.#options.wrapWithDirectory) throw new AddError('invalid-content', 'the upload has no files')
+      root = yield* this.#finish('', new Directory())
+    }
+    return root.cid.toString()
+  }
+
+  async *#file(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
+    return yield* handOff<ImportEvent, DagNode>(async (emit) => {
+      let bytes = 0
+      let reportedBytes = 0
+      const report = async () => {
+        reportedBytes = bytes
+        await emit({ output: { name: entry.path, cid: undefined, bytes, size: 0, allocations: [] } })
+      }
+      const onRead = (readBytes: number) => {
+        bytes = readBytes
+        // Not awaited, because this callback is synchronous. The next block is awaited.
+        if (this.#options.progress && bytes - reportedBytes >= PROGRESS_BYTES) report().catch(() => undefined)
+      }
+      const node = await this.#writer.file(this.#abortable(entry.content), (block) => emit({ block }), onRead)
+      if (this.#options.progress && bytes !== reportedBytes) await report()
+      return node
+    })
+  }
+
+  async *#symlink(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
+    const parts: Uint8Array[] = []
+    let bytes = 0
+    for await (const part of this.#abortable(entry.content)) {
+      bytes += part.length
+      if (bytes > MAX_SYMLINK_BYTES)
+        throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
+      parts.push(part)
+    }
+    let target: string
+    try {
+      target = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.concat(parts))
+    } catch (cause) {
+      throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is not UTF-8`, { cause })
+    }
+    return yield* handOff<ImportEvent, DagNode>((emit) => this.#writer.symlink(target, (block) => emit({ block })))
+  }
+
+  async *#finish(name: string, directory: Directory): AsyncGenerator<ImportEvent, DagNode> {
+    const writer = this.#writer
+    const giveWay = () => this.#giveWay()
+    return yield* directory.make<ImportEvent>(name, async function* make(entries, path) {
+      await giveWay()
+      const node = yield* handOff<ImportEvent, DagNode>((emit) => writer.directory(entries, (block) => emit({ block })))
+      yield { output: outputOf(path, node) }
+      return node
+    })
+  }
+
+  /** Small files and directories never wait for I/O, so they wait for their turn. Throws if the upload was aborted. */
+  async #giveWay(): Promise<void> {
+    this.#signal?.throwIfAborted()
+    await threadTurns.next()
+    this.#signal?.throwIfAborted()
+  }
+
+  async *#abortable(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      this.#signal?.throwIfAborted()
+      yield piece
+    }
+  }
+}
+
+function outputOf(name: string, node: DagNode): AddedOutput {
+  return { name, cid: node.cid.toString(), bytes: 0, size: node.dagBytes, allocations: [] }
+}
+
+/** @throws {AddError} if the path contains `..` or is too deep */
+function splitPath(path: string): string[] {
+  const parts = path.split('/').filter((part) => part !== '' && part !== '.')
+  if (parts.includes('..')) throw new AddError('invalid-content', `"${path}" leads out of the upload`)
+  if (parts.length > MAX_PATH_LEVELS) {
+    throw new AddError(
+      'unacceptable-content',
+      `"${path.slice(0, 80)}…" is ${parts.length} levels deep, at most ${MAX_PATH_LEVELS} are allowed`
+    )
+  }
+  return parts
+}

@@ -1,0 +1,144 @@
+/**
+ * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/) with `ipfs-unixfs-importer`, so that the CIDs are the
+ * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds three things to the library:
+ *
+ * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `leaves.ts` and `lean` drop them.
+ * - Correct directories. They are passed to the library one by one, children first. If it gets a whole tree, it ignores subdirectories when it decides
+ *   whether to shard a directory (Kubo shards one with 8,000 subdirectories, the library does not). It also loses files if their directory
+ *   comes after them in the upload.
+ * - More hash functions. The library supports only SHA2-256, and `rehash.ts` converts its blocks.
+ */
+
+import { type ImporterOptions, type ImportResult, importer, type WritableStorage } from 'ipfs-unixfs-importer'
+import { balanced, type FileLayout, trickle } from 'ipfs-unixfs-importer/layout'
+import type { CID } from 'multiformats/cid'
+import type { IpfsBlock } from '../connector.ts'
+import { hashFunctionNamed, SHA2_256 } from '../dag/cids.ts'
+import { parseChunker } from './chunker.ts'
+import { AddError } from './errors.ts'
+import { type LeavesInit, leaves } from './leaves.ts'
+import { Rehash } from './rehash.ts'
+
+/** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
+const MAX_CHILDREN = 174
+/** Compared with the total length of all names and CIDs. One less than in Kubo, because the library shards only above the threshold. */
+const SHARDING_THRESHOLD_BYTES = 256 * 1024 - 1
+
+export interface UnixfsOptions {
+  readonly layout: 'balanced' | 'trickle'
+  readonly chunker: string
+  readonly hash: string
+  readonly cidVersion: 0 | 1
+  readonly rawLeaves: boolean
+}
+
+export interface DagNode {
+  readonly cid: CID
+  /** Total size of this block and all blocks below it, counted once for each link. */
+  readonly dagBytes: number
+}
+
+export interface NamedNode extends DagNode {
+  readonly name: string
+}
+
+/** Receives the blocks, children before parents. The next block is created after it resolves. */
+export type PutBlock = (block: IpfsBlock) => Promise<void>
+
+export class UnixfsWriter {
+  readonly #options: ImporterOptions
+  readonly #leaves: Omit<LeavesInit, 'put'>
+  readonly #rehash: Rehash | undefined
+
+  /** @throws {AddError} `invalid-parameter` for an unknown chunker or hash */
+  constructor(options: UnixfsOptions) {
+    const hashName = options.hash === '' ? 'sha2-256' : options.hash.toLowerCase()
+    const hash = hashFunctionNamed(hashName)
+    if (hash === undefined) throw new AddError('invalid-parameter', `hash function name not known: "${options.hash}"`)
+    const isDefaultHash = hash.code === SHA2_256
+    this.#rehash = isDefaultHash ? undefined : new Rehash(hash)
+    const isBalanced = options.layout === 'balanced'
+    const layout = isBalanced ? balanced : trickle
+    // CIDv0 supports only SHA2-256. Like Kubo, this uses CIDv1 for other hashes.
+    const cidVersion = isDefaultHash ? options.cidVersion : 1
+    const leafType = isBalanced ? 'file' : 'raw'
+    this.#leaves = { cidVersion, type: options.rawLeaves ? undefined : leafType }
+    this.#options = {
+      cidVersion,
+      chunker: parseChunker(options.chunker),
+      layout: lean(layout({ maxChildrenPerNode: MAX_CHILDREN })),
+      reduceSingleLeafToSelf: isBalanced,
+      shardSplitStrategy: 'links-bytes',
+      shardSplitThresholdBytes: SHARDING_THRESHOLD_BYTES,
+      // Hashing is synchronous, so more concurrency would only take more memory.
+      blockWriteConcurrency: 1,
+      fileImportConcurrency: 1
+    }
+  }
+
+  /** @param onRead - called with the number of bytes read so far */
+  async file(content: AsyncIterable<Uint8Array>, put: PutBlock, onRead: (bytes: number) => void): Promise<DagNode> {
+    return this.#last(
+      importer([{ content }], this.#store(put), {
+        ...this.#options,
+        bufferImporter: leaves({
+          ...this.#leaves,
+          put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
+        }),
+        onProgress(event) {
+          if (event.type === 'unixfs:importer:progress:file:read') onRead(Number(event.detail.bytesRead))
+        }
+      })
+    )
+  }
+
+  async symlink(target: string, put: PutBlock): Promise<DagNode> {
+    return this.#last(importer([{ path: 'link', link: target }], this.#store(put), this.#options))
+  }
+
+  /** @param entries - in any order, with unique names */
+  async directory(entries: readonly NamedNode[], put: PutBlock): Promise<DagNode> {
+    async function* made() {
+      for (const { name, cid, dagBytes } of entries) yield async () => ({ path: name, cid, size: BigInt(dagBytes) })
+    }
+    const options = { ...this.#options, wrapWithDirectory: true, dagBuilder: made }
+    return this.#last(importer([], this.#store(put), options))
+  }
+
+  #store(put: PutBlock): WritableStorage {
+    return {
+      put: async (cid, bytes) => {
+        await put(this.#block(cid, bytes as Uint8Array))
+        return cid
+      }
+    }
+  }
+
+  #block(cid: CID, bytes: Uint8Array): IpfsBlock {
+    const block = this.#rehash?.remake({ cid, bytes }) ?? { cid, bytes }
+    return { cid: block.cid.toString(), bytes: block.bytes, isHashed: true }
+  }
+
+  /** Returns the last result, which is the root. */
+  async #last(results: AsyncIterable<ImportResult>): Promise<DagNode> {
+    let root: ImportResult | undefined
+    for await (const result of results) root = result
+    if (root === undefined) throw new Error('the importer returned no root')
+    return this.#rehash?.take(root.cid) ?? { cid: root.cid, dagBytes: Number(root.size) }
+  }
+}
+
+type MadeNode = Awaited<ReturnType<FileLayout>>
+
+function lean(layout: FileLayout): FileLayout {
+  return (nodes, reduce) => layout(nodes, async (children) => leanNode(await reduce(children)))
+}
+
+/** Keeps only the data that the parent needs: CID, size, and length of the file content. */
+function leanNode(node: MadeNode): MadeNode {
+  const { cid, size, unixfs } = node
+  if (unixfs === undefined) return { cid, size }
+  const fileBytes = unixfs.fileSize()
+  unixfs.blockSizes = [fileBytes]
+  return { cid, size, unixfs }
+}

@@ -1,0 +1,368 @@
+/**
+ * `IpfsConnector` on a Kubo daemon, through its RPC API. Created if `ipfs_connector.ipfshttp` is configured. It passes the
+ * same conformance tests as the embedded node.
+ */
+
+import { multiaddr } from '@multiformats/multiaddr'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { CallGroups, errorMessage } from '@quorate/base'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { IpfsBlock, IpfsConnector, IpfsPinOptions, RepoStat } from '../connector.ts'
+import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
+import { IpfsRequestError } from '../errors.ts'
+import { Breaker } from './breaker.ts'
+import { archiveOf } from './car-batch.ts'
+import { parseEndpoint } from './endpoint.ts'
+import { type KuboCall, KuboRpc } from './rpc.ts'
+import { UploadPins } from './upload-pins.ts'
+
+/** The maximum number of origins of a pin to connect to. */
+const MAX_ORIGINS = 10
+const CONNECT_TIMEOUT_MS = 10_000
+/** Most pins are complete by then. */
+const EMPTY_BLOCK_DELAY_MS = 200
+/** A garbage collection may delete the empty block again. */
+const EMPTY_BLOCK_INTERVAL_MS = 5_000
+/** The limits of the CIDs in one question. They are part of the URL, and many proxies accept only 8 KiB. */
+const ASKED_CIDS = 100
+const ASKED_BYTES = 7000
+/** How often the connections to the nodes of the other members are checked. */
+const SWARM_INTERVAL_MS = 30_000
+
+const pinModes = ['recursive', 'direct'] as const
+
+export interface KuboConnectorInit {
+  /** The address of the RPC API, e.g. `/ip4/127.0.0.1/tcp/5001`. */
+  readonly nodeMultiaddress: MultiaddrString
+  readonly logger: Logger
+  /** A call fails if nothing is received for this time. 0: never. @default 300000 */
+  readonly ipfsRequestTimeoutMs?: number
+  /** @default 10800000 */
+  readonly unpinTimeoutMs?: number
+  /** @default 86400000 */
+  readonly repogcTimeoutMs?: number
+  /** Reject unpin requests. */
+  readonly unpinDisable?: boolean
+}
+
+/** Creates a connector. The daemon need not run yet. @throws {IpfsRequestError} if the address is invalid */
+export function createKuboConnector(init: KuboConnectorInit): IpfsConnector {
+  return new KuboConnector(init)
+}
+
+class KuboConnector implements IpfsConnector {
+  readonly #init: KuboConnectorInit
+  readonly #logger: Logger
+  readonly #rpc: KuboRpc
+  readonly #requestTimeoutMs: number
+  readonly #gcTimeoutMs: number
+  readonly #stopped = new AbortController()
+  readonly #uploads: UploadPins
+  /** Tells whether a CID has a recursive pin. The result is undefined if a CID of its group has none, because it may be another one. */
+  readonly #recursivePins = new CallGroups<CidString, boolean | undefined>(
+    async (waiting, signal) => {
+      const cids = waiting()
+      const arePinned = await this.#arePinned(cids, 'recursive', { signal })
+      return arePinned || cids.length === 1 ? arePinned : undefined
+    },
+    { maxItems: ASKED_CIDS, maxBytes: ASKED_BYTES, bytesOf: ({ length }) => length }
+  )
+  /** When the empty block was stored, by `performance.now()`, for the code of each hash function. */
+  readonly #emptyStoredMs = new Map<number, number>()
+  #swarm: readonly MultiaddrString[] = []
+  #swarmTimer: NodeJS.Timeout | undefined
+
+  constructor(init: KuboConnectorInit) {
+    this.#init = init
+    this.#logger = init.logger
+    const endpoint = parseEndpoint(init.nodeMultiaddress)
+    this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger))
+    this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
+    this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
+    this.#uploads = new UploadPins({
+      store: (blocks, root, signal) => this.#import(blocks, root, signal),
+      unpin: (roots) => this.#unpin(roots),
+      logger: init.logger
+    })
+  }
+
+  /** Resolves even if the daemon is not running. The peer can start without it. */
+  async start(): Promise<void> {
+    this.#swarmTimer = setInterval(() => {
+      this.#connectMissing(this.#stopped.signal).catch(() => undefined)
+    }, SWARM_INTERVAL_MS)
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#swarmTimer)
+    this.#stopped.abort()
+    this.#rpc.close()
+  }
+
+  async id(options?: AbortOptions): Promise<IpfsId> {
+    const { ID, Addresses } = await this.#rpc.object('id', this.#limited(options))
+    return { id: String(ID), addresses: Array.isArray(Addresses) ? Addresses.map(String) : [], error: '' }
+  }
+
+  // --- pins -----------------------------------------------------------------------------------------------------------------
+
+  async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
+    const root = parseCid(cid)
+    const { signal, mode, origins = [] } = options
+    // A recursive pin may have been made without the cluster, and its blocks would then be lost with it. It includes the direct one.
+    if (await this.#arePinned([cid], 'recursive', options)) return
+    if (mode === 'direct' && (await this.#arePinned([cid], mode, options))) return
+    for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
+    // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
+    const timer = setInterval(() => void this.#storeEmptyBlock(root, options), EMPTY_BLOCK_DELAY_MS)
+    try {
+      await this.#fetchAndPin(cid, options)
+    } finally {
+      clearInterval(timer)
+    }
+  }
+
+  /**
+   * Does nothing if another pin has just stored the block. Never rejects.
+   *
+   * @param root - gives the hash function, because the blocks below it usually have the same
+   */
+  async #storeEmptyBlock(root: CID, { signal }: AbortOptions): Promise<void> {
+    const { code, digest } = hashFunctionOf(root.multihash.code) ?? hashFunctionOf(SHA2_256)!
+    const nowMs = performance.now()
+    if (nowMs < (this.#emptyStoredMs.get(code) ?? Number.NEGATIVE_INFINITY) + EMPTY_BLOCK_INTERVAL_MS) return
+    this.#emptyStoredMs.set(code, nowMs)
+    try {
+      const bytes = new Uint8Array(0)
+      const cid = CID.createV1(RAW, Digest.create(code, digest(bytes))).toString()
+      await this.#import([{ cid, bytes }], undefined, signal)
+    } catch (error) {
+      if (signal?.aborted === true) this.#emptyStoredMs.delete(code)
+      this.#logger.debug({ cid: root.toString(), error: errorMessage(error) }, 'cannot store the empty block in Kubo')
+    }
+  }
+
+  async #fetchAndPin(cid: CidString, options: IpfsPinOptions): Promise<void> {
+    const { signal, mode, updateFrom, onProgress } = options
+    if (
+      mode === 'recursive' &&
+      updateFrom !== undefined &&
+      (await this.pinLsCid(updateFrom, options)) === 'recursive'
+    ) {
+      const update = { args: [updateFrom, cid], params: { unpin: 'false' }, signal }
+      await this.#rpc.run('pin/update', update)
+      return
+    }
+    let blocks = 0
+    let pinned = false
+    const params = { recursive: String(mode === 'recursive'), progress: 'true' }
+    for await (const line of this.#rpc.lines('pin/add', { args: [cid], params, signal })) {
+      const { Pins, Progress, Bytes } = line as { Pins?: unknown[]; Progress?: number; Bytes?: number }
+      if (Progress !== undefined && Progress > blocks) {
+        blocks = Progress
+        onProgress?.({ blocks, bytes: Bytes ?? 0 })
+      }
+      if (Pins !== undefined && Pins !== null && Pins.length > 0) pinned = true
+    }
+    if (!pinned) throw new IpfsRequestError(`Kubo ended the pin of ${cid} without saying that it is pinned`)
+  }
+
+  async unpin(cid: CidString, options?: AbortOptions): Promise<void> {
+    if (this.#init.unpinDisable === true) {
+      throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')
+    }
+    parseCid(cid)
+    await this.#unpin([cid], options?.signal).catch((error: unknown) => {
+      if (!isNotPinned(error)) throw error
+    })
+  }
+
+  async #unpin(cids: readonly CidString[], signal?: AbortSignal): Promise<void> {
+    const timeoutMs = this.#init.unpinTimeoutMs ?? 3 * 3_600_000
+    await this.#rpc.run('pin/rm', { args: cids, signal, timeoutMs })
+  }
+
+  /** Also removes the pins of uploads that were interrupted, for example because this peer was killed. */
+  async *pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }> {
+    const interrupted: CidString[] = []
+    for (const mode of pinModes) {
+      const params = { type: mode, stream: 'true' }
+      for await (const line of this.#rpc.lines('pin/ls', {
+        params,
+        signal: options?.signal,
+        idleTimeoutMs: this.#requestTimeoutMs
+      })) {
+        const { Cid } = line as { Cid?: string }
+        if (Cid === undefined || Cid === '') continue
+        yield { cid: Cid, mode }
+        if (this.#uploads.isInterrupted(Cid)) interrupted.push(Cid)
+      }
+    }
+    this.#uploads.release(interrupted)
+  }
+
+  async pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined> {
+    parseCid(cid)
+    // Most callers expect a recursive pin, and one question can confirm that for all of them.
+    const isRecursive = await this.#recursivePins.add(cid, options?.signal)
+    if (isRecursive ?? (await this.#arePinned([cid], 'recursive', options))) return 'recursive'
+    return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
+  }
+
+  async hasAllPins(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<boolean> {
+    for (const mode of pinModes) {
+      const cids = pins.filter((pin) => pin.mode === mode).map(({ cid }) => cid)
+      const longest = Math.max(1, ...cids.map(({ length }) => length))
+      const count = Math.min(ASKED_CIDS, Math.ceil(ASKED_BYTES / longest))
+      while (cids.length > 0) if (!(await this.#arePinned(cids.splice(0, count), mode, options))) return false
+    }
+    return true
+  }
+
+  /** Kubo stops at the first CID that is not pinned in this mode. `type=all` would be slow, because Kubo would search the DAGs of all pins. */
+  async #arePinned(cids: readonly CidString[], mode: PinMode, options: AbortOptions | undefined): Promise<boolean> {
+    try {
+      await this.#rpc.run('pin/ls', { ...this.#limited(options), args: cids, params: { type: mode } })
+      return true
+    } catch (error) {
+      // An error may concern only one of several CIDs, so it must not fail the callers of the others.
+      if (isNotPinned(error) || (cids.length > 1 && error instanceof IpfsRequestError)) return false
+      throw error
+    }
+  }
+
+  // --- blocks ---------------------------------------------------------------------------------------------------------------
+
+  async resolve(path: string, options?: AbortOptions): Promise<CidString> {
+    const full = path.startsWith('/') ? path : `/ipfs/${path}`
+    try {
+      const { Path } = await this.#rpc.object('resolve', { ...this.#limited(options), args: [full] })
+      return parseCid(String(Path).split('/')[2] ?? '').toString()
+    } catch (error) {
+      if (error instanceof IpfsRequestError && error.message.includes('no link named'))
+        throw new IpfsRequestError(error.message, 'not-found', { cause: error })
+      throw error
+    }
+  }
+
+  async putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: AbortOptions): Promise<{ release(): void }> {
+    return await this.#uploads.put(verified(blocks), options?.signal)
+  }
+
+  /** @param root - is pinned, before a garbage collection can delete the blocks */
+  async #import(
+    blocks: readonly IpfsBlock[],
+    root: CidString | undefined,
+    signal: AbortSignal | undefined
+  ): Promise<void> {
+    const lines = this.#rpc.lines('dag/import', {
+      signal,
+      // A call that pins waits for a running garbage collection.
+      timeoutMs: root === undefined ? this.#requestTimeoutMs : this.#gcTimeoutMs,
+      params: { 'pin-roots': String(root !== undefined) },
+      file: archiveOf(blocks, root)
+    })
+    for await (const line of lines) {
+      // The call succeeds even if the pin fails.
+      const reason = (line as { Root?: { PinErrorMsg?: string } } | null)?.Root?.PinErrorMsg
+      if (reason) throw new IpfsRequestError(`Kubo cannot protect the upload from its garbage collection: ${reason}`)
+    }
+  }
+
+  async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {
+    parseCid(cid)
+    const parts: Uint8Array[] = []
+    const params = options?.isLocal === true ? { offline: 'true' } : {}
+    const request = { ...this.#limited(options), args: [cid], params }
+    for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
+    return Buffer.concat(parts)
+  }
+
+  async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {
+    parseCid(cid)
+    yield* this.#rpc.stream('cat', { args: [cid], signal: options?.signal, idleTimeoutMs: this.#requestTimeoutMs })
+  }
+
+  async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
+    await this.#uploads.removed()
+    for await (const line of this.#rpc.lines('repo/gc', {
+      params: { 'stream-errors': 'true' },
+      signal: options?.signal,
+      idleTimeoutMs: this.#gcTimeoutMs
+    })) {
+      const { Key, Error: message } = line as { Key?: { '/'?: string } | null; Error?: string }
+      if (message !== undefined && message !== '') throw new IpfsRequestError(message)
+      const cid = Key?.['/']
+      if (cid !== undefined) yield { cid }
+    }
+  }
+
+  async repoStat(options?: AbortOptions): Promise<RepoStat> {
+    // To count the blocks, Kubo would read the whole repository.
+    const params = { 'size-only': 'true' }
+    const { RepoSize, StorageMax } = await this.#rpc.object('repo/stat', { ...this.#limited(options), params })
+    return { repoSizeBytes: Number(RepoSize), storageMaxBytes: Number(StorageMax) }
+  }
+
+  // --- peers ----------------------------------------------------------------------------------------------------------------
+
+  async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {
+    const { Peers } = await this.#rpc.object('swarm/peers', this.#limited(options))
+    // Kubo answers null when there are none.
+    return [...new Set(((Peers ?? []) as { Peer: string }[]).map(({ Peer }) => Peer))]
+  }
+
+  async connectSwarm(addresses: readonly MultiaddrString[], options?: AbortOptions): Promise<void> {
+    this.#swarm = addresses
+    await this.#connectMissing(options?.signal)
+  }
+
+  async #connectMissing(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#swarm.length === 0) return
+    const connected = new Set(await this.swarmPeers(signal === undefined ? {} : { signal }))
+    const { id } = await this.id(signal === undefined ? {} : { signal })
+    await Promise.all(
+      this.#swarm.map(async (address) => {
+        try {
+          const peer = multiaddr(address)
+            .getComponents()
+            .findLast(({ name }) => name === 'p2p')?.value
+          if (peer === undefined || peer === id || connected.has(peer)) return
+          await this.#connect(address, signal)
+        } catch (error) {
+          signal?.throwIfAborted()
+          this.#logger.debug(
+            { address, error: (error as Error).message },
+            'Kubo cannot reach an IPFS node of the cluster yet'
+          )
+        }
+      })
+    )
+  }
+
+  async #connect(address: MultiaddrString, signal: AbortSignal | undefined): Promise<void> {
+    await this.#rpc.run('swarm/connect', { args: [address], signal, timeoutMs: CONNECT_TIMEOUT_MS })
+  }
+
+  /** Options for calls with a single response, limited by `ipfs_request_timeout`. */
+  #limited(options: AbortOptions | undefined): KuboCall {
+    return { signal: options?.signal, timeoutMs: this.#requestTimeoutMs }
+  }
+}
+
+/** Kubo has several messages for this. */
+function isNotPinned(error: unknown): boolean {
+  return error instanceof IpfsRequestError && /not pinned/.test(error.message)
+}
+
+async function* verified(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
+  for await (const block of blocks) {
+    const cid = parseCid(block.cid)
+    if (block.isHashed !== true && !matchesCid(cid, block.bytes)) {
+      throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
+    }
+    yield block
+  }
+}

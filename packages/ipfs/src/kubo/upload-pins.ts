@@ -1,0 +1,124 @@
+/**
+ * Stores the blocks of uploads in Kubo, and protects them from its garbage collection with pins of their own (`car-batch.ts`). Small uploads at the same
+ * time share one call and one pin, because Kubo syncs its disk several times to make a pin and to remove it. Used by `kubo-connector.ts`.
+ */
+
+import type { Logger } from '@quorate/base'
+import { CallGroups, errorMessage } from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import type { IpfsBlock } from '../connector.ts'
+import { IpfsRequestError } from '../errors.ts'
+import { inBatches, uploadTime, withRoot } from './car-batch.ts'
+
+/** A shared pin lasts until its last upload ends. This is less than a full batch, so an upload shares a pin only when it is nearly complete. */
+const SHARED_BYTES = 1024 * 1024
+const SHARED_UPLOADS = 64
+/** Each block counts as this much larger, which limits the links of a shared root to those of a full batch. */
+const BLOCK_OVERHEAD_BYTES = 256
+/** How many pins are removed in one call. */
+const RELEASED_AT_ONCE = 100
+/** Other peers may use the same Kubo, so a pin of an upload that this peer does not know is removed only after this time. */
+const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
+
+export interface UploadPinsComponents {
+  /** Stores the blocks, and pins `root` before a garbage collection can begin. */
+  readonly store: (blocks: readonly IpfsBlock[], root: CidString, signal: AbortSignal | undefined) => Promise<void>
+  readonly unpin: (roots: readonly CidString[]) => Promise<void>
+  readonly logger: Logger
+}
+
+interface Batch {
+  readonly blocks: readonly IpfsBlock[]
+  /** The pins that its upload must release. */
+  readonly pins: CidString[]
+}
+
+export class UploadPins {
+  readonly #components: UploadPinsComponents
+  /** For each pin, the number of uploads that need it. */
+  readonly #uploadCounts = new Map<CidString, number>()
+  /** The pins that no upload needs, and that Kubo may still have. */
+  readonly #unneeded = new Set<CidString>()
+  #removing = Promise.resolve()
+  readonly #groups = new CallGroups<Batch, boolean>((batches, signal) => this.#store(batches(), signal), {
+    maxItems: SHARED_UPLOADS,
+    maxBytes: SHARED_BYTES,
+    bytesOf: ({ blocks }) => blocks.reduce((sum, { bytes }) => sum + bytes.length + BLOCK_OVERHEAD_BYTES, 0)
+  })
+
+  constructor(components: UploadPinsComponents) {
+    this.#components = components
+  }
+
+  /** Resolves when Kubo has all blocks. It keeps them at least until `release` is called. */
+  async put(source: AsyncIterable<IpfsBlock>, signal: AbortSignal | undefined): Promise<{ release(): void }> {
+    const pins: CidString[] = []
+    const release = () => this.release(pins.splice(0))
+    try {
+      for await (const blocks of inBatches(source)) {
+        const isStored = await this.#groups.add({ blocks, pins }, signal)
+        if (!isStored) await this.#store([{ blocks, pins }], signal)
+      }
+    } catch (error) {
+      release()
+      throw error
+    }
+    return { release }
+  }
+
+  /** Whether this is the pin of an upload that was never released, for example because this peer was killed. */
+  isInterrupted(pin: CidString): boolean {
+    const ageMs = Date.now() - (uploadTime(pin) ?? Number.POSITIVE_INFINITY)
+    return ageMs > INTERRUPTED_UPLOAD_MS && !this.#uploadCounts.has(pin)
+  }
+
+  /** Removes the pins unless another upload needs them. Those that cannot be removed now count as interrupted. */
+  release(pins: readonly CidString[]): void {
+    const isRemoving = this.#unneeded.size > 0
+    for (const pin of pins) {
+      const count = this.#uploadCounts.get(pin) ?? 0
+      if (count > 1) this.#uploadCounts.set(pin, count - 1)
+      else {
+        this.#uploadCounts.delete(pin)
+        this.#unneeded.add(pin)
+      }
+    }
+    // A running removal takes these pins too. One more for each upload would pile up while Kubo does not answer.
+    if (!isRemoving) this.#removing = this.#removing.then(() => this.#removeUnneeded())
+  }
+
+  /** Resolves when the pins that were released so far are removed. */
+  removed(): Promise<void> {
+    return this.#removing
+  }
+
+  /** @returns false if Kubo has refused several batches. Each must then be stored alone, so that an invalid block fails only its own upload */
+  async #store(batches: readonly Batch[], signal: AbortSignal | undefined): Promise<boolean> {
+    const { root, blocks } = withRoot(batches.flatMap((batch) => batch.blocks))
+    // Before the call, because Kubo may make the pin although the call fails.
+    this.#uploadCounts.set(root, batches.length)
+    for (const { pins } of batches) pins.push(root)
+    try {
+      await this.#components.store(blocks, root, signal)
+      return true
+    } catch (error) {
+      if (batches.length > 1 && error instanceof IpfsRequestError) return false
+      throw error
+    }
+  }
+
+  /** Never rejects. */
+  async #removeUnneeded(): Promise<void> {
+    const { unpin, logger } = this.#components
+    const report = (error: unknown): void =>
+      logger.debug({ error: errorMessage(error) }, 'cannot release the blocks of an upload in Kubo yet')
+    while (this.#unneeded.size > 0) {
+      const some = [...this.#unneeded].slice(0, RELEASED_AT_ONCE)
+      // If another peer has removed one of them, Kubo keeps those after it.
+      await unpin(some).catch(async () => {
+        for (const pin of some) await unpin([pin]).catch(report)
+      })
+      for (const pin of some) this.#unneeded.delete(pin)
+    }
+  }
+}

@@ -1,0 +1,285 @@
+/** Tests the block exchange between the IPFS nodes of a cluster, including attacks by members and other peers. */
+
+import assert from 'node:assert/strict'
+import { rm } from 'node:fs/promises'
+import { afterEach, beforeEach, describe, it } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { noise } from '@chainsafe/libp2p-noise'
+import { identify } from '@libp2p/identify'
+import type { Libp2p } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
+import { createRpc, type RpcEndpoint, type RpcHandler } from '@quorate/wire'
+import { createLibp2p } from 'libp2p'
+import { CID } from 'multiformats/cid'
+import {
+  decodeCids,
+  decodeRecords,
+  encodeCids,
+  encodeRecord,
+  encodeUploadId
+} from '../../../src/embedded/exchange/block-frames.ts'
+import type { EmbeddedNode } from '../../../src/embedded/node.ts'
+import { collect, type Dag, node, randomBlock, randomDag, streamOf } from '../../blocks.ts'
+import { temporaryFolder } from '../embedded-node.ts'
+import { startNode } from '../store/churn.ts'
+
+const never = new AbortController().signal
+const patience = () => AbortSignal.timeout(20_000)
+
+/** A host whose behaviour in the block protocol is defined by the test. */
+interface Other {
+  readonly libp2p: Libp2p
+  readonly rpc: RpcEndpoint
+  readonly address: string
+}
+
+async function startOther(handlers: Readonly<Record<string, RpcHandler>> = {}): Promise<Other> {
+  const libp2p = await createLibp2p({
+    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    services: { identify: identify() }
+  })
+  const rpc = createRpc({ libp2p, protocol: '/quorate/blocks/1', authorize: () => true })
+  for (const [method, handler] of Object.entries(handlers)) rpc.handle(method, handler)
+  await rpc.start()
+  return { libp2p, rpc, address: String(libp2p.getMultiaddrs()[0]) }
+}
+
+describe('block exchange within a cluster', { timeout: 120_000 }, () => {
+  const folders: string[] = []
+  const nodes: EmbeddedNode[] = []
+  const others: Other[] = []
+  let ipfs: EmbeddedNode
+
+  const start = async (): Promise<EmbeddedNode> => {
+    const folder = await temporaryFolder()
+    folders.push(folder)
+    const started = await startNode(folder)
+    nodes.push(started)
+    return started
+  }
+  const other = async (handlers?: Readonly<Record<string, RpcHandler>>): Promise<Other> => {
+    const started = await startOther(handlers)
+    others.push(started)
+    return started
+  }
+  const pin = (root: string) => ipfs.pin(root, { mode: 'recursive' }, patience(), () => undefined)
+  /** Starts a node that treats `ipfs` as a member of its cluster and has this DAG. */
+  const holderOf = async (dag: Dag): Promise<string[]> => {
+    const holder = await start()
+    await holder.putBlocks(streamOf(dag.blocks), 1, never)
+    await holder.connectSwarm(ipfs.id().addresses, patience())
+    return [...holder.id().addresses]
+  }
+
+  beforeEach(async () => {
+    ipfs = await start()
+  })
+
+  afterEach(async () => {
+    for (const { rpc, libp2p } of others.splice(0)) {
+      await rpc.stop()
+      await libp2p.stop()
+    }
+    for (const started of nodes.splice(0)) await started.stop()
+    for (const folder of folders.splice(0)) await rm(folder, { recursive: true, force: true })
+  })
+
+  it('requests many blocks in one message, and no block twice', async () => {
+    const dag = randomDag(500)
+    const blocks = new Map(dag.blocks.map(({ cid, bytes }) => [cid, bytes]))
+    const asked: string[] = []
+    let requests = 0
+    const member = await other({
+      get: (request) => {
+        requests++
+        const cids = decodeCids(request)
+        asked.push(...cids.map(String))
+        return Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(cid.toString()) })))
+      }
+    })
+    await ipfs.connectSwarm([member.address], patience())
+    await pin(dag.root)
+    assert.deepEqual(asked.toSorted(), [...blocks.keys()].toSorted())
+    assert.ok(requests < 250, `${requests} requests`)
+  })
+
+  it('also sends nodes below the requested ones, so that a deep DAG needs few round trips', async () => {
+    const chain = [node([])]
+    while (chain.length < 300) chain.push(node([chain.at(-1)!]))
+    await ipfs.putBlocks(streamOf(chain), 1, never)
+    const member = await other()
+    await ipfs.connectSwarm([member.address], patience())
+    const top = CID.parse(chain.at(-1)!.cid)
+    const answer = await member.rpc.call(ipfs.id().addresses[0]!, 'get', encodeCids([top]))
+    assert.equal([...decodeRecords(answer)].length, chain.length)
+  })
+
+  it('pins a deep DAG whose nodes arrive before they are requested', async () => {
+    const chain = [node([])]
+    while (chain.length < 300) chain.push(node([chain.at(-1)!]))
+    const root = chain.at(-1)!.cid
+    await ipfs.connectSwarm(await holderOf({ root, blocks: chain }), patience())
+    await pin(root)
+  })
+
+  it('finds a block at a member at once, after many that no member has', async () => {
+    const blocks = Array.from({ length: 5 }, () => randomBlock())
+    await ipfs.connectSwarm(await holderOf({ root: blocks[0]!.cid, blocks }), patience())
+    const searches = new AbortController()
+    const absent = Array.from({ length: 40 }, () =>
+      ipfs.pin(randomBlock().cid, { mode: 'recursive' }, searches.signal, () => undefined).catch(() => undefined)
+    )
+    await setTimeout(500)
+    for (const { cid } of blocks) await ipfs.pin(cid, { mode: 'recursive' }, AbortSignal.timeout(500), () => undefined)
+    searches.abort()
+    await Promise.all(absent)
+  })
+
+  it('asks a member again that did not answer in time', async () => {
+    const dag = randomDag(50)
+    const blocks = new Map(dag.blocks.map(({ cid, bytes }) => [cid, bytes]))
+    let requests = 0
+    const member = await other({
+      get: async (request) => {
+        if (++requests <= 2) await setTimeout(1500)
+        return Buffer.concat(
+          decodeCids(request).flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(String(cid)) }))
+        )
+      }
+    })
+    await ipfs.connectSwarm([member.address], patience())
+    await pin(dag.root)
+  })
+
+  it('fetches a block elsewhere if a member sends wrong bytes for it', async () => {
+    const dag = randomDag(50)
+    let lies = 0
+    const liar = await other({
+      get: (request) => {
+        lies++
+        return Buffer.concat(decodeCids(request).flatMap((cid) => encodeRecord({ cid, bytes: Buffer.from('lie') })))
+      },
+      has: (request) => Uint8Array.from(decodeCids(request), () => 1)
+    })
+    await ipfs.connectSwarm([liar.address, ...(await holderOf(dag))], patience())
+    await pin(dag.root)
+    assert.ok(lies <= 2, `the liar was asked ${lies} times`)
+  })
+
+  it('does not store blocks that it has not requested', async () => {
+    const wanted = randomBlock()
+    const unwanted = Array.from({ length: 50 }, () => randomBlock(200_000))
+    const member = await other({
+      async *get() {
+        for (const { cid, bytes } of [...unwanted, wanted]) {
+          yield Buffer.concat(encodeRecord({ cid: CID.parse(cid), bytes }))
+        }
+      }
+    })
+    await ipfs.connectSwarm([member.address], patience())
+    await pin(wanted.cid)
+    assert.ok(ipfs.repoStat().repoSizeBytes < 1000)
+  })
+
+  it('waits at most half a second for a member that hangs, and only once', async () => {
+    const dags = [randomDag(20), randomDag(20)]
+    const hanging = await other({ get: () => new Promise(() => undefined), has: () => new Promise(() => undefined) })
+    const holder = await holderOf({ root: '', blocks: dags.flatMap(({ blocks }) => blocks) })
+    await ipfs.connectSwarm([hanging.address], patience())
+    const first = pin(dags[0]!.root)
+    await ipfs.connectSwarm([hanging.address, ...holder], patience())
+    await first
+    const startMs = performance.now()
+    await pin(dags[1]!.root)
+    // If the node waited again for each level of the DAG, this would take a second.
+    assert.ok(performance.now() - startMs < 900)
+  })
+
+  it('answers only members', async () => {
+    const block = randomBlock()
+    await ipfs.putBlocks(streamOf([block]), 1, never)
+    const stranger = await other()
+    const address = ipfs.id().addresses[0]!
+    for (const method of ['get', 'has']) {
+      await assert.rejects(stranger.rpc.call(address, method, encodeCids([CID.parse(block.cid)])), {
+        name: 'RpcUnreachableError'
+      })
+    }
+    await ipfs.connectSwarm([stranger.address], patience())
+    assert.equal((await stranger.rpc.call(address, 'has', encodeCids([CID.parse(block.cid)])))[0], 1)
+    await ipfs.connectSwarm([], patience())
+    await assert.rejects(stranger.rpc.call(address, 'has', encodeCids([CID.parse(block.cid)])), {
+      name: 'RpcRefusedError',
+      code: 'forbidden'
+    })
+  })
+
+  it('refuses malformed requests, too many blocks at once and too many requests', async () => {
+    const large = Array.from({ length: 20 }, () => randomBlock(1_000_000))
+    await ipfs.putBlocks(streamOf(large), 1, never)
+    const member = await other()
+    await ipfs.connectSwarm([member.address], patience())
+    const address = ipfs.id().addresses[0]!
+    const cids = large.map(({ cid }) => CID.parse(cid))
+    for (const request of [Buffer.alloc(50, 0xff), encodeCids(Array.from({ length: 257 }, () => cids[0]!))]) {
+      await assert.rejects(member.rpc.call(address, 'get', request), {
+        remoteName: 'IpfsRequestError',
+        code: 'bad-request'
+      })
+    }
+    // The node buffers one message of each response that is not read.
+    const unread = Array.from({ length: 40 }, () => member.rpc.stream(address, 'get', encodeCids(cids)))
+    const outcomes = await Promise.allSettled(unread.map((stream) => stream.next()))
+    assert.ok(outcomes.some((outcome) => outcome.status === 'rejected' && outcome.reason.code === 'busy'))
+    for (const stream of unread) await stream.return()
+    // The node accepts new requests after it has noticed that these streams were closed.
+    const ask = (): Promise<Uint8Array> =>
+      member.rpc.call(address, 'has', encodeCids(cids)).catch((error: { code?: unknown }) => {
+        if (error.code === 'busy') return ask()
+        throw error
+      })
+    assert.equal((await ask()).length, 20)
+  })
+
+  it('copies an upload to members while it arrives, and they keep it until it is released', async () => {
+    const member = await start()
+    const addresses = [ipfs, member].flatMap((each) => each.id().addresses)
+    await Promise.all([ipfs, member].map((each) => each.connectSwarm(addresses, patience())))
+    const dag = randomDag(100, 20_000)
+    await ipfs.putBlocks(streamOf(dag.blocks), 1, never, { nodes: [member.id().id!], count: 1 })
+    assert.deepEqual(await collect(member.repoGc(never)), [])
+    await ipfs.stop()
+    nodes.splice(nodes.indexOf(ipfs), 1)
+    // All blocks must be on this node, because the other one is gone.
+    await member.pin(dag.root, { mode: 'recursive' }, patience(), () => undefined)
+  })
+
+  it('waits at most two seconds for a member that accepts no blocks', async () => {
+    const hanging = await other({ put: () => new Promise(() => undefined) })
+    await ipfs.connectSwarm([hanging.address], patience())
+    const startMs = performance.now()
+    const copyTo = { nodes: [hanging.libp2p.peerId.toString()], count: 1 }
+    await ipfs.putBlocks(streamOf(randomDag(10).blocks), 1, never, copyTo)
+    assert.ok(performance.now() - startMs < 4000)
+  })
+
+  it('accepts no wrong blocks from a member, and limits its uploads', async () => {
+    const member = await other()
+    await ipfs.connectSwarm([member.address], patience())
+    const address = ipfs.id().addresses[0]!
+    const put = (upload: number, cid: string, bytes: Uint8Array) => {
+      const record = encodeRecord({ cid: CID.parse(cid), bytes })
+      return member.rpc.call(address, 'put', Buffer.concat([encodeUploadId(upload), ...record]))
+    }
+    const { cid, bytes } = randomBlock()
+    await assert.rejects(put(1, cid, Buffer.from('wrong')), { code: 'corrupt' })
+    for (let upload = 2; upload <= 64; upload++) await put(upload, cid, bytes)
+    await assert.rejects(put(65, cid, bytes), { remoteName: 'IpfsRequestError' })
+    await member.rpc.call(address, 'end', encodeUploadId(2))
+    await put(65, cid, bytes)
+  })
+})

@@ -1,0 +1,232 @@
+/** Tests what a private node tells the IPFS nodes that do not belong to its cluster, and what it accepts from them. */
+
+import assert from 'node:assert/strict'
+import { rm } from 'node:fs/promises'
+import { describe, it, type TestContext } from 'node:test'
+import { noise } from '@chainsafe/libp2p-noise'
+import { identify } from '@libp2p/identify'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
+import { multiaddr } from '@multiformats/multiaddr'
+import fc from 'fast-check'
+import { createLibp2p } from 'libp2p'
+import { varint } from 'multiformats'
+import { CID } from 'multiformats/cid'
+import { until } from '../../../../base/test/until.ts'
+import type { IpfsBlock, SwarmRoles } from '../../../src/connector.ts'
+import { BITSWAP_PROTOCOL, decodeBlocks, encodeWants } from '../../../src/embedded/exchange/bitswap-frames.ts'
+import type { EmbeddedNode } from '../../../src/embedded/node.ts'
+import { randomBlock, randomDag, streamOf } from '../../blocks.ts'
+import { temporaryFolder } from '../embedded-node.ts'
+import { startNode } from '../store/churn.ts'
+
+const never = new AbortController().signal
+const complete: SwarmRoles = { servers: [], far: [], readers: [], isComplete: true }
+
+const encodeVarint = (value: number): Uint8Array => varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)))
+const withLength = (bytes: Uint8Array): Buffer => Buffer.concat([encodeVarint(bytes.length), bytes])
+const field = (tag: number, bytes: Uint8Array): Buffer => Buffer.concat([Uint8Array.of(tag), withLength(bytes)])
+
+/** A bitswap message with one block, without its length. */
+const messageOf = ({ cid, bytes }: IpfsBlock): Buffer =>
+  field(0x1a, Buffer.concat([field(0x0a, CID.parse(cid).bytes.subarray(0, 4)), field(0x12, bytes)]))
+
+async function start(t: TestContext, blocks: readonly IpfsBlock[] = []): Promise<EmbeddedNode> {
+  const folder = await temporaryFolder()
+  const node = await startNode(folder)
+  t.after(async () => {
+    await node.stop()
+    await rm(folder, { recursive: true, force: true })
+  })
+  await node.putBlocks(streamOf(blocks), 1, never)
+  return node
+}
+
+/** A node that speaks only bitswap. Like Kubo, it sends its wants on each new connection, and the blocks that it is asked for. */
+async function connectOther(t: TestContext, node: EmbeddedNode, { has = [] as readonly IpfsBlock[], wants = '' } = {}) {
+  const libp2p = await createLibp2p({
+    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+    transports: [tcp()],
+    connectionEncrypters: [noise()],
+    streamMuxers: [yamux()],
+    services: { identify: identify() }
+  })
+  t.after(() => libp2p.stop())
+  const target = multiaddr(node.id().addresses[0])
+  const open = () => libp2p.dialProtocol(target, BITSWAP_PROTOCOL)
+  const send = async (bytes: Uint8Array): Promise<void> => {
+    const stream = await open()
+    stream.send(bytes)
+    await stream.close()
+  }
+  let heard = Buffer.alloc(0)
+  await libp2p.handle(BITSWAP_PROTOCOL, (stream) => {
+    stream.addEventListener('message', ({ data }) => {
+      const bytes = Buffer.from(data.subarray())
+      heard = Buffer.concat([heard, bytes])
+      const asked = has.filter(({ cid }) => bytes.includes(Buffer.from(CID.parse(cid).bytes)))
+      if (asked.length > 0) send(withLength(Buffer.concat(asked.map(messageOf)))).catch(() => undefined)
+    })
+  })
+  const want = (cid: string) => send(encodeWants([CID.parse(cid)]))
+  await libp2p.dial(target)
+  if (wants !== '') {
+    await want(wants)
+    libp2p.addEventListener('peer:connect', () => void want(wants).catch(() => undefined))
+  }
+  return {
+    id: libp2p.peerId.toString(),
+    address: String(libp2p.getMultiaddrs()[0]),
+    open,
+    want,
+    heard: () => heard,
+    got: ({ bytes }: IpfsBlock) => heard.includes(Buffer.from(bytes)),
+    wasAskedFor: (cid: string) => heard.includes(Buffer.from(CID.parse(cid).bytes))
+  }
+}
+
+const pin = (node: EmbeddedNode, cid: string, origins: readonly string[] = [], signal = AbortSignal.timeout(15_000)) =>
+  node.pin(cid, { mode: 'recursive', origins }, signal, () => undefined)
+
+/** Starts a pin that cannot finish. */
+function search(t: TestContext, node: EmbeddedNode, cid: string, origins: readonly string[] = []): void {
+  pin(node, cid, origins, t.signal).catch(() => undefined)
+}
+
+describe('a private node', { timeout: 60_000 }, () => {
+  it('answers members and permitted datacenters, and neither strangers, other datacenters nor former members', async (t) => {
+    const [first, second] = [randomBlock(), randomBlock()]
+    const node = await start(t, [first, second])
+    const [stranger, far, reader, member] = [
+      await connectOther(t, node),
+      await connectOther(t, node),
+      await connectOther(t, node),
+      await connectOther(t, node)
+    ]
+    const roles = { ...complete, far: [far.id], readers: [reader.id] }
+    await node.connectSwarm([member.address, far.address], never, roles)
+    for (const other of [stranger, far, reader, member]) await other.want(first.cid)
+    await until(() => member.got(first) && reader.got(first))
+    assert.deepEqual([stranger.heard().length, far.heard().length], [0, 0])
+
+    const later = randomBlock()
+    await member.want(later.cid)
+    await node.connectSwarm([], never, roles)
+    await member.want(second.cid).catch(() => undefined)
+    await node.putBlocks(streamOf([later]), 2, never)
+    await reader.want(later.cid)
+    await until(() => reader.got(later))
+    assert.deepEqual([member.got(second), member.got(later)], [false, false])
+  })
+
+  it('answers a request that a member has sent before it was known', async (t) => {
+    const block = randomBlock()
+    const node = await start(t, [block])
+    const member = await connectOther(t, node, { wants: block.cid })
+    await node.connectSwarm([member.address], never)
+    await until(() => member.got(block))
+  })
+
+  it('requests blocks from a member that has connected before it was known', async (t) => {
+    const dag = randomDag(3)
+    const node = await start(t)
+    const member = await connectOther(t, node, { has: dag.blocks })
+    const pinned = pin(node, dag.root)
+    await node.connectSwarm([member.address], never)
+    await pinned
+  })
+
+  it('asks only the origins of a pin, and tells them of no other pin', async (t) => {
+    const dag = randomDag(30)
+    const node = await start(t)
+    await node.connectSwarm([], never, complete)
+    const [origin, stranger] = [await connectOther(t, node, { has: dag.blocks }), await connectOther(t, node)]
+    const unrelated = randomBlock().cid
+    search(t, node, unrelated, [node.id().addresses[0]!])
+    await pin(node, dag.root, [origin.address])
+    assert.equal(origin.wasAskedFor(unrelated), false)
+    assert.equal(stranger.heard().length, 0)
+  })
+
+  it('asks strangers for a pin without origins only if no member has it, and then only the one that has it', async (t) => {
+    const [inside, outside] = [randomDag(3), randomDag(3)]
+    const [node, member] = [await start(t), await start(t, inside.blocks)]
+    const [supplier, stranger] = [await connectOther(t, node, { has: outside.blocks }), await connectOther(t, node)]
+    // The member refuses at first, because it does not know this node yet.
+    await node.connectSwarm(member.id().addresses, never, complete)
+    const pinned = Promise.all([pin(node, inside.root), pin(node, outside.root)])
+    await member.connectSwarm(node.id().addresses, never, complete)
+    await pinned
+    for (const { cid } of inside.blocks) assert.ok(!supplier.wasAskedFor(cid) && !stranger.wasAskedFor(cid))
+    for (const { cid } of outside.blocks.slice(0, -1)) assert.ok(!stranger.wasAskedFor(cid))
+  })
+
+  it('does not ask strangers while a member is down or unknown, nor for a read', async (t) => {
+    const node = await start(t)
+    const supplied = [randomBlock(), randomBlock(), randomBlock()]
+    const stranger = await connectOther(t, node, { has: supplied })
+    const down = '/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
+    const secret = randomBlock().cid
+    await node.connectSwarm([], never, { ...complete, isComplete: false })
+    search(t, node, secret)
+    await pin(node, supplied[0]!.cid, [stranger.address])
+    await node.connectSwarm([down], never, complete)
+    search(t, node, secret)
+    await pin(node, supplied[1]!.cid, [stranger.address])
+    assert.equal(stranger.wasAskedFor(secret), false)
+
+    await node.connectSwarm([], never, complete)
+    const read = randomBlock().cid
+    node.getBlock(read, false, t.signal).catch(() => undefined)
+    await pin(node, supplied[2]!.cid)
+    assert.equal(stranger.wasAskedFor(read), false)
+  })
+
+  it('ends the streams of a stranger whose messages are malformed, too large or too many, and still gets blocks', async (t) => {
+    const block = randomBlock()
+    const node = await start(t)
+    const [hog, origin] = [await connectOther(t, node), await connectOther(t, node, { has: [block] })]
+    const wanted = randomBlock().cid
+    search(t, node, wanted, [hog.address])
+    await until(() => hog.wasAskedFor(wanted))
+    const sendOpen = async (bytes: Uint8Array) => {
+      const stream = await hog.open()
+      stream.send(bytes)
+      return stream
+    }
+    const bad = [withLength(Uint8Array.of(0xff, 0xff)), encodeVarint(2 ** 30), Buffer.alloc(20, 0xff)]
+    for (const stream of await Promise.all(bad.map(sendOpen))) await until(() => stream.status === 'reset')
+    // Each announces a message of 4 MiB.
+    const streams = await Promise.all(Array.from({ length: 20 }, () => sendOpen(encodeVarint(4 * 2 ** 20))))
+    await until(() => streams.filter(({ status }) => status === 'reset').length >= 16)
+    await pin(node, block.cid, [origin.address])
+  })
+})
+
+describe('the blocks of a bitswap message', () => {
+  it('get the CID of their bytes', () => {
+    const [block, other] = [randomBlock(), randomBlock()]
+    const message = Buffer.concat([messageOf(block), messageOf({ cid: block.cid, bytes: other.bytes })])
+    assert.deepEqual(
+      [...decodeBlocks(message)].map(({ cid }) => String(cid)),
+      [block.cid, other.cid]
+    )
+  })
+
+  it('are read from a damaged message, or it is refused with a RangeError', () => {
+    const message = messageOf(randomBlock(20))
+    const damage = fc.array(fc.tuple(fc.nat(message.length - 1), fc.nat(255)), { maxLength: 4 })
+    const property = fc.property(damage, fc.nat(message.length), (changes, length) => {
+      const damaged = Uint8Array.from(message)
+      for (const [at, byte] of changes) damaged[at] = byte
+      for (const bytes of [damaged, damaged.subarray(0, length)]) {
+        try {
+          assert.ok([...decodeBlocks(bytes)].length <= 1)
+        } catch (error) {
+          assert.ok(error instanceof RangeError, String(error))
+        }
+      }
+    })
+    fc.assert(property, { seed: 1, numRuns: 500 })
+  })
+})

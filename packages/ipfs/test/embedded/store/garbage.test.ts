@@ -1,0 +1,160 @@
+/** Tests with random DAGs that garbage collection never deletes a pinned block, even with concurrent changes and after `kill -9`. */
+
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { rm } from 'node:fs/promises'
+import { createInterface } from 'node:readline'
+import { describe, it } from 'node:test'
+import { CID } from 'multiformats/cid'
+import type { EmbeddedNode } from '../../../src/embedded/node.ts'
+import type { BlockStore } from '../../../src/embedded/store/block-store.ts'
+import { Garbage } from '../../../src/embedded/store/garbage.ts'
+import type { PinStore } from '../../../src/embedded/store/pin-store.ts'
+import { collect, multihashOf, node, randomBlock, streamOf } from '../../blocks.ts'
+import { temporaryFolder } from '../embedded-node.ts'
+import { churn, forest, type Root, startNode } from './churn.ts'
+
+const never = new AbortController().signal
+
+async function assertComplete(ipfs: EmbeddedNode, { cid, blocks }: Root): Promise<void> {
+  assert.equal(await ipfs.pinLsCid(cid), 'recursive', `${cid} is not pinned`)
+  for (const block of blocks) {
+    const bytes = await ipfs.getBlock(block.cid, false, AbortSignal.timeout(2000))
+    assert.deepEqual(Buffer.from(bytes), Buffer.from(block.bytes))
+  }
+}
+
+describe('garbage collection', { timeout: 300_000 }, () => {
+  it('keeps the blocks below a damaged node that a pin and an unfinished pin share', async () => {
+    const leaf = randomBlock()
+    const shared = node([leaf])
+    const [pinned, unfinished] = [node([shared]), node([shared])]
+    const here = new Map([leaf, pinned, unfinished].map((block) => [multihashOf(block.cid), block.bytes]))
+    const garbage = new Garbage({
+      blocks: {
+        get: (cid: CID) => here.get(multihashOf(cid.toString())),
+        async *sweep(isNeeded: (multihash: Uint8Array) => boolean) {
+          for (const hex of here.keys()) {
+            const multihash = Buffer.from(hex, 'hex')
+            if (!isNeeded(multihash)) yield multihash
+          }
+        }
+      } as unknown as BlockStore,
+      pins: {
+        isIncomplete: () => false,
+        async *list() {
+          yield { cid: CID.parse(pinned.cid), mode: 'recursive' }
+        }
+      } as unknown as PinStore,
+      restore: async () => shared.bytes,
+      missingPins: async () => []
+    })
+    const deleted = await garbage.whilePinning({ cid: CID.parse(unfinished.cid), mode: 'recursive' }, () =>
+      collect(garbage.collect(never))
+    )
+    assert.deepEqual(deleted, [])
+  })
+
+  it('deletes a block whose pin was aborted', async () => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder)
+    try {
+      const block = randomBlock()
+      await ipfs.putBlocks(streamOf([block]), 1, never)
+      const caller = new AbortController()
+      const pinning = ipfs.pin(block.cid, { mode: 'recursive' }, caller.signal, () => undefined)
+      caller.abort()
+      await assert.rejects(pinning, { name: 'AbortError' })
+      ipfs.release(1)
+      assert.deepEqual(await collect(ipfs.repoGc(never)), [{ cid: block.cid }])
+    } finally {
+      await ipfs.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
+  })
+
+  it('does not run for each upload to a nearly full node, but always before one is refused', async (t) => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder, 1_000_000)
+    const collections = t.mock.method(ipfs, 'repoGc').mock
+    const add = async (bytes: number): Promise<string> => {
+      const block = randomBlock(bytes)
+      await ipfs.putBlocks(streamOf([block]), 1, never)
+      await ipfs.pin(block.cid, { mode: 'recursive' }, never, () => undefined)
+      ipfs.release(1)
+      return block.cid
+    }
+    try {
+      const large = await add(995_000)
+      for (let count = 0; count < 20; count++) await add(100)
+      assert.equal(collections.callCount(), 1)
+      await ipfs.unpin(large)
+      await add(3000)
+      assert.ok(ipfs.repoStat().repoSizeBytes < 10_000)
+    } finally {
+      await ipfs.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
+  })
+
+  it('deletes no block of a pin while DAGs that share blocks are pinned and unpinned', async () => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder)
+    try {
+      for (const seed of [1, 2, 3, 4, 5]) {
+        const roots = forest(seed)
+        const enough = new AbortController()
+        let collections = 0
+        let removed = 0
+        await churn(ipfs, roots, seed, enough.signal, (event, text) => {
+          if (event !== 'collected') return
+          removed += Number(text)
+          if (++collections >= 10 && removed > 0) enough.abort()
+        })
+        for (const root of roots) {
+          if ((await ipfs.pinLsCid(root.cid)) !== undefined) await assertComplete(ipfs, root)
+        }
+      }
+    } finally {
+      await ipfs.stop()
+      await rm(folder, { recursive: true, force: true })
+    }
+  })
+
+  it('keeps every block of every acknowledged pin after kill -9, before and after the next collection', async () => {
+    const folder = await temporaryFolder()
+    const roots = new Map(forest(1).map((root) => [root.cid, root]))
+    const pinned = new Set<string>()
+    try {
+      for (let round = 1; round <= 4; round++) {
+        const script = new URL('./churn.ts', import.meta.url).pathname
+        const child = spawn(process.execPath, ['--conditions=quorate-source', script, folder, `${round}`], {
+          stdio: ['ignore', 'pipe', 'inherit']
+        })
+        let events = 0
+        for await (const line of createInterface(child.stdout)) {
+          const [event, cid] = line.split(' ') as [string, string]
+          if (event === 'pinned') pinned.add(cid)
+          if (event === 'unpinning') pinned.delete(cid)
+          if (++events === 60 * round) child.kill('SIGKILL')
+        }
+        if (child.exitCode === null && child.signalCode === null) await once(child, 'exit')
+        assert.equal(child.signalCode, 'SIGKILL')
+        const ipfs = await startNode(folder)
+        try {
+          for (const cid of pinned) await assertComplete(ipfs, roots.get(cid)!)
+          // From here on, this includes pins that were written but not printed before the kill.
+          for await (const { cid } of ipfs.pinLs()) pinned.add(cid)
+          await collect(ipfs.repoGc(never))
+          for (const cid of pinned) await assertComplete(ipfs, roots.get(cid)!)
+        } finally {
+          await ipfs.stop()
+        }
+      }
+      assert.ok(pinned.size > 0)
+    } finally {
+      await rm(folder, { recursive: true, force: true })
+    }
+  })
+})

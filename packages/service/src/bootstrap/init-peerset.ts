@@ -1,0 +1,158 @@
+/**
+ * Prevents two clusters when `init_peerset` is missing on one peer or differs between peers. Before a peer starts a new cluster, it asks
+ * every peer in `init_peerset` and in the peerstore for its list of first members. `starting.ts` calls this before anything is written.
+ *
+ * - Peers that are also starting answer with their list. One exchange tells both sides of a difference.
+ * - A peer that is already in a cluster says so. This peer rejoins that cluster if it was a member, and otherwise refuses to start.
+ * - A missing answer proves nothing. A majority of `init_peerset` may start without the others, because a minority cannot start a cluster.
+ *   A peer without `init_peerset` does not start a cluster alone while it knows of other peers: it waits for an answer.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { retry } from '@quorate/base'
+import { describeQuorum } from '../consensus/quorum-report.ts'
+import { StartError } from '../errors.ts'
+import type { Network } from '../network/network.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import {
+  type Answer,
+  type Candidate,
+  configOf,
+  describeDifference,
+  describeObstacle,
+  findObstacle,
+  hasMajority,
+  judge,
+  type Obstacle,
+  type Verdict
+} from './init-peerset-blockers.ts'
+
+/** How long to wait for the other peers once a majority has answered, because their lists may differ. */
+const GRACE_MS = 1_500
+const ANSWER_TIMEOUT_MS = 3_000
+const PAUSE_FIRST_MS = 50
+const PAUSE_LONGEST_MS = 1_000
+const LOOK_INTERVAL_MS = 20
+/** Pause between two log lines while waiting. */
+const REPORT_INTERVAL_MS = 10_000
+
+export interface FirstMembersInit extends Candidate {
+  /** Other peers whose addresses the operator wrote down. */
+  readonly peerstorePeers: readonly string[]
+  /** How long to wait for a majority of `init_peerset`. */
+  readonly timeoutMs: number
+  readonly logger: Logger
+  readonly signal: AbortSignal
+}
+
+/** This peer belongs to a cluster already. */
+export interface Membership {
+  readonly type: 'returns'
+  readonly clusterId: string
+  readonly why: string
+}
+
+/**
+ * Resolves when the cluster may be formed, or when this peer turns out to belong to one.
+ *
+ * @throws {StartError} when the answer of a peer forbids a new cluster, or when no majority of `init_peerset` answers in time
+ */
+export async function agreeOnFirstMembers(
+  network: Network,
+  init: FirstMembersInit
+): Promise<{ readonly type: 'agreed' } | Membership> {
+  const { voters, signal } = init
+  const others = new Set([...voters, ...init.peerstorePeers].filter((id) => id !== network.id))
+  if (others.size === 0) return { type: 'agreed' }
+  const isAlone = voters.length === 1
+  const verdicts = new Map<string, Verdict>()
+  network.rpc.handle(rpcMethods.cluster.firstMembers, async (request, { peer }) => {
+    if (others.has(peer)) verdicts.set(peer, judge({ type: 'starting', voters: request.voters }, init))
+    return { voters: [...voters] }
+  })
+
+  const done = new AbortController()
+  const asked = AbortSignal.any([signal, done.signal])
+  const asking = [...others].map((peer) =>
+    // Fails while the peer cannot be reached, or is between two steps of its own start.
+    retry(() => ask(network, peer, voters, asked), {
+      firstPauseMs: PAUSE_FIRST_MS,
+      longestPauseMs: PAUSE_LONGEST_MS,
+      signal: asked
+    }).then(
+      (answer) => void verdicts.set(peer, judge(answer, init)),
+      () => undefined
+    )
+  )
+  try {
+    const startedMs = performance.now()
+    let reportedMs = startedMs + GRACE_MS - REPORT_INTERVAL_MS
+    for (;;) {
+      const nowMs = performance.now()
+      const agreeing = new Set([
+        network.id,
+        ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')
+      ])
+      if (verdicts.size === others.size || nowMs - startedMs > GRACE_MS) {
+        const obstacle = findObstacle(verdicts, voters, agreeing)
+        if (obstacle !== undefined) return await giveWay(network, obstacle, voters)
+        if (!isAlone && hasMajority(voters, agreeing)) {
+          for (const line of differences(verdicts, voters))
+            init.logger.warn(`${line} The cluster starts without that peer until its list is the same`)
+          return { type: 'agreed' }
+        }
+      }
+      if (!isAlone && nowMs - startedMs > init.timeoutMs) {
+        throw new StartError(
+          [
+            `no majority of init_peerset answered within ${Math.round(init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout):`,
+            describeQuorum(configOf(voters), agreeing),
+            ...differences(verdicts, voters),
+            'Nothing was changed. Start the other peers, then start this one again.'
+          ].join(' ')
+        )
+      }
+      if (nowMs - reportedMs > REPORT_INTERVAL_MS) {
+        reportedMs = nowMs
+        if (isAlone) init.logger.warn({ missing: [...others] }, WAITS_ALONE)
+        else init.logger.warn(`waiting for a majority of init_peerset: ${describeQuorum(configOf(voters), agreeing)}`)
+      }
+      await delay(LOOK_INTERVAL_MS, undefined, { signal })
+    }
+  } finally {
+    done.abort()
+    await Promise.all(asking)
+  }
+}
+
+/** @throws {StartError} unless the obstacle is a cluster that this peer belongs to */
+async function giveWay(network: Network, obstacle: Obstacle, voters: readonly string[]): Promise<Membership> {
+  const address = (await network.addressBook.addressesOf(obstacle.peer)).join() || `<address of ${obstacle.peer}>`
+  const why = describeObstacle(obstacle, voters, address)
+  if (obstacle.verdict.type === 'returns') return { ...obstacle.verdict, why }
+  throw new StartError(why)
+}
+
+const differences = (verdicts: ReadonlyMap<string, Verdict>, voters: readonly string[]): string[] =>
+  [...verdicts].flatMap(([peer, verdict]) =>
+    verdict.type === 'differs' ? [describeDifference(peer, voters, verdict.voters)] : []
+  )
+
+const WAITS_ALONE =
+  'not starting a new cluster yet, because peers in the peerstore have not answered and may already have a cluster. ' +
+  'To form a cluster with them, set the same init_peerset on all peers. To start a new cluster without them, run this peer once with --bootstrap-single'
+
+async function ask(network: Network, peer: string, voters: readonly string[], signal: AbortSignal): Promise<Answer> {
+  const options = { signal, timeoutMs: ANSWER_TIMEOUT_MS }
+  try {
+    return { type: 'cluster', ...(await network.rpc.call(peer, rpcMethods.cluster.membership, null, options)) }
+  } catch (error) {
+    // Only a peer that has its cluster answers that.
+    if ((error as { code?: unknown }).code !== 'unknown-method') throw error
+  }
+  return {
+    type: 'starting',
+    ...(await network.rpc.call(peer, rpcMethods.cluster.firstMembers, { voters: [...voters] }, options))
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * The pins of a peer that joins another cluster with `--bootstrap`. They are not in the new cluster, so the operator is told how many there are,
+ * and gets a file that pins them again. Called by `starting.ts` once the old data is set aside.
+ */
+
+import { createWriteStream } from 'node:fs'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import type { AbortOptions, Logger } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
+import { openPinsetState } from '../state/pinset-state.ts'
+
+const FILE_NAME = 'pins.txt'
+
+/**
+ * Writes the pins to `pins.txt` in the backup, and says what to do with it.
+ *
+ * @param backup - the folder `raft.old.0`, with the `state` that belonged to it
+ */
+export async function listOldPins(backup: string, log: Logger, options: AbortOptions = {}): Promise<void> {
+  const state = await openPinsetState({ folder: join(backup, 'state') })
+  try {
+    const count = state.count()
+    if (count === 0) return
+    const file = join(backup, FILE_NAME)
+    const lines = async function* (): AsyncGenerator<string> {
+      for await (const pin of state.list(options)) yield `${pinAddArguments(pin).map(quoted).join(' ')}\n`
+    }
+    await pipeline(Readable.from(lines()), createWriteStream(file, { mode: 0o600 }), options)
+    log.warn(
+      `pins of this peer's old cluster that are not in the new one: ${count}. They are listed in ${file}. ` +
+        `To pin them in the new cluster: xargs -L 1 quorate-ctl pin add < ${file}`
+    )
+  } finally {
+    await state.close()
+  }
+}
+
+/** What `quorate-ctl pin add` needs to make the same pin. Allocations are left out, because the old peers are not in the new cluster. */
+function pinAddArguments(pin: Pin): readonly string[] {
+  return [
+    '--no-status',
+    ...(pin.name === '' ? [] : [`--name=${pin.name}`]),
+    `--replication-min=${pin.replicationFactorMin}`,
+    `--replication-max=${pin.replicationFactorMax}`,
+    ...(pin.mode === 'direct' ? ['--mode=direct'] : []),
+    ...Object.entries(pin.metadata).map(([key, value]) => `--metadata=${key}=${value}`),
+    pin.cid
+  ]
+}
+
+/** For `xargs`, where a backslash takes the next character as it is. A line break would end the command, and becomes a space. */
+const quoted = (word: string): string =>
+  word.replace(/[\r\n]/g, ' ').replace(/[\s'"\\]/g, (character) => `\\${character}`)

@@ -1,0 +1,240 @@
+/**
+ * The server's side of the clients: lets them join, reads and changes the pinset for them, and streams the changes that concern them. Clients have
+ * neither consensus nor the pinset (`remote-pins.ts` and `follower.ts` run there). Registered by `agent/start-peer.ts`.
+ *
+ * A client names the log index that it has seen, and the server answers once it has applied it. So a client that changes to another server never
+ * reads an older state. It numbers its writes in a session that belongs to it alone, so a write that it repeats at another server is applied once.
+ */
+
+import { ApiError, type PeerIdString } from '@quorate/client/api'
+import type { Raft, SessionStamp } from '@quorate/raft'
+import { namesOf } from '../consensus/member-names.ts'
+import type { Membership } from '../consensus/membership.ts'
+import { ClientSessionExpiredError, type RaftConsensus } from '../consensus/raft-consensus.ts'
+import { type Admission, checkApplicant } from '../members/introductions.ts'
+import { nameOfPeer } from '../peer-names.ts'
+import type { LocalPins } from '../pins/requests/local-pins.ts'
+import type { ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
+import { decodeTokenRecord } from '../state/access-token.ts'
+import type { OpResult } from '../state/ops.ts'
+import { encodePin, readPinHead } from '../state/pin-codec.ts'
+import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
+import { createFollow } from './follow-stream.ts'
+
+/** A server that has not applied an index by then lags behind, and the client asks another one. */
+const CATCH_UP_MS = 3_000
+
+export interface AnswerClientsComponents {
+  readonly rpc: PeerRpc
+  readonly raft: Raft<OpResult>
+  readonly consensus: RaftConsensus
+  readonly membership: Pick<Membership, 'refuseDuplicateIdentity'>
+  readonly members: Members
+  readonly servers: Servers
+  readonly pins: LocalPins
+  readonly records: PeerRecords
+  readonly pinRecords: PinsetState['records']
+  readonly tokens: PinsetState['tokens']
+  readonly monitor: PeerMonitor
+  /** This server, as the REST API calls it. */
+  readonly peer: Pick<ClusterPeer, 'health' | 'peersRebalance'>
+  readonly admission: Admission
+  /** Why this server cannot answer yet; undefined when it can. */
+  readonly notReady: () => string | undefined
+}
+
+/** @param self - this server */
+export function answerClients(components: AnswerClientsComponents, self: PeerIdString): void {
+  const checks = createChecks(components, self)
+  answerJoins(components, self, checks)
+  answerPins(components, checks)
+  answerServers(components)
+  answerTokens(components)
+}
+
+interface Checks {
+  /** Resolves once this server has applied the log up to `index`. */
+  caughtUp(index: number, signal: AbortSignal): Promise<void>
+  /** @throws {ClientSessionExpiredError} if the session is not that of the client */
+  checkSession(stamp: SessionStamp, context: CallContext): Promise<void>
+}
+
+function createChecks({ raft, records, notReady }: AnswerClientsComponents, self: PeerIdString): Checks {
+  const caughtUp: Checks['caughtUp'] = async (index, signal) => {
+    const reason = notReady()
+    if (reason !== undefined) throw new ApiError('not-ready', reason)
+    if (index <= raft.status().appliedIndex) return
+    try {
+      await raft.waitApplied(index, { signal: AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)]) })
+    } catch (error) {
+      signal.throwIfAborted()
+      throw new ApiError('not-ready', `peer ${self} has not applied the log up to ${index} yet`, { cause: error })
+    }
+  }
+
+  // A write in the session of another client would be taken for one that is answered already.
+  const checkSession: Checks['checkSession'] = async (stamp, { peer, signal }) => {
+    await caughtUp(stamp.session, signal)
+    if (records.get(peer)?.session === stamp.session) return
+    throw new ClientSessionExpiredError(`session ${stamp.session} is not the current session of ${peer}`)
+  }
+  return { caughtUp, checkSession }
+}
+
+/** Lets clients join, and follow the changes that concern them. */
+function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: Checks): void {
+  const { rpc, raft, consensus, records } = components
+  rpc.handle(rpcMethods.cluster.joinClient, async (request, { peer, signal }) => {
+    const { peername, addresses, process, returns } = request
+    await caughtUp(0, signal)
+    checkApplicant(components.admission, self, peer, request)
+    await components.membership.refuseDuplicateIdentity({ peer, session: process })
+    // Without a majority, this fails with the missing peers before the client gives up.
+    await consensus.withLeader('open a session', { signal }, (_leader, signal) => raft.readBarrier({ signal }))
+    if (namesOf(raft.status().config, peer).length > 0) {
+      const advice = 'Remove it first: quorate-ctl peers rm'
+      throw new ApiError(
+        'bad-request',
+        `${nameOfPeer(peer)} is a server of this cluster, and cannot be a client too. ${advice}`
+      )
+    }
+    if (returns && records.get(peer)?.session === undefined) {
+      const message = `${nameOfPeer(peer)} was removed from the cluster: start it with --bootstrap to join again`
+      throw new ApiError('bad-request', message)
+    }
+    const holdsPins = request.holdsPins ? {} : { holdsPins: false as const }
+    return { session: await consensus.joinClient({ peerId: peer, peername, addresses, ...holdsPins }, { signal }) }
+  })
+
+  const followOwn = createFollow(components, 'own')
+  rpc.handleStream(
+    rpcMethods.cluster.follow,
+    async function* ({ after }, context) {
+      await caughtUp(after ?? 0, context.signal)
+      yield* followOwn(after, context)
+    },
+    0
+  )
+  const followAll = createFollow(components, 'all')
+  rpc.handleStream(
+    rpcMethods.pins.changes,
+    async function* ({ after }, context) {
+      await caughtUp(0, context.signal)
+      // The index comes from a reader of events. If it is in no log, it belongs to another cluster, and the reader has to read all pins again.
+      const isAhead = (): boolean => after !== undefined && after > raft.status().appliedIndex
+      if (isAhead())
+        await consensus.readBarrier({ signal: AbortSignal.any([context.signal, AbortSignal.timeout(CATCH_UP_MS)]) })
+      yield* followAll(isAhead() ? undefined : after, context)
+    },
+    0
+  )
+}
+
+/** Lets clients read and change the pinset. */
+function answerPins(components: AnswerClientsComponents, { caughtUp, checkSession }: Checks): void {
+  const { rpc, raft, pins } = components
+  rpc.handle(rpcMethods.pins.get, async ({ cid, after }, { signal }) => {
+    await caughtUp(after, signal)
+    const pin = await pins.get(cid)
+    return pin === undefined ? {} : { pin: encodePin(pin) }
+  })
+  rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own }, { peer, signal }) {
+    await caughtUp(after, signal)
+    const id = Buffer.from(peer)
+    for await (const [, record] of components.pinRecords({ signal }))
+      if (!own || readPinHead(record, id).isHeld) yield record
+  })
+  rpc.handle(rpcMethods.pins.refresh, async ({ consistency, after }, { signal }) => {
+    await caughtUp(after, signal)
+    const stale = await pins.refresh(consistency, { signal })
+    return { stale, index: raft.status().appliedIndex }
+  })
+  rpc.handle(rpcMethods.pins.search, async ({ query, after }, { signal }) => {
+    await caughtUp(after, signal)
+    const page = await pins.search({ ...query, after: query.after, statuses: undefined }, { signal })
+    return { pins: page.pins.map(encodePin), next: page.next }
+  })
+  rpc.handle(rpcMethods.pins.plan, async ({ options, after }, { signal }) => {
+    await caughtUp(after, signal)
+    const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options)
+    return { replicationFactorMin, replicationFactorMax, allocations: [...allocations] }
+  })
+  rpc.handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, after }, context) => {
+    await caughtUp(after, context.signal)
+    await checkSession(stamp, context)
+    const pin = await pins.pin(cid, options, { signal: context.signal, stamp })
+    const stored = again ? await pins.get(cid) : undefined
+    return { pin: encodePin(stored ?? pin), index: raft.status().appliedIndex }
+  })
+  rpc.handle(rpcMethods.pins.pinMany, async ({ requests, stamp, after }, context) => {
+    await caughtUp(after, context.signal)
+    await checkSession(stamp, context)
+    const results = await pins.pinMany(requests, { signal: context.signal, stamp })
+    const refusals = results.flatMap((error, at) =>
+      error === undefined
+        ? []
+        : [{ at, code: String((error as { code?: unknown }).code ?? ''), message: error.message }]
+    )
+    return { refusals, index: raft.status().appliedIndex }
+  })
+  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after }, context) => {
+    await caughtUp(after, context.signal)
+    await checkSession(stamp, context)
+    const pin = await pins.unpin(cid, { signal: context.signal, stamp })
+    return { pin: encodePin(pin), index: raft.status().appliedIndex }
+  })
+  rpc.handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp, after }, context) => {
+    await caughtUp(after, context.signal)
+    await checkSession(stamp, context)
+    const pin = await pins.protect(cid, isProtected, { signal: context.signal, stamp })
+    return { pin: encodePin(pin), index: raft.status().appliedIndex }
+  })
+}
+
+/** Lets clients create and revoke access tokens. */
+function answerTokens({ rpc, consensus }: AnswerClientsComponents): void {
+  rpc.handle(rpcMethods.tokens.create, async ({ record }, { signal }) => {
+    await consensus.createToken(decodeTokenRecord(record), { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.tokens.revoke, async ({ id }, { signal }) => {
+    await consensus.revokeToken(id, { signal })
+    return null
+  })
+}
+
+/** Lets clients manage the servers, and read the health of the cluster. */
+function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): void {
+  rpc.handle(rpcMethods.servers.add, async ({ peer }, { signal }) => {
+    await servers.add(peer, { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.servers.remove, async ({ peer }, { signal }) => {
+    await servers.remove(peer, { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.servers.drain, async ({ peer, draining }, { signal }) => {
+    await servers.drain(peer, draining, { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.servers.transfer, async ({ to }, { signal }) => ({
+    leader: await servers.transfer(to, { signal })
+  }))
+  rpc.handleStream(rpcMethods.servers.status, (_request, { signal }) => servers.status({ signal }))
+
+  rpc.handleStream(
+    rpcMethods.servers.rebalance,
+    async function* (_request, { signal }) {
+      for await (const { disks, ...progress } of here.peersRebalance({ signal }))
+        yield { ...progress, disks: [...disks] }
+    },
+    0
+  )
+
+  rpc.handle(rpcMethods.health.report, async ({ metric }, { signal }) => {
+    const { alerts, names, metrics } = await here.health.report(metric, { signal })
+    return { alerts: [...alerts], names: [...names], metrics: [...metrics] }
+  })
+}

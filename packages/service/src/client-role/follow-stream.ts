@@ -1,0 +1,225 @@
+/**
+ * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, and the members. `answer-clients.ts` registers
+ * it, and `follower.ts` reads it.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
+import type { Raft } from '@quorate/raft'
+import type { RaftConsensus } from '../consensus/raft-consensus.ts'
+import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
+import { ipfsAddressesIn } from '../monitor/swarm/swarm-news.ts'
+import type { Members, PeerMonitor, Pins, PinsetChange } from '../ports.ts'
+import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import type { CallContext } from '../rpc/peer-rpc.ts'
+import { encodeTokenRecord } from '../state/access-token.ts'
+import type { OpResult } from '../state/ops.ts'
+import { encodePin } from '../state/pin-codec.ts'
+import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
+import { approximateBytes } from '../state/recent-list.ts'
+import { concerns } from '../tracker/decide.ts'
+
+/** How often a client hears from its server. Without it, the client changes to another server. */
+const FOLLOW_INTERVAL_MS = 1_000
+/** The first change of a burst is sent at once, and the others together at this interval, because a row costs far more than a change. */
+const BURST_INTERVAL_MS = 50
+/** Limits of the changes that wait for a client that reads slowly. Beyond them, they are dropped, and the client compares everything. */
+const MAX_WAITING_CHANGES = 10_000
+const MAX_WAITING_BYTES = 16 * 1024 * 1024
+/** Approximate size of the pins in one row. */
+const ROW_BYTES = 64 * 1024
+/** A client accepts 256 addresses for a member, and a member has up to 64 itself. */
+const MAX_FAR_ADDRESSES = 192
+
+type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
+type RowMembers = NonNullable<Row['members']>
+
+export interface FollowComponents {
+  readonly raft: Pick<Raft<OpResult>, 'status'>
+  readonly consensus: Pick<RaftConsensus, 'leader'>
+  readonly members: Members
+  readonly pins: Pick<Pins, 'follow' | 'count'>
+  readonly records: PeerRecords
+  readonly tokens: PinsetState['tokens']
+  readonly monitor: PeerMonitor
+}
+
+/**
+ * @param which - `own`: the changes of pins that the client holds. `all`: of all pins
+ * @returns the handler: yields until the caller is gone, or is no client any more
+ */
+export function createFollow(
+  components: FollowComponents,
+  which: 'own' | 'all'
+): (after: number | undefined, context: CallContext) => AsyncGenerator<Row> {
+  const directory = createDirectory(components)
+  /** One stream for each client, so that a client cannot fill the memory with queues. */
+  const streams = new Map<PeerIdString, AbortController>()
+  return async function* (after, { peer, signal }) {
+    const replaced = new AbortController()
+    streams.get(peer)?.abort()
+    streams.set(peer, replaced)
+    try {
+      yield* follow(
+        components,
+        directory,
+        { after, which },
+        { peer, signal: AbortSignal.any([signal, replaced.signal]) }
+      )
+    } finally {
+      if (streams.get(peer) === replaced) streams.delete(peer)
+    }
+  }
+}
+
+async function* follow(
+  { raft, consensus, pins, records, tokens: readTokens }: FollowComponents,
+  directory: () => RowMembers,
+  { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
+  { peer, signal }: CallContext
+): AsyncGenerator<Row> {
+  let wake = (): void => undefined
+  const begun = raft.status().appliedIndex
+  const queue = new ChangeQueue(which === 'all' ? undefined : peer)
+  if (after === undefined) queue.push({ type: 'restored' }, begun)
+  const unfollow = pins.follow((change, index) => {
+    // A server that restarted applies again what the client has seen.
+    if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
+    if (queue.length > 0) wake()
+  }, after)
+  const onAbort = (): void => wake()
+  signal.addEventListener('abort', onAbort)
+  let told: RowMembers | undefined
+  let toldTokens: ReturnType<typeof readTokens> | undefined
+  try {
+    while (!signal.aborted) {
+      if (records.get(peer)?.session === undefined) throw new ApiError('forbidden', `${peer} is not a client any more`)
+      // Read before the changes are taken: all changes up to this index are in the queue.
+      const { appliedIndex } = raft.status()
+      const { changes, lastIndex, nextIndex } = queue.take()
+      const members = directory()
+      const leader = consensus.leader()
+      const tokens = readTokens()
+      yield {
+        // The state publishes its changes a moment before the raft package counts them as applied.
+        index: Math.max(lastIndex, nextIndex === undefined ? appliedIndex : Math.min(appliedIndex, nextIndex - 1)),
+        pinCount: pins.count(),
+        ...(leader === undefined ? {} : { leader }),
+        changes,
+        ...(members === told ? {} : { members }),
+        ...(tokens === toldTokens ? {} : { tokens: [...tokens.values()].map(encodeTokenRecord) })
+      }
+      told = members
+      toldTokens = tokens
+      if (changes.length > 0 && queue.length === 0)
+        await delay(BURST_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
+      if (queue.length > 0 || signal.aborted) continue
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, FOLLOW_INTERVAL_MS)
+        wake = () => {
+          clearTimeout(timer)
+          resolve()
+        }
+      })
+    }
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+    unfollow()
+  }
+}
+
+/** The changes that wait for one client. They share their pins with the queues of the other clients. */
+class ChangeQueue {
+  readonly #peer: PeerIdString | undefined
+  #waiting: { readonly change: PinsetChange; readonly index: number; readonly bytes: number }[] = []
+  #bytes = 0
+
+  /** @param peer - takes only changes that concern this peer; undefined: all */
+  constructor(peer: PeerIdString | undefined) {
+    this.#peer = peer
+  }
+
+  get length(): number {
+    return this.#waiting.length
+  }
+
+  push(change: PinsetChange, index: number): void {
+    if (!this.#isIts(change)) return
+    const isFull = this.#waiting.length >= MAX_WAITING_CHANGES || this.#bytes >= MAX_WAITING_BYTES
+    if (isFull || change.type === 'restored') {
+      this.#waiting = [{ change: { type: 'restored' }, index, bytes: 0 }]
+      this.#bytes = 0
+    } else {
+      const bytes = approximateBytes(change)
+      this.#waiting.push({ change, index, bytes })
+      this.#bytes += bytes
+    }
+  }
+
+  /** @returns some changes, the index of the last of them (0 without any), and that of the first that is left */
+  take(): {
+    readonly changes: Row['changes']
+    readonly lastIndex: number
+    readonly nextIndex: number | undefined
+  } {
+    const changes: Row['changes'] = []
+    let bytes = 0
+    let lastIndex = 0
+    for (const { change, index } of this.#waiting) {
+      // The changes of one index stay together, so that the client can continue after it.
+      if (bytes >= ROW_BYTES && index !== lastIndex) break
+      lastIndex = index
+      if (change.type === 'restored') changes.push(change)
+      else {
+        const pin = encodePin(change.pin)
+        bytes += pin.length
+        changes.push({ type: change.type, pin })
+      }
+    }
+    for (const taken of this.#waiting.splice(0, changes.length)) this.#bytes -= taken.bytes
+    return { changes, lastIndex, nextIndex: this.#waiting[0]?.index }
+  }
+
+  /** Whether the client holds the pin, or held it before. */
+  #isIts(change: PinsetChange): boolean {
+    const peer = this.#peer
+    if (change.type === 'restored' || peer === undefined) return true
+    const isHeld = (pin: Pin | undefined): boolean => pin !== undefined && concerns(pin, peer)
+    return isHeld(change.pin) || (change.type === 'pin' && isHeld(change.before))
+  }
+}
+
+/** @returns the members, from the same array until one has changed. All clients share it, because making it takes longer than sending it */
+function createDirectory({ members, monitor }: FollowComponents): () => RowMembers {
+  let current: RowMembers = []
+  let text = ''
+  let checkedMs = Number.NEGATIVE_INFINITY
+  return () => {
+    if (performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
+    checkedMs = performance.now()
+    // From the latest leader, because clients get no metrics.
+    const [far, readers] = [FAR_NODES_METRIC, FAR_READERS_METRIC].map((name) =>
+      members
+        .ids()
+        .flatMap((id) => monitor.lastOf(name, id) ?? [])
+        .sort((a, b) => a.receivedAtMs - b.receivedAtMs)
+        .at(-1)
+    )
+    const next = members.list().map((member) => {
+      const farAddresses = far?.peer === member.id ? readFarNodes(far.value).slice(0, MAX_FAR_ADDRESSES) : []
+      return {
+        ...member,
+        tags: { ...member.tags },
+        addresses: [...member.addresses],
+        // Clients of older releases know only this list.
+        ipfsAddresses: [...ipfsAddressesIn(monitor.lastOf('ping', member.id)?.value ?? ''), ...farAddresses],
+        ...(farAddresses.length > 0 && { farAddresses }),
+        ...(readers?.peer === member.id && { farReaders: [...readFarNodes(readers.value)] })
+      }
+    })
+    const nextText = JSON.stringify(next)
+    if (nextText !== text) current = next
+    text = nextText
+    return current
+  }
+}

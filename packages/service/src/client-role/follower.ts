@@ -1,0 +1,136 @@
+/**
+ * Keeps a client up to date through a stream from its server: the members, and the changes of the pins that the client holds. After an interruption the
+ * stream continues after the last log index, at the same server or another one. A server that is silent counts as failed. Started by
+ * `agent/start-client.ts`; `answer-clients.ts` is the other side.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import type { PinsetListener, StoredToken } from '../ports.ts'
+import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { decodeTokenRecord } from '../state/access-token.ts'
+import type { ChangeFeed } from '../state/change-feed.ts'
+import { decodePin } from '../state/pin-codec.ts'
+import type { FollowedMember } from './client-members.ts'
+import type { Seen } from './remote-pins.ts'
+import type { ServerLink } from './server-link.ts'
+
+/** A server sends something each second. */
+const SILENCE_MS = 6_000
+const PAUSE_FIRST_MS = 50
+const PAUSE_LONGEST_MS = 2_000
+const WARN_AFTER_FAILURES = 6
+
+export interface FollowerComponents {
+  readonly rpc: PeerRpc
+  readonly link: ServerLink
+  readonly seen: Seen
+  readonly changes: Pick<ChangeFeed, 'publish'>
+  readonly logger: Logger
+  readonly onMembers: (members: readonly FollowedMember[]) => void
+  readonly onTokens: (tokens: readonly StoredToken[]) => void
+  /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
+  readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
+}
+
+export class Follower {
+  readonly #parts: FollowerComponents
+  readonly #stopping = new AbortController()
+  readonly #first = Promise.withResolvers<void>()
+  #running: Promise<void> | undefined
+  /** All changes up to this log index were received. Undefined: none yet. */
+  #after: number | undefined
+
+  constructor(components: FollowerComponents) {
+    this.#parts = components
+  }
+
+  start(): void {
+    this.#running = this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#running
+  }
+
+  /** Resolves when a server has sent the members for the first time. */
+  connected(): Promise<void> {
+    return this.#first.promise
+  }
+
+  async #run(): Promise<void> {
+    const { link, logger } = this.#parts
+    const { signal } = this.#stopping
+    let failures = 0
+    while (!signal.aborted) {
+      const server = link.server()
+      if (server !== undefined) {
+        try {
+          await this.#follow(server, AbortSignal.any([signal, link.inUse]), () => {
+            failures = 0
+            link.answered(server)
+          })
+        } catch (error) {
+          if (signal.aborted) return
+          failures++
+          if (failures === WARN_AFTER_FAILURES)
+            logger.warn(
+              { server, reason: errorMessage(error) },
+              'this client has no connection to a server, will keep trying'
+            )
+          link.leave(server, error)
+        }
+      }
+      await delay(Math.min(PAUSE_FIRST_MS * 2 ** failures, PAUSE_LONGEST_MS), undefined, { signal }).catch(
+        () => undefined
+      )
+    }
+  }
+
+  async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
+    const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
+    const request = this.#after === undefined ? {} : { after: this.#after }
+    let isFirst = true
+    try {
+      for await (const row of rpc.stream(server, rpcMethods.cluster.follow, request, {
+        signal,
+        timeoutMs: SILENCE_MS
+      })) {
+        if (isFirst) logger.info({ server }, 'connected to a server')
+        isFirst = false
+        onAnswer()
+        // First, so that the tracker reads a state in which the changes are made.
+        seen.through(row.index)
+        if (row.members !== undefined) onMembers(row.members)
+        if (row.tokens !== undefined) onTokens(row.tokens.map(decodeTokenRecord))
+        for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
+        seen.pinCount = row.pinCount
+        seen.leader = row.leader
+        this.#after = row.index
+        seen.followedIndex = row.index
+        this.#first.resolve()
+      }
+    } catch (error) {
+      if ((error as { code?: unknown }).code === 'forbidden') await onRefused(server, signal)
+      throw error
+    }
+  }
+}
+
+/** Tells `listener` a change that a server has sent. @param index - of the row that has the change */
+export function publishChange(
+  listener: PinsetListener,
+  change: RpcResponse<typeof rpcMethods.cluster.follow>[number]['changes'][number],
+  index: number
+): void {
+  if (change.type === 'restored') {
+    listener({ type: 'restored' }, index)
+    return
+  }
+  const { pin } = decodePin(change.pin)
+  listener(change.type === 'pin' ? { type: 'pin', pin } : { type: 'unpin', cid: pin.cid, pin }, index)
+}

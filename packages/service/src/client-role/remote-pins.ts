@@ -1,0 +1,259 @@
+/**
+ * The pinset on a client, which asks a server for everything (`answer-clients.ts`). It never reads an older state than it has seen, and each of its
+ * writes is applied once, also when the server fails and the write is repeated at another one: the number of the write in the session of this client
+ * stays the same (`SessionTable` of `@quorate/raft`).
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import {
+  type CidString,
+  ConsensusUnavailableError,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type PinPage,
+  type PinSearch
+} from '@quorate/client/api'
+import type { SessionCommand, SessionStamp } from '@quorate/raft'
+import type { WriteSession } from '../consensus/write-session.ts'
+import type { PinRecord, PinRecordReader, Pins, PinsetListener, PinsetRequest, ReadConsistency } from '../ports.ts'
+import { MAX_PINS_AT_ONCE, rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import type { ChangeFeed } from '../state/change-feed.ts'
+import { decodePin, readPinKey } from '../state/pin-codec.ts'
+import { asApiError, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
+
+/** The server sends changes within 50 ms, and its log index each second. */
+const FOLLOWED_INTERVAL_MS = 100
+
+/** What a client has seen of the state of its servers. */
+export class Seen {
+  /** The highest log index, in an answer or in the stream of changes. */
+  index = 0
+  /** The log index through which the stream of changes was received. */
+  followedIndex = 0
+  /** The number of pins, a moment ago. */
+  pinCount = 0
+  leader: PeerIdString | undefined = undefined
+
+  through(index: number): void {
+    this.index = Math.max(this.index, index)
+  }
+}
+
+export interface RemotePinsComponents {
+  readonly rpc: PeerRpc
+  readonly link: ServerLink
+  readonly seen: Seen
+  /** Changes of the pins that this client holds. */
+  readonly changes: Pick<ChangeFeed, 'follow'>
+  readonly session: WriteSession
+  /** Asks a server for a new session. @returns its name */
+  readonly openSession: (server: PeerIdString, signal: AbortSignal) => Promise<number>
+}
+
+export class RemotePins implements Pins {
+  readonly #parts: RemotePinsComponents
+  readonly #writeTimeoutMs: number
+
+  /** @param writeTimeoutMs - how long a server may take for a write */
+  constructor(components: RemotePinsComponents, writeTimeoutMs: number) {
+    this.#parts = components
+    this.#writeTimeoutMs = writeTimeoutMs
+  }
+
+  async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
+    const { link, rpc, seen } = this.#parts
+    const { pin } = await link.ask('read a pin', call, (server, signal) =>
+      rpc.call(server, rpcMethods.pins.get, { cid, after: seen.index }, { signal })
+    )
+    return pin && decodePin(pin).pin
+  }
+
+  list(options: AbortOptions = {}): AsyncIterable<Pin> {
+    return decoded(this.#records(false, options))
+  }
+
+  /** The pins that this client holds, and nothing else, for the tracker. */
+  own(): PinRecordReader {
+    return {
+      get: (cid) => this.get(cid),
+      list: (options = {}) => decoded(this.#records(true, options)),
+      pages: async function* (this: RemotePins, options: AbortOptions = {}) {
+        for await (const record of this.#records(true, options)) yield [record]
+      }.bind(this),
+      count: () => this.count()
+    }
+  }
+
+  /** If the server fails, the next one continues after the last pin. */
+  async *#records(own: boolean, options: AbortOptions): AsyncGenerator<PinRecord> {
+    const { link, rpc, seen } = this.#parts
+    let last = ''
+    const rows = link.stream('list the pins', options, (server, signal) =>
+      rpc.stream(server, rpcMethods.pins.list, { after: seen.index, own }, { signal })
+    )
+    for await (const record of rows) {
+      const id = readPinKey(record)
+      if (id <= last) continue
+      last = id
+      yield { id, record }
+    }
+  }
+
+  count(): number {
+    return this.#parts.seen.pinCount
+  }
+
+  async pin(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
+    const { rpc, seen } = this.#parts
+    const { pin } = await this.#write('pin', call, async (server, stamp, again, limits) => {
+      try {
+        return await rpc.call(server, rpcMethods.pins.pin, { cid, options, stamp, again, after: seen.index }, limits)
+      } catch (error) {
+        // The server refuses before it looks whether an earlier attempt was applied.
+        throw again && isRefusal(error) ? unknownOutcome(error) : error
+      }
+    })
+    return decodePin(pin).pin
+  }
+
+  async pinMany(requests: readonly PinsetRequest[], call: AbortOptions = {}): Promise<readonly (Error | undefined)[]> {
+    const { rpc, seen } = this.#parts
+    const results: (Error | undefined)[] = []
+    // In turn, because a later request may be about the same CID.
+    for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
+      const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
+      const { refusals } = await this.#write('pin', call, (server, stamp, _again, limits) =>
+        rpc.call(server, rpcMethods.pins.pinMany, { requests: some, stamp, after: seen.index }, limits)
+      )
+      const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
+      results.push(...some.map((_, at) => errors.get(at)))
+    }
+    return results
+  }
+
+  async search({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
+    const { link, rpc, seen } = this.#parts
+    const { pins, next } = await link.ask('search the pins', call, (server, signal) =>
+      rpc.call(server, rpcMethods.pins.search, { query, after: seen.index }, { signal })
+    )
+    return { pins: pins.map((record) => decodePin(record).pin), next }
+  }
+
+  async plan(options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
+    const { link, rpc, seen } = this.#parts
+    const planned = await link.ask('plan a pin', call, (server, signal) =>
+      rpc.call(server, rpcMethods.pins.plan, { options, after: seen.index }, { signal })
+    )
+    return { ...options, ...planned, cid: '', type: 'pin', maxDepth: -1, reference: undefined, timestampMs: Date.now() }
+  }
+
+  async unpin(cid: CidString, call: AbortOptions = {}): Promise<Pin> {
+    const { rpc, seen } = this.#parts
+    const { pin } = await this.#write('unpin', call, (server, stamp, _again, limits) =>
+      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index }, limits)
+    )
+    return decodePin(pin).pin
+  }
+
+  async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
+    const { rpc, seen } = this.#parts
+    const { pin } = await this.#write('protect', call, (server, stamp, _again, limits) =>
+      rpc.call(server, rpcMethods.pins.protect, { cid, protected: isProtected, stamp, after: seen.index }, limits)
+    )
+    return decodePin(pin).pin
+  }
+
+  async refresh(consistency: ReadConsistency, call: AbortOptions = {}): Promise<boolean> {
+    if (consistency === 'local') return false
+    const { link, rpc, seen } = this.#parts
+    const { stale, index } = await link.ask('read the latest pins', call, (server, signal) =>
+      rpc.call(server, rpcMethods.pins.refresh, { consistency, after: seen.index }, { signal })
+    )
+    seen.through(index)
+    return stale
+  }
+
+  /** Tells the servers the settings of this client, as its first write does. */
+  async joinAgain(call: AbortOptions = {}): Promise<void> {
+    const { link, session, openSession } = this.#parts
+    await link.ask('tell the settings of this client', call, async (server, signal) => {
+      const command = await session.begin(() => openSession(server, signal), signal)
+      command.end()
+    })
+  }
+
+  async allFollowed(call: AbortOptions = {}): Promise<void> {
+    await this.refresh('linearizable', call)
+    const { seen } = this.#parts
+    const { index } = seen
+    while (seen.followedIndex < index) await delay(FOLLOWED_INTERVAL_MS, undefined, call)
+  }
+
+  /** Only changes of pins that this client holds, or held before. */
+  follow(listener: PinsetListener, after?: number): () => void {
+    return this.#parts.changes.follow(listener, after)
+  }
+
+  /** All attempts have the same number. */
+  async #write<T extends { readonly index: number }>(
+    what: string,
+    call: AbortOptions,
+    send: (
+      server: PeerIdString,
+      stamp: SessionStamp,
+      again: boolean,
+      limits: { signal: AbortSignal; timeoutMs: number }
+    ) => Promise<T>
+  ): Promise<T> {
+    const { link, seen, session, openSession } = this.#parts
+    let command: SessionCommand | undefined
+    /** An earlier attempt may have been applied. */
+    let uncertain = false
+    try {
+      // Another server gets as much time as the first, which may have failed at the end of its own.
+      const options = { ...call, findMs: 2 * this.#writeTimeoutMs }
+      const answer = await link.ask(what, options, async (server, signal) => {
+        for (;;) {
+          command ??= await session.begin(() => openSession(server, signal), signal)
+          const stamp = command.stamp()
+          try {
+            return await send(server, stamp, uncertain, { signal, timeoutMs: this.#writeTimeoutMs })
+          } catch (error) {
+            if (!isExpiry(error)) {
+              if (mayHaveArrived(error)) uncertain = true
+              throw error
+            }
+            session.expired(stamp.session)
+            if (uncertain) throw unknownOutcome(error)
+            command.end()
+            command = undefined
+          }
+        }
+      })
+      seen.through(answer.index)
+      return answer
+    } finally {
+      command?.end()
+    }
+  }
+}
+
+async function* decoded(records: AsyncIterable<PinRecord>): AsyncGenerator<Pin> {
+  for await (const { record } of records) yield decodePin(record).pin
+}
+
+const isExpiry = (error: unknown): boolean => (error as { code?: unknown }).code === 'session-expired'
+
+/** The server has answered that it does not carry out the write. */
+const isRefusal = (error: unknown): boolean =>
+  (error as { name?: unknown }).name === 'RpcRemoteError' && !isOfServer(error) && !isExpiry(error)
+
+const unknownOutcome = (cause: unknown): ConsensusUnavailableError =>
+  new ConsensusUnavailableError(
+    `it is unknown whether the operation was applied: a server failed before it had answered, and the next one refuses it: ${errorMessage(cause)}`,
+    { cause }
+  )

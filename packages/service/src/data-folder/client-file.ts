@@ -1,0 +1,29 @@
+/**
+ * `client.json` is all that a client remembers of its cluster: the ID of the cluster, and where its servers are. A client that restarts finds them here.
+ * If the file is lost, the client joins again with `--bootstrap`.
+ */
+
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { readChecked, writeChecked } from './group-file.ts'
+
+const CLIENT_FILE = 'client.json'
+
+const schema = z.object({
+  clusterId: z.string().min(1).max(128),
+  /** An operator has removed the client. It does not join again by itself. */
+  removed: z.boolean(),
+  servers: z.array(z.object({ id: z.string().max(128), addresses: z.array(z.string().max(1024)).max(256) })).max(1024)
+})
+
+export type ClientRecord = z.infer<typeof schema>
+
+/** @returns undefined if this peer was never a client. @throws {DamagedFileError | StartError} */
+export const readClientFile = (folder: string): Promise<ClientRecord | undefined> =>
+  readChecked(join(folder, CLIENT_FILE), schema)
+
+export const writeClientFile = (folder: string, record: ClientRecord): Promise<void> =>
+  writeChecked(folder, CLIENT_FILE, record)
+
+export const removeClientFile = (folder: string): Promise<void> => rm(join(folder, CLIENT_FILE), { force: true })

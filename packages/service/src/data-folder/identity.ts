@@ -1,0 +1,105 @@
+/**
+ * Reads and writes `identity.json`, which contains the private key and the peer ID in the format of IPFS Cluster. New peers get an Ed25519 key. Existing
+ * RSA and secp256k1 keys also work. Called by `init` and by the daemon.
+ *
+ * `CLUSTER_ID` and `CLUSTER_PRIVATEKEY` override the file. Before version 0.11, IPFS Cluster stored both in the `cluster` section of `service.json`.
+ * They are copied from there to `identity.json`.
+ */
+
+import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import type { PeerId, PrivateKey } from '@libp2p/interface'
+import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
+import { replaceFile } from '@quorate/base/disk'
+import type { Environment } from '../config/environment.ts'
+import { ConfigFolderError } from '../config/errors.ts'
+import { fileFault } from '../config/file-fault.ts'
+import { isObject } from '../config/schema.ts'
+import { jsonFault, readTextFile } from '../config/text-file.ts'
+import { folderLayout } from './paths.ts'
+
+export interface Identity {
+  readonly peerId: PeerId
+  /** Must not be logged. */
+  readonly privateKey: PrivateKey
+}
+
+/** In the folder itself, `init` would also replace `service.json`, and with it the secret of the cluster. */
+const ADVICE =
+  'Put back a copy of the file, or set CLUSTER_ID and CLUSTER_PRIVATEKEY. To get a new identity, run `quorate-service --config NEW-FOLDER init`, ' +
+  'and copy its identity.json'
+
+/** Creates a new identity with an Ed25519 key. */
+export async function createIdentity(): Promise<Identity> {
+  const privateKey = await generateKeyPair('Ed25519')
+  return { peerId: peerIdFromPrivateKey(privateKey), privateKey }
+}
+
+/** Writes `identity.json`, readable only by its owner. */
+export async function saveIdentity(folder: string, { peerId, privateKey }: Identity): Promise<void> {
+  const json = {
+    id: peerId.toString(),
+    private_key: Buffer.from(privateKeyToProtobuf(privateKey)).toString('base64')
+  }
+  // Four spaces, as in IPFS Cluster.
+  await replaceFile(folderLayout(folder).identity, `${JSON.stringify(json, null, 4)}\n`, { mode: 0o600 })
+}
+
+/**
+ * @throws {ConfigFolderError} `NO_IDENTITY` if there is none, `BAD_IDENTITY` if the key is invalid or does not match the ID
+ */
+export async function loadIdentity(folder: string, env: Environment): Promise<Identity> {
+  const { identity: file, config } = folderLayout(folder)
+  const stored = await readKeys(file)
+  const legacy = stored === undefined ? await readKeys(config, 'cluster') : undefined
+  const found = stored ?? legacy
+  const id = env.CLUSTER_ID ?? found?.id
+  const key = env.CLUSTER_PRIVATEKEY ?? found?.private_key
+  if (id === undefined || key === undefined) {
+    const missing =
+      found === undefined ? 'there is no such file' : `it has no ${id === undefined ? 'id' : 'private_key'}`
+    throw new ConfigFolderError('NO_IDENTITY', `cannot read the identity in ${file}: ${missing}. ${ADVICE}`)
+  }
+  const identity = decodeIdentity(id, key, env.CLUSTER_PRIVATEKEY === undefined ? file : 'CLUSTER_PRIVATEKEY')
+  if (legacy !== undefined) await saveIdentity(folder, identity)
+  return identity
+}
+
+/** Returns `id` and `private_key` of a file, or of an object in it. Undefined if the file does not exist or has neither. */
+async function readKeys(file: string, section?: string): Promise<{ id?: string; private_key?: string } | undefined> {
+  let text = ''
+  let json: unknown
+  try {
+    text = await readTextFile(file)
+    json = JSON.parse(text)
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
+    const why = error instanceof SyntaxError ? jsonFault(text) : fileFault(error)
+    throw new ConfigFolderError('BAD_IDENTITY', `cannot read the identity in ${file}: ${why}. ${ADVICE}`)
+  }
+  const found = section !== undefined && isObject(json) ? json[section] : json
+  if (!isObject(found)) return undefined
+  const keys: { id?: string; private_key?: string } = {}
+  if (typeof found.id === 'string') keys.id = found.id
+  if (typeof found.private_key === 'string') keys.private_key = found.private_key
+  return Object.keys(keys).length === 0 ? undefined : keys
+}
+
+/** @throws {ConfigFolderError} if the key is invalid or does not match the ID */
+export function decodeIdentity(id: string, key: string, where: string): Identity {
+  const refuse = (why: string) => new ConfigFolderError('BAD_IDENTITY', `cannot use the identity in ${where}: ${why}`)
+  let privateKey: PrivateKey
+  try {
+    privateKey = privateKeyFromProtobuf(Uint8Array.from(Buffer.from(key, 'base64')))
+  } catch {
+    throw refuse('the private key is not a libp2p key in base64 (the value is not shown)')
+  }
+  const peerId = peerIdFromPrivateKey(privateKey)
+  let stated: PeerId
+  try {
+    stated = peerIdFromString(id)
+  } catch {
+    throw refuse(`its id, ${JSON.stringify(id)}, is not a peer ID`)
+  }
+  if (!stated.equals(peerId)) throw refuse(`its id is ${id}, but its private key is that of ${peerId.toString()}`)
+  return { peerId, privateKey }
+}

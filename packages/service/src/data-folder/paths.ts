@@ -1,0 +1,71 @@
+/**
+ * The paths of the files of a peer. The command line finds the configuration folder here, and the daemon its contents.
+ */
+
+import { access, constants, mkdir } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import type { Environment } from '../config/environment.ts'
+import { ConfigFolderError } from '../config/errors.ts'
+import { fileFault } from '../config/file-fault.ts'
+
+/**
+ * The configuration folder, absolute: `--config`, else `$QUORATE_PATH`, else `$IPFS_CLUSTER_PATH`, else `~/.quorate`.
+ *
+ * @param option what `--config` said
+ */
+export function configFolder(option: string | undefined, env: Environment): string {
+  // An empty variable counts as not set. Otherwise it would mean the current folder.
+  const chosen = [option, env.QUORATE_PATH, env.IPFS_CLUSTER_PATH].find((path) => path !== undefined && path !== '')
+  return resolve(chosen ?? join(env.HOME === undefined || env.HOME === '' ? homedir() : env.HOME, '.quorate'))
+}
+
+/** The absolute paths in the configuration folder, except those that the configuration can change (`raft/`, `peerstore`). */
+export interface FolderLayout {
+  readonly config: string
+  readonly identity: string
+  readonly lock: string
+  /** Pinset, indexes, sessions, applied index: one LevelDB. */
+  readonly state: string
+  /** Pins of `state import` that the cluster does not have yet. */
+  readonly imports: string
+  /** Services and checks that clients of Consul's API registered. */
+  readonly services: string
+  /** Operations that are not finished yet: one LevelDB. */
+  readonly tracker: string
+  /** Address book and DHT records of the cluster network: one LevelDB. */
+  readonly libp2p: string
+  /** Blocks and pins of the embedded IPFS node. */
+  readonly ipfs: string
+}
+
+export function folderLayout(folder: string): FolderLayout {
+  return {
+    config: join(folder, 'service.json'),
+    identity: join(folder, 'identity.json'),
+    lock: join(folder, 'cluster.lock'),
+    state: join(folder, 'state'),
+    imports: join(folder, 'import'),
+    services: join(folder, 'services.json'),
+    tracker: join(folder, 'tracker'),
+    libp2p: join(folder, 'libp2p'),
+    ipfs: join(folder, 'ipfs')
+  }
+}
+
+/**
+ * Creates a folder that only its owner can access, and missing parent folders. An existing folder is not changed.
+ *
+ * @param name - how the user has named the folder, such as `-data-dir`
+ * @throws {ConfigFolderError} `FOLDER_UNUSABLE` if it cannot be created, or this user cannot write in it
+ */
+export async function makePrivateFolder(folder: string, name = 'the folder'): Promise<void> {
+  try {
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+    await access(folder, constants.W_OK | constants.X_OK)
+  } catch (cause) {
+    // The name may be a key with its file and line.
+    const what = name.includes(',') ? `${folder} (${name})` : `${name} ${folder}`
+    throw new ConfigFolderError('FOLDER_UNUSABLE', `cannot use ${what}: ${fileFault(cause)}`, { cause })
+  }
+}

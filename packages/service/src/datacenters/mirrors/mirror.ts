@@ -1,0 +1,362 @@
+/**
+ * Copies pins of another datacenter to this one, as `plan.ts` decides. It compares both pinsets once, and then follows the changes there. After an
+ * interruption it continues from the log index that it has seen. If that is too long ago, it compares everything again. The leader runs one for each
+ * datacenter (`mirrors.ts`).
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { QuorateClient } from '@quorate/client'
+import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import type { Pins, PinsetChange } from '../../ports.ts'
+import { compareCids } from '../../state/cid-order.ts'
+import { copyOf, joinPins, MIRRORED_FROM, type MirrorRule, type MirrorSource, planSteps } from './plan.ts'
+
+/** Limit of changes that are committed together, and of those that wait for it. */
+const GROUP_PINS = 500
+const MAX_WAITING = 10 * GROUP_PINS
+/** Limit of pins that the other datacenter is asked for at a time. */
+const MAX_ASKING = 100
+/** How often the latest log index of the other datacenter is read, to measure the lag. */
+const PROBE_INTERVAL_MS = 2_000
+const PROBE_TIMEOUT_MS = 5_000
+/** The pause after a failure. It doubles with each further one. */
+const PAUSE_FIRST_MS = 250
+const PAUSE_LONGEST_MS = 10_000
+/** Pins that this datacenter has refused, for example because no peer has room, are tried again after this time. */
+const REFUSED_PAUSE_MS = 60_000
+
+/** What a mirror needs of the other datacenter. */
+export type MirroredPins = Pick<QuorateClient, 'agent' | 'events' | 'allocations' | 'allocation'>
+
+export interface MirrorComponents {
+  readonly theirs: MirroredPins
+  readonly ours: Pick<Pins, 'get' | 'list' | 'pinMany' | 'follow'>
+  /** Removes a pin of this datacenter, unless it has changed or is protected. @returns whether it was removed */
+  readonly unpinUnchanged: (pin: Pin, options: AbortOptions) => Promise<boolean>
+  readonly logger: Logger
+}
+
+/** Where the next leader continues. */
+export interface MirrorPosition {
+  readonly clusterId: string
+  /** Everything up to this index of the other datacenter's log is copied. */
+  readonly index: number
+  /** The changes up to this index of the own log need no copies any more. */
+  readonly ownIndex: number
+}
+
+export class Mirror {
+  readonly #parts: MirrorComponents
+  readonly #from: string
+  readonly #rules: readonly MirrorRule[]
+  #position: Omit<MirrorPosition, 'ownIndex'> | undefined
+  #ownIndex: number
+  #state: MirrorStatus['state'] = 'waiting'
+  #error = ''
+  #copied = 0
+  #removed = 0
+  /** CIDs whose change this datacenter does not accept. */
+  readonly #refused = new Set<CidString>()
+  /** The latest pins there that are not copied yet. Undefined for those that were removed. */
+  #waiting = new Map<CidString, Pin | undefined>()
+  /** The position once `#waiting` is copied. */
+  #waitingIndex: number | undefined
+  /** Copies that this mirror removes at this moment. */
+  readonly #removing = new Set<CidString>()
+  /** CIDs that were removed here, until the other datacenter has said whether it still pins them. */
+  readonly #asking = new Set<CidString>()
+  #mustCompare = false
+  #wake = (): void => undefined
+  /** The first time at which the other datacenter had changes that are not copied yet. */
+  #behindSinceMs: number | undefined = performance.now()
+  #probed: { readonly index: number; readonly atMs: number } | undefined
+
+  /** @param position - where an earlier mirror has ended */
+  constructor(components: MirrorComponents, rules: readonly MirrorRule[], position: MirrorPosition | undefined) {
+    this.#parts = components
+    this.#from = rules[0]!.from
+    this.#rules = rules
+    this.#position = position
+    this.#ownIndex = position?.ownIndex ?? 0
+  }
+
+  /** Undefined if the next leader has to compare everything. */
+  get position(): MirrorPosition | undefined {
+    if (this.#position === undefined || this.#mustCompare || this.#refused.size > 0) return undefined
+    return { ...this.#position, ownIndex: this.#ownIndex }
+  }
+
+  status(): MirrorStatus {
+    return {
+      from: this.#from,
+      state: this.#state,
+      lagMs: this.#behindSinceMs === undefined ? 0 : Math.round(performance.now() - this.#behindSinceMs),
+      copied: this.#copied,
+      removed: this.#removed,
+      refused: this.#refused.size,
+      error: this.#error
+    }
+  }
+
+  /** Resolves when the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { logger, ours } = this.#parts
+    const unfollow = [
+      ours.follow((change, index) => this.#onOwnChange(change, index, signal), this.#ownIndex),
+      ours.follow((change) => {
+        if (change.type === 'pin' && change.pin.metadata[MIRRORED_FROM] === this.#from)
+          this.#giveBack(change.before, signal)
+      })
+    ]
+    void this.#probe(signal)
+    let pauseMs = 0
+    while (!signal.aborted) {
+      const beganMs = performance.now()
+      try {
+        await this.#mirror(signal)
+      } catch (error) {
+        if (signal.aborted) break
+        const reason = errorMessage(error)
+        if (reason !== this.#error) logger.warn({ from: this.#from, reason }, 'the mirror waits')
+        this.#error = reason
+        this.#state = 'waiting'
+      }
+      const wasLong = performance.now() - beganMs > PAUSE_LONGEST_MS
+      pauseMs = wasLong ? PAUSE_FIRST_MS : Math.min(2 * pauseMs + PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
+      await delay(pauseMs, undefined, { signal }).catch(() => undefined)
+    }
+    for (const stop of unfollow) stop()
+  }
+
+  #onOwnChange(change: PinsetChange, index: number, signal: AbortSignal): void {
+    const isRestored = change.type === 'restored'
+    // Several changes may share an index.
+    if (this.#asking.size === 0) this.#ownIndex = isRestored ? index : index - 1
+    if (isRestored) this.#mustCompare = true
+    else if (change.type === 'unpin' && !this.#removing.has(change.cid)) void this.#ask(change.cid, signal)
+  }
+
+  /**
+   * This datacenter has pinned the CID itself while the copy was on its way, for example because somebody has pinned it in all datacenters at once. Its own
+   * pin must not depend on the other datacenter.
+   *
+   * @param pin - what the mirror has replaced
+   */
+  #giveBack(pin: Pin | undefined, signal: AbortSignal): void {
+    if (pin === undefined || pin.metadata[MIRRORED_FROM] !== undefined) return
+    const { ours, logger } = this.#parts
+    const request = { cid: pin.cid, options: { ...pin, pinUpdate: undefined } }
+    const attempt = async (): Promise<void> => {
+      const [refusal] = await ours.pinMany([request], { signal })
+      if (refusal !== undefined) logger.error({ cid: pin.cid, reason: errorMessage(refusal) }, 'a pin became a copy')
+    }
+    const repeat = (): void => {
+      attempt().catch(() => delay(PAUSE_FIRST_MS, undefined, { signal }).then(repeat, () => undefined))
+    }
+    repeat()
+  }
+
+  async #mirror(signal: AbortSignal): Promise<void> {
+    const { theirs, logger } = this.#parts
+    const { clusterId } = await theirs.agent({ signal })
+    if (clusterId === '') throw new Error(`datacenter '${this.#from}' has no cluster yet`)
+    const source = { name: this.#from, clusterId }
+    if (this.#position?.clusterId !== clusterId || this.#mustCompare) {
+      await this.#compare(source, signal)
+      logger.info({ from: this.#from, copied: this.#copied, removed: this.#removed }, 'the mirror is complete')
+    }
+    this.#state = 'following'
+    this.#error = ''
+    const ending = new AbortController()
+    const either = AbortSignal.any([signal, ending.signal])
+    either.addEventListener('abort', () => this.#wake(), { once: true })
+    const reading = this.#read(either).finally(() => ending.abort())
+    const retrying = setInterval(() => this.#retryRefused(), REFUSED_PAUSE_MS)
+    try {
+      while (!either.aborted && !this.#mustCompare) {
+        if (this.#waiting.size === 0 && this.#waitingIndex === undefined) await this.#news(either)
+        else await this.#copyWaiting(source, signal)
+      }
+    } finally {
+      clearInterval(retrying)
+      ending.abort()
+      // The reason why the stream has ended, if it was not this function.
+      await reading
+    }
+  }
+
+  /** Copies everything that is different. */
+  async #compare(source: MirrorSource, signal: AbortSignal): Promise<void> {
+    const { theirs, ours } = this.#parts
+    this.#state = 'comparing'
+    this.#mustCompare = false
+    // If the comparison fails, the next attempt must compare again, and so must the next leader.
+    this.#position = undefined
+    // The comparison reads newer pins, and the changes between these and the earlier ones are not known.
+    this.#waiting = new Map()
+    this.#waitingIndex = undefined
+    const index = await this.#latestIndex(signal)
+    // A server without a quorum may not know the latest pins, and their copies would be removed.
+    const list = theirs.allocations({ consistency: 'linearizable', signal })
+    let different = new Map<CidString, Pin | undefined>()
+    for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
+      if (this.#steps(source, cid, their, our).length > 0) different.set(cid, their)
+      if (different.size < GROUP_PINS) continue
+      await this.#copy(source, different, signal)
+      different = new Map()
+    }
+    await this.#copy(source, different, signal)
+    this.#advance({ clusterId: source.clusterId, index })
+  }
+
+  /** Reads the changes into `#waiting`, until the signal aborts or changes are missing. */
+  async #read(signal: AbortSignal): Promise<void> {
+    const events = this.#parts.theirs.events({ types: ['pin', 'unpin'], after: this.#position!.index, signal })
+    try {
+      for await (const { event, index } of events) {
+        if (event.type === 'restored') {
+          this.#mustCompare = true
+          return
+        }
+        if (event.type !== 'pin' && event.type !== 'unpin') continue
+        const cid = event.type === 'pin' ? event.pin.cid : event.cid
+        this.#asking.delete(cid)
+        this.#put(cid, event.type === 'pin' ? event.pin : undefined)
+        this.#waitingIndex = index ?? this.#waitingIndex
+        while (this.#waiting.size >= MAX_WAITING && !signal.aborted) await delay(10, undefined, { signal })
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error
+    }
+  }
+
+  #put(cid: CidString, pin: Pin | undefined): void {
+    this.#waiting.set(cid, pin)
+    this.#wake()
+  }
+
+  /** Resolves when there may be something to copy, or the signal aborts. */
+  async #news(signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#wake = resolve
+    if (!signal.aborted && this.#waiting.size === 0) await promise
+  }
+
+  async #copyWaiting(source: MirrorSource, signal: AbortSignal): Promise<void> {
+    const changes = this.#waiting
+    const index = this.#waitingIndex
+    this.#waiting = new Map()
+    this.#waitingIndex = undefined
+    try {
+      await this.#copy(source, changes, signal)
+    } catch (error) {
+      // What has arrived since is newer.
+      this.#waiting = new Map([...changes, ...this.#waiting])
+      this.#waitingIndex ??= index
+      throw error
+    }
+    if (index !== undefined) this.#advance({ clusterId: source.clusterId, index })
+  }
+
+  #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
+    return planSteps(cid, source, their && copyOf(their, source, this.#rules, Date.now()), our)
+  }
+
+  async #copy(
+    source: MirrorSource,
+    changes: ReadonlyMap<CidString, Pin | undefined>,
+    signal: AbortSignal
+  ): Promise<void> {
+    const { ours, logger } = this.#parts
+    const held = new Map(await Promise.all([...changes.keys()].map(async (cid) => [cid, await ours.get(cid)] as const)))
+    const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, their, held.get(cid)))
+    const removed = steps.flat().filter(({ type }) => type === 'unpin')
+    const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
+    const refusals = [
+      ...(await Promise.all(removed.map(({ cid }) => this.#remove(held.get(cid)!, signal)))),
+      ...(requests.length === 0 ? [] : await ours.pinMany(requests, { signal }))
+    ]
+    const refused = [...removed, ...requests].flatMap(({ cid }, at) => {
+      const refusal = refusals[at]
+      return refusal === undefined ? [] : [{ cid, reason: errorMessage(refusal) }]
+    })
+    this.#copied += requests.length - refusals.slice(removed.length).filter((refusal) => refusal !== undefined).length
+    if (this.#refused.size === 0 && refused.length > 0)
+      logger.warn({ from: this.#from, ...refused[0] }, 'cannot copy a change, will try again')
+    for (const cid of changes.keys()) this.#refused.delete(cid)
+    for (const { cid } of refused) if (this.#refused.size < MAX_WAITING) this.#refused.add(cid)
+  }
+
+  /** @returns why this datacenter keeps the copy */
+  async #remove(copy: Pin, signal: AbortSignal): Promise<Error | undefined> {
+    if (copy.protected === true) return new Error(`${copy.cid} is protected`)
+    this.#removing.add(copy.cid)
+    try {
+      if (await this.#parts.unpinUnchanged(copy, { signal })) this.#removed++
+      // Somebody has changed it meanwhile, perhaps to a pin of this datacenter.
+      else void this.#ask(copy.cid, signal)
+      return undefined
+    } finally {
+      this.#removing.delete(copy.cid)
+    }
+  }
+
+  #retryRefused(): void {
+    for (const cid of this.#refused) void this.#ask(cid, AbortSignal.timeout(PROBE_TIMEOUT_MS))
+  }
+
+  /** Reads the pin of the other datacenter again, for example because the same pin was removed here, and a copy takes its place. */
+  async #ask(cid: CidString, signal: AbortSignal): Promise<void> {
+    try {
+      if (this.#asking.size >= MAX_ASKING) throw new Error('too many at a time')
+      this.#asking.add(cid)
+      const asked = this.#parts.theirs.allocation(cid, { consistency: 'linearizable', signal })
+      const pin = await asked.then(
+        (found) => found.pin,
+        (error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error))
+      )
+      // If a change has arrived meanwhile, it is newer.
+      if (this.#asking.has(cid)) this.#put(cid, pin)
+    } catch {
+      this.#mustCompare = true
+      this.#wake()
+    } finally {
+      this.#asking.delete(cid)
+    }
+  }
+
+  // --- lag --------------------------------------------------------------------------------------------------------------------
+
+  /** The log index of the latest change in the other datacenter. */
+  async #latestIndex(signal: AbortSignal): Promise<number> {
+    for await (const { event, index } of this.#parts.theirs.events({ types: ['state'], signal })) {
+      if (event.type === 'state' && index !== undefined) return index
+    }
+    throw new Error(`datacenter '${this.#from}' does not say which changes it has`)
+  }
+
+  async #probe(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const atMs = performance.now()
+      try {
+        const index = await this.#latestIndex(AbortSignal.any([signal, AbortSignal.timeout(PROBE_TIMEOUT_MS)]))
+        this.#probed = { index, atMs }
+        if ((this.#position?.index ?? -1) < index) this.#behindSinceMs ??= atMs
+        else this.#behindSinceMs = undefined
+      } catch {
+        this.#behindSinceMs ??= atMs
+      }
+      await delay(PROBE_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+    }
+  }
+
+  #advance(position: Omit<MirrorPosition, 'ownIndex'>): void {
+    this.#position = position
+    if (this.#probed !== undefined && position.index >= this.#probed.index) this.#behindSinceMs = undefined
+  }
+}
+
+const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
+const isNotFound = (error: unknown): boolean => codeOf(error) === 'pin-not-found'

@@ -1,0 +1,109 @@
+/**
+ * Runs a `Mirror` for each datacenter that the configuration names, while this server leads. The other servers learn through a metric how far it is:
+ * the next leader continues there, and every server can tell. Called by `agent/start-peer.ts`.
+ */
+
+import type { Logger } from '@quorate/base'
+import type { Raft } from '@quorate/raft'
+import type { Datacenters, Informer, Members, PeerMonitor, Pins } from '../../ports.ts'
+import type { OpResult } from '../../state/ops.ts'
+import { Mirror, type MirrorComponents, type MirrorPosition } from './mirror.ts'
+import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
+import type { MirrorRule } from './plan.ts'
+
+const METRIC_TTL_MS = 10_000
+
+export interface MirrorsComponents {
+  readonly datacenters: Pick<Datacenters, 'client'>
+  readonly pins: Pins
+  readonly unpinUnchanged: MirrorComponents['unpinUnchanged']
+  readonly raft: Pick<Raft<OpResult>, 'on' | 'status'>
+  readonly monitor: Pick<PeerMonitor, 'lastOf'>
+  readonly members: Members
+  readonly logger: Logger
+}
+
+export class Mirrors {
+  readonly #parts: MirrorsComponents
+  /** By the datacenter that they are about. */
+  readonly #rules: ReadonlyMap<string, readonly MirrorRule[]>
+  readonly #stopping = new AbortController()
+  #mirrors: readonly Mirror[] = []
+  #running: Promise<void> = Promise.resolve()
+  #leading: AbortController | undefined
+  #off = (): void => undefined
+
+  constructor(components: MirrorsComponents, rules: readonly MirrorRule[]) {
+    this.#parts = components
+    this.#rules = Map.groupBy(rules, ({ from }) => from)
+  }
+
+  start(): void {
+    this.#off = this.#parts.raft.on('role', () => this.#onRole())
+    this.#onRole()
+  }
+
+  async stop(): Promise<void> {
+    this.#off()
+    this.#stopping.abort()
+    this.#leading?.abort()
+    await this.#running
+  }
+
+  #onRole(): void {
+    const isLeader = this.#parts.raft.status().role === 'leader'
+    if (isLeader === (this.#leading !== undefined) || this.#stopping.signal.aborted) return
+    this.#leading?.abort()
+    this.#leading = isLeader ? new AbortController() : undefined
+    const signal = this.#leading?.signal
+    // The mirrors of an earlier term end first.
+    if (signal !== undefined) this.#running = this.#running.then(() => this.#lead(signal))
+  }
+
+  async #lead(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return
+    const { datacenters, pins, unpinUnchanged, logger } = this.#parts
+    this.#mirrors = [...this.#rules].map(
+      ([from, rules]) =>
+        new Mirror(
+          { theirs: datacenters.client(from), ours: pins, unpinUnchanged, logger },
+          rules,
+          this.#lastPosition(rules)
+        )
+    )
+    await Promise.all(this.#mirrors.map((mirror) => mirror.run(signal)))
+    this.#mirrors = []
+  }
+
+  /** Where the mirror of the previous leader was. What it has copied since is copied again, which changes nothing. */
+  #lastPosition(rules: readonly MirrorRule[]): MirrorPosition | undefined {
+    const { monitor, members } = this.#parts
+    const text = JSON.stringify(rules)
+    return members
+      .ids()
+      .flatMap((peer) => readMirrors(monitor.lastOf(MIRRORS_METRIC, peer)?.value))
+      .flatMap((report) => (report.rules === text && report.position !== undefined ? [report.position] : []))
+      .reduce<MirrorPosition | undefined>(
+        (latest, position) => (latest === undefined || position.index > latest.index ? position : latest),
+        undefined
+      )
+  }
+
+  /** The metric of the leader. */
+  informer(): Informer {
+    return {
+      name: MIRRORS_METRIC,
+      ttlMs: METRIC_TTL_MS,
+      measure: async () => {
+        if (this.#mirrors.length === 0) return []
+        const report = this.#mirrors.map((mirror): MirrorReport => {
+          const { position } = mirror
+          const status = mirror.status()
+          const rules = JSON.stringify(this.#rules.get(status.from))
+          return { status, rules, ...(position === undefined ? {} : { position }) }
+        })
+        return [{ name: MIRRORS_METRIC, value: JSON.stringify(report), weight: 0, partitionable: false, valid: true }]
+      }
+    }
+  }
+}

@@ -1,0 +1,98 @@
+/** The catalogs of other datacenters, for DNS. Each is fetched when it is asked for, and kept for a few seconds. */
+
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { pipeline } from 'node:stream/promises'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { errorCodeHeader } from '@quorate/client/api'
+import * as z from 'zod'
+import type { Datacenters } from '../../ports.ts'
+import { type CatalogSnapshot, snapshotOf } from './catalog.ts'
+import { checkSchema, metaSchema, serviceSchema } from './schema.ts'
+
+/** The route of Consul's API that answers with the nodes of this catalog. Consul does not have it. */
+export const SNAPSHOT_PATH = '/v1/catalog/snapshot'
+
+const KEEP_MS = 2_000
+/** DNS clients ask again after five seconds. */
+const TIMEOUT_MS = 4_000
+const MAX_BYTES = 16 * 1024 * 1024
+/** Names in queries may be invented. */
+const MAX_CATALOGS = 128
+
+const nodes = z.array(
+  z.object({
+    id: z.string(),
+    name: z.string(),
+    datacenter: z.string(),
+    role: z.enum(['server', 'client']),
+    status: z.enum(['alive', 'left', 'failed']),
+    tags: z.record(z.string(), z.string()),
+    meta: metaSchema.optional(),
+    ip4: z.string().optional(),
+    ip6: z.string().optional(),
+    hostname: z.string().optional(),
+    port: z.number(),
+    services: z.array(serviceSchema),
+    checks: z.array(checkSchema)
+  })
+)
+
+/** `unreachable`: the datacenter exists, and does not tell what it has. */
+export type OtherCatalog = CatalogSnapshot | 'unreachable'
+
+export class OtherCatalogs {
+  readonly #datacenters: Datacenters
+  readonly #logger: Logger
+  readonly #known = new Map<string, { readonly catalog: OtherCatalog; readonly atMs: number }>()
+  readonly #loading = new Map<string, Promise<void>>()
+
+  constructor(datacenters: Datacenters, logger: Logger) {
+    this.#datacenters = datacenters
+    this.#logger = logger
+  }
+
+  /** @returns the catalog, without nodes if there is no such datacenter; or a promise that resolves when it has arrived. Undefined for this datacenter */
+  read(datacenter: string): OtherCatalog | Promise<void> | undefined {
+    if (datacenter === this.#datacenters.local) return undefined
+    const known = this.#known.get(datacenter)
+    if (known !== undefined && performance.now() - known.atMs < KEEP_MS) return known.catalog
+    let loading = this.#loading.get(datacenter)
+    if (loading === undefined) {
+      loading = this.#load(datacenter).finally(() => this.#loading.delete(datacenter))
+      this.#loading.set(datacenter, loading)
+    }
+    return loading
+  }
+
+  /** Never rejects. */
+  async #load(datacenter: string): Promise<void> {
+    let catalog: OtherCatalog
+    try {
+      const signal = AbortSignal.timeout(TIMEOUT_MS)
+      const request = { method: 'GET', target: `${SNAPSHOT_PATH}?stale`, headers: {}, signal }
+      const answer = await this.#datacenters.request(datacenter, request)
+      let bytes = 0
+      const limited = new PassThrough().on('data', (chunk: Buffer) => {
+        bytes += chunk.length
+        if (bytes > MAX_BYTES) answer.destroy(new Error('the catalog is too large'))
+      })
+      const [json] = await Promise.all([text(limited), pipeline(answer, limited, { signal })])
+      if (answer.statusCode !== 200)
+        throw Object.assign(new Error(json.slice(0, 200)), { code: answer.headers[errorCodeHeader.toLowerCase()] })
+      const found = nodes.parse(JSON.parse(json))
+      catalog = snapshotOf(
+        found.map((node) => ({ ...node, ip4: node.ip4, ip6: node.ip6, hostname: node.hostname })),
+        ''
+      )
+    } catch (error) {
+      catalog = (error as { code?: unknown }).code === 'unknown-datacenter' ? snapshotOf([], '') : 'unreachable'
+      this.#logger.debug({ datacenter, error: errorMessage(error) }, 'cannot read the catalog of a datacenter')
+    }
+    const [oldest] = this.#known.keys()
+    if (oldest !== undefined && this.#known.size >= MAX_CATALOGS) this.#known.delete(oldest)
+    this.#known.delete(datacenter)
+    this.#known.set(datacenter, { catalog, atMs: performance.now() })
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Reads of the catalog with the parameters that all such routes share: consistency (`stale`, `consistent`), datacenter (`dc`), and waiting for a change
+ * (`index`, `wait`).
+ *
+ * @see https://developer.hashicorp.com/consul/api-docs/features/blocking
+ */
+
+import { createHash } from 'node:crypto'
+import { ApiError, parseDuration } from '@quorate/client/api'
+import { type CatalogSnapshot, seenFromOutside } from '../catalog/catalog.ts'
+import type { Revisions } from '../catalog/revisions.ts'
+import type { ConsulApiComponents, ConsulCall } from './context.ts'
+
+/** Fewer than there may be connections, so that other requests are answered. */
+const MAX_WAITING = 400
+const DEFAULT_WAIT_MS = 5 * 60_000
+const MAX_WAIT_MS = 10 * 60_000
+
+/** What the routes share. */
+export interface ConsulContext extends ConsulApiComponents {
+  readonly revisions: Revisions
+  readonly reads: CatalogReads
+}
+
+export class CatalogReads {
+  readonly #parts: ConsulApiComponents & { readonly revisions: Revisions }
+  /** When this node last knew a leader. */
+  #leaderSeenMs = performance.now()
+
+  constructor(parts: ConsulApiComponents & { readonly revisions: Revisions }) {
+    this.#parts = parts
+  }
+
+  /**
+   * @param select - makes the answer from the catalog
+   * @throws {ApiError} if a parameter is invalid, or a leader is needed and there is none
+   */
+  async read(call: ConsulCall, select: (catalog: CatalogSnapshot) => unknown): Promise<unknown> {
+    const { query, signal } = call
+    const waiting = waitOf(query)
+    if (query.has('filter')) throw badRequest('filter is not supported')
+    await this.#checkConsistency(query, signal)
+
+    const { catalog, revisions } = this.#parts
+    await catalog.refresh()
+    // Both from one snapshot. Otherwise a change could be in the first answer to compare with, and never end the wait.
+    const result = (): { index: number; value: unknown } => {
+      const snapshot = catalog.read()
+      const index = revisions.index(snapshot)
+      return { index, value: select(call.isFromOutside ? seenFromOutside(snapshot) : snapshot) }
+    }
+    let { index, value } = result()
+    if (waiting !== undefined && waiting.index >= index) {
+      if (revisions.waitingCount() >= MAX_WAITING)
+        throw new ApiError('response-timeout', `${MAX_WAITING} requests wait already`, { status: 429 })
+      const seen = digest(value)
+      const end = AbortSignal.any([signal, AbortSignal.timeout(waiting.waitMs)])
+      while (!end.aborted && digest(value) === seen) {
+        await revisions.changed(end)
+        ;({ index, value } = result())
+      }
+      signal.throwIfAborted()
+    }
+    call.setHeader('X-Consul-Index', String(index))
+    this.#describeLeader(call)
+    return value
+  }
+
+  async #checkConsistency(query: URLSearchParams, signal: AbortSignal): Promise<void> {
+    const isStale = query.has('stale')
+    const isConsistent = query.has('consistent')
+    if (isStale && isConsistent) throw badRequest('Cannot specify ?stale with ?consistent, conflicting semantics.')
+    if (isStale) return
+    if (this.#parts.leader() === undefined) throw noLeader()
+    if (!isConsistent) return
+    try {
+      await this.#parts.pins.refresh('linearizable', { signal })
+    } catch (error) {
+      signal.throwIfAborted()
+      throw noLeader(error)
+    }
+  }
+
+  #describeLeader(call: ConsulCall): void {
+    const nowMs = performance.now()
+    const isKnown = this.#parts.leader() !== undefined
+    if (isKnown) this.#leaderSeenMs = nowMs
+    call.setHeader('X-Consul-KnownLeader', String(isKnown))
+    call.setHeader('X-Consul-LastContact', String(Math.round(nowMs - this.#leaderSeenMs)))
+  }
+}
+
+/** Undefined for a request that does not wait. */
+function waitOf(query: URLSearchParams): { readonly index: number; readonly waitMs: number } | undefined {
+  const [index, wait] = [query.get('index') ?? '', query.get('wait') ?? '']
+  if (!/^\d{0,20}$/.test(index)) throw badRequest('Invalid index')
+  let waitMs = DEFAULT_WAIT_MS
+  try {
+    if (wait !== '') waitMs = Math.min(parseDuration(wait), MAX_WAIT_MS)
+  } catch {
+    throw badRequest('Invalid wait time')
+  }
+  if (waitMs < 0) throw badRequest('Invalid wait time')
+  if (Number(index) === 0) return undefined
+  // Waiting requests do not all end at the same time.
+  return { index: Number(index), waitMs: Math.ceil(waitMs + (Math.random() * waitMs) / 16) }
+}
+
+const digest = (value: unknown): string =>
+  createHash('sha1')
+    .update(JSON.stringify(value) ?? '')
+    .digest('base64')
+
+export const badRequest = (message: string): ApiError => new ApiError('bad-request', message)
+
+export const noLeader = (cause?: unknown): ApiError =>
+  new ApiError('no-leader', 'No cluster leader', { status: 500, ...(cause === undefined ? {} : { cause }) })

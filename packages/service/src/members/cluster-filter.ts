@@ -1,0 +1,44 @@
+/** Keeps nodes of another cluster or datacenter out of the group that a node knows by gossip. Used by `pool.ts`. */
+
+import type { Logger } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import type { Member as GossipMember } from '@quorate/gossip'
+import { wrongDatacenter } from './introductions.ts'
+
+export class Fence {
+  clusterId: string | undefined
+  members: () => readonly GossipMember[] = () => []
+  readonly #datacenter: string
+  readonly #logger: Logger
+  /** The last refusal of each node, which is logged once. Limited, because any node with the secret may come. */
+  readonly #logged = new Map<PeerIdString, string>()
+
+  constructor(datacenter: string, logger: Logger) {
+    this.#datacenter = datacenter
+    this.#logger = logger
+  }
+
+  refusal(member: GossipMember): string | undefined {
+    const reason = this.#reason(member)
+    if (reason !== undefined && this.#logged.get(member.peerId) !== reason) {
+      if (this.#logged.size >= 1_000) this.#logged.clear()
+      this.#logged.set(member.peerId, reason)
+      this.#logger.error(reason)
+    }
+    return reason
+  }
+
+  #reason({ name, peerId, datacenter, role, tags }: GossipMember): string | undefined {
+    if (datacenter !== this.#datacenter) return wrongDatacenter(name, datacenter, this.#datacenter)
+    const theirs = tags.cluster
+    // A node without a cluster keeps to the one that it has found first.
+    const ours =
+      this.clusterId ?? this.members().find(({ status, tags }) => status === 'alive' && tags.cluster)?.tags.cluster
+    if (theirs === undefined || ours === undefined || theirs === ours) return undefined
+    const advice =
+      role === 'client'
+        ? 'To move a client to the other cluster, stop it, remove its file client.json, and start it with --join <address>'
+        : 'To move a server to the other cluster, stop it, remove its folder raft, and start it with --server --join <address>. Its pins are not moved'
+    return `${name} (${peerId}) is in cluster ${theirs}, and this group is cluster ${ours}. Two clusters cannot be merged. ${advice}`
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Decides whether this peer may remove its copy of a pin that was unpinned, or moved to other peers. It must wait until they have their copies, because
+ * its own may be the only one. The tracker calls this before each removal.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
+import { nameOfPeer } from '../../peer-names.ts'
+import type { PinsetReader } from '../../ports.ts'
+import { concerns } from '../../tracker/decide.ts'
+
+const ASK_TIMEOUT_MS = 5_000
+
+export interface CopiesConfirmedComponents {
+  readonly id: PeerIdString
+  /** False on a client that has `pin_content` turned off. */
+  readonly holdsPins: boolean
+  readonly pinset: Pick<PinsetReader, 'get'>
+  /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
+  readonly caughtUp: (options: AbortOptions) => Promise<void>
+  /** The status of a pin at another peer. */
+  readonly statusAt: (peer: PeerIdString, cid: CidString, options: AbortOptions) => Promise<Pick<PinInfo, 'status'>>
+}
+
+/** @returns why the copy must stay for now; undefined if it may be removed */
+export async function reasonToKeep(
+  { id, holdsPins, pinset, caughtUp, statusAt }: CopiesConfirmedComponents,
+  cid: CidString,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
+  try {
+    // A peer that has joined again, or lost its state, holds pins that are not in its pinset yet.
+    await caughtUp({ signal: limited })
+  } catch {
+    return 'this copy is kept until a leader confirms that it is not needed'
+  }
+  const pin = await pinset.get(cid)
+  if (pin === undefined) return undefined
+  // Either the pin has moved back, and the tracker learns of it soon, or the leader still has to move it away.
+  if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
+    return 'this copy is kept because the pin is allocated to this peer'
+  const missing = await Promise.all(
+    pin.allocations.map(async (peer) => {
+      const answer = await statusAt(peer, cid, { signal: limited }).catch(() => undefined)
+      return answer?.status === 'pinned' ? undefined : peer
+    })
+  )
+  const unconfirmed = missing.filter((peer) => peer !== undefined)
+  return unconfirmed.length === 0
+    ? undefined
+    : `this copy is kept until these peers have pinned theirs: ${unconfirmed.map(nameOfPeer).join(', ')}`
+}

@@ -1,0 +1,168 @@
+/**
+ * Turns the options of a request into the pin to commit: applies defaults, validates, and copies the source of a `pin-update`. Pure functions,
+ * called by `local-pins.ts` (step 3 of `docs/life-of-a-pin.md`). Rules and error messages are the same as in `setupPin` of IPFS Cluster.
+ */
+
+import {
+  ApiError,
+  type CidString,
+  InvalidPinError,
+  type Pin,
+  type PinOptionName,
+  type PinOptions,
+  type PinType
+} from '@quorate/client/api'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../datacenters/mirrors/plan.ts'
+import type { PinPart } from '../../ports.ts'
+
+export interface ReplicationDefaults {
+  /** -1: every peer. */
+  readonly replicationFactorMin: number
+  readonly replicationFactorMax: number
+}
+
+/** `maxDepth` of recursive and direct pins, and of shards, which are lists of blocks. */
+const RECURSIVE_DEPTH = -1
+const DIRECT_DEPTH = 0
+const SHARD_DEPTH = 1
+
+/**
+ * Returns the pin to commit, without allocations.
+ *
+ * @param options - the options of the request; replication factors of 0 mean the defaults
+ * @param existing - the current pin of the same CID, if any
+ * @param part - for the root and the shards of sharded content
+ * @throws {InvalidPinError} if the options are invalid or conflict with the existing pin
+ */
+export function preparePin(
+  cid: CidString,
+  options: PinOptions,
+  existing: Pin | undefined,
+  defaults: ReplicationDefaults,
+  nowMs: number,
+  part?: PinPart
+): Pin {
+  const min = options.replicationFactorMin === 0 ? defaults.replicationFactorMin : options.replicationFactorMin
+  const max = options.replicationFactorMax === 0 ? defaults.replicationFactorMax : options.replicationFactorMax
+  checkFactors(min, max)
+  if (options.expireAtMs !== undefined && options.expireAtMs <= nowMs) {
+    throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
+  }
+  const type = part?.type ?? 'pin'
+  if (existing !== undefined) checkRepin(options, existing, type)
+  return {
+    ...options,
+    replicationFactorMin: min,
+    replicationFactorMax: max,
+    cid,
+    type,
+    allocations: [],
+    maxDepth: type === 'shard-pin' ? SHARD_DEPTH : options.mode === 'direct' ? DIRECT_DEPTH : RECURSIVE_DEPTH,
+    reference: part?.reference,
+    timestampMs: nowMs,
+    ...(existing?.protected === true && { protected: true })
+  }
+}
+
+/**
+ * Returns a pin of `cid` that copies `source`. Only the name and the expiry of `options` replace those of `source`, if they are set.
+ *
+ * @param existing - the current pin of the same CID, if any. It may be `source`
+ * @throws {InvalidPinError} if `source` is part of a sharded DAG or conflicts with the existing pin, or the expiry is in the past
+ */
+export function prepareUpdate(
+  cid: CidString,
+  options: PinOptions,
+  source: Pin,
+  existing: Pin | undefined,
+  nowMs: number
+): Pin {
+  if (source.type !== 'pin')
+    throw new InvalidPinError(`this pin type cannot be updated: ${source.cid} is a ${source.type}`)
+  if (options.expireAtMs !== undefined && options.expireAtMs <= nowMs) {
+    throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
+  }
+  if (existing !== undefined) checkRepin(source, existing, source.type)
+  // The source may be a copy from another datacenter. The new pin belongs to this one, so that no mirror removes it.
+  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...metadata } = source.metadata
+  return {
+    ...source,
+    cid,
+    metadata,
+    pinUpdate: source.cid === cid ? source.pinUpdate : source.cid,
+    name: options.name === '' ? source.name : options.name,
+    expireAtMs: options.expireAtMs ?? source.expireAtMs,
+    timestampMs: nowMs
+  }
+}
+
+/** Returns the options of `existing`, changed by those that a request states. Metadata is added. */
+export function mergeOptions(existing: Pin, options: PinOptions, stated: readonly PinOptionName[]): PinOptions {
+  const merged: PinOptions = {
+    ...existing,
+    ...Object.fromEntries(stated.map((name) => [name, options[name]])),
+    metadata: { ...existing.metadata, ...options.metadata }
+  }
+  const { replicationFactorMin: min, replicationFactorMax: max } = merged
+  if (min === -1 ? max === -1 : min > 0 && min <= max) return merged
+  // The factor of the pin does not fit the stated one, so the default of the peer takes its place.
+  return {
+    ...merged,
+    replicationFactorMin: options.replicationFactorMin,
+    replicationFactorMax: options.replicationFactorMax
+  }
+}
+
+/** @throws {InvalidPinError} if the factors of a pin contradict each other */
+export function checkFactors(min: number, max: number): void {
+  if (min === 0 || max === 0) throw new InvalidPinError('cluster.replication_factor_min and max must be set')
+  if (min > 0 && max > 0 && min > max) {
+    throw new InvalidPinError(`cluster.replication_factor_min is larger than max: ${min} > ${max}`)
+  }
+  if (min < -1)
+    throw new InvalidPinError(
+      `cluster.replication_factor_min is wrong: ${min}. Allowed are 1 or more, and -1 for all peers`
+    )
+  if (max < -1)
+    throw new InvalidPinError(
+      `cluster.replication_factor_max is wrong: ${max}. Allowed are 1 or more, and -1 for all peers`
+    )
+  if ((min === -1) !== (max === -1)) {
+    throw new InvalidPinError(
+      `cluster.replication_factor_min and max must be -1 when one of them is: min is ${min}, max is ${max}. Set both`
+    )
+  }
+}
+
+function checkRepin(options: Pick<PinOptions, 'mode'>, existing: Pin, type: PinType): void {
+  if (existing.type !== type) {
+    throw new InvalidPinError(
+      `cannot repin CID with different tracking method, clear state with pin rm to proceed. New: ${type}. Was: ${existing.type}`
+    )
+  }
+  if (existing.mode === 'recursive' && options.mode === 'direct') {
+    throw new InvalidPinError(
+      'cannot repin a CID which is already pinned in recursive mode (new pin is pinned as direct). Unpin it first.'
+    )
+  }
+}
+
+/** For requests that pin something else first, and then remove this pin. @throws {ApiError} `pin-protected` */
+export function refuseProtected({ cid, protected: isProtected }: Pin): void {
+  if (isProtected !== true) return
+  throw new ApiError('pin-protected', `cannot replace ${cid}: it is protected. Remove the protection first`)
+}
+
+/** Whether every peer holds the pin. */
+export const isEverywhere = (pin: Pick<Pin, 'replicationFactorMin'>): boolean => pin.replicationFactorMin === -1
+
+/** The key in the metadata of a shard that names the root to which it belongs. An unfinished upload has no root yet. */
+export const SHARD_OF = 'shard-of'
+
+/** For a request that would remove a part of sharded content. */
+export const neededBy = (root: CidString, part: Pin): InvalidPinError =>
+  new InvalidPinError(`cannot unpin a ${part.type}: ${root} needs it. Unpin that instead`)
+
+/** The root that needs a pin, if it is a part of sharded content. Shards that IPFS Cluster has made do not name theirs. */
+export const rootOf = ({ type, metadata, reference }: Pin): CidString | undefined =>
+  type === 'shard-pin' ? metadata[SHARD_OF] : type === 'clusterdag-pin' ? reference : undefined

@@ -1,0 +1,298 @@
+/**
+ * The status of the copies at all peers: asks each of them, and combines the answers. Also answers the other peers. Used by `cluster-peer.ts`.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage, threadTurns } from '@quorate/base'
+import type {
+  Alert,
+  CidString,
+  GlobalPinInfo,
+  GlobalStatusCount,
+  PeerIdString,
+  Pin,
+  PinInfo,
+  PinInfoShort,
+  StatusCounts,
+  TrackerStatus
+} from '@quorate/client/api'
+import type { ClusterHealth, CopyPage, Members, Pins, PinTracker, ReplicatedPinset } from '../../ports.ts'
+import { rpcMethods, type StatusPage } from '../../rpc/methods.ts'
+import type { CallOptions, PeerRpc } from '../../rpc/peer-rpc.ts'
+import { settledStatuses } from '../../tracker/decide.ts'
+import { nextOfSettled, nextOfSilentPeer } from '../../tracker/next-step.ts'
+import { holdersIn } from '../upload/copies.ts'
+import { askAgain, listAgain } from './ask-again.ts'
+import {
+  globalOf,
+  globalOfInfo,
+  type MergeOptions,
+  mergeListings,
+  type PeerLabel,
+  STATUS_TIMEOUT_MS,
+  sumCounts,
+  synthesize
+} from './global-status.ts'
+import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
+
+/** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
+const FAILED_TIMEOUT_MS = 1_000
+
+export interface ClusterStatusComponents {
+  readonly health: ClusterHealth
+  readonly members: Members
+  readonly pins: Pins
+  /** Missing on a client. */
+  readonly pinset?: ReplicatedPinset | undefined
+  readonly tracker: PinTracker
+  readonly rpc: PeerRpc
+}
+
+export interface ClusterStatusInit {
+  /** Of this peer. */
+  readonly id: PeerIdString
+  readonly peername: string
+  /** How long a peer may be down before its pins move to others; undefined: they never do. */
+  readonly repinGraceMs: number | undefined
+}
+
+export interface StatusQuery {
+  /** Only the copies at this peer. */
+  readonly local: boolean
+  /** Undefined for all. */
+  readonly filter: ReadonlySet<TrackerStatus> | undefined
+  /** The ID of a pin: only those after it. */
+  readonly after?: string
+}
+
+/** Which copies a peer should list. */
+interface AskedCopies {
+  readonly filter: ReadonlySet<TrackerStatus> | undefined
+  /** The caller has the pinset as of this log index, and needs only the copies whose status does not follow from it. */
+  readonly index?: number | undefined
+  /** Only those after this ID. */
+  readonly after?: string | undefined
+}
+
+export class ClusterStatus {
+  readonly #parts: ClusterStatusComponents
+  readonly #init: ClusterStatusInit
+
+  constructor(components: ClusterStatusComponents, init: ClusterStatusInit) {
+    this.#parts = components
+    this.#init = init
+    this.#answerPeers()
+  }
+
+  async one(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
+    return await this.#global(cid, local, call, {
+      here: () => this.#parts.tracker.status(cid, call),
+      there: (peer, options) => this.#parts.rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
+    })
+  }
+
+  async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
+    const withRemote = filter === undefined || filter.has('remote')
+    // A server knows the settled copies from the pinset, so the peers need not send them.
+    const withSettled = filter === undefined || settledStatuses.some((status) => filter.has(status))
+    const view = withSettled ? await this.#parts.pinset?.view() : undefined
+    try {
+      const asked = { filter, index: view?.index, after }
+      const known = view === undefined ? {} : { filter, pinset: view.pages({ ...call, after }) }
+      yield* this.#globalListing(local, { ...known, withRemote, after }, call, {
+        here: () => this.#copiesHere(asked, call),
+        there: (peer, options) => this.#copiesAt(peer, asked, { timeoutMs: STATUS_TIMEOUT_MS, ...options })
+      })
+    } finally {
+      await view?.close()
+    }
+  }
+
+  /** @param asked - `index`: the caller has the pinset as of this log index */
+  async *#copiesHere({ filter, index, after }: AskedCopies, call: AbortOptions): AsyncGenerator<CopyPage> {
+    const { tracker, pinset } = this.#parts
+    const isKnown = index !== undefined && (await pinset?.reaches(index, call)) === true
+    if (isKnown) yield { copies: [], others: tracker.label() }
+    const options = { ...call, after }
+    const pages = isKnown ? tracker.unsettledPages(options) : tracker.statusPages(filter, options)
+    for await (const copies of threadTurns.pace(pages)) yield { copies }
+  }
+
+  async *#copiesAt(peer: PeerIdString, asked: AskedCopies, call: CallOptions): AsyncGenerator<CopyPage> {
+    const { filter, index, after } = asked
+    const request = {
+      ...(filter && { filter: [...filter] }),
+      ...(index !== undefined && { index }),
+      ...(after !== undefined && { after })
+    }
+    for await (const page of this.#parts.rpc.stream(peer, rpcMethods.tracker.statusPages, request, call))
+      yield unpackPage(peer, page)
+  }
+
+  async count({ local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalStatusCount> {
+    const { pins, rpc, tracker } = this.#parts
+    const failed = this.#failed()
+    const countOf = async (peer: PeerIdString): Promise<StatusCounts> => {
+      if (peer === this.#init.id) return tracker.count()
+      // A call would first try to connect, and take seconds.
+      if (failed.has(peer)) throw new Error('the peer does not answer')
+      return await rpc.call(peer, rpcMethods.tracker.count, null, { ...call, timeoutMs: STATUS_TIMEOUT_MS })
+    }
+    const counted = this.holders(local).map(async ({ id, peername }) => {
+      const answer = await countOf(id).then(
+        (copies) => ({ copies, error: '' }),
+        (error: unknown) => ({ copies: {}, error: errorMessage(error) })
+      )
+      return [id, { peername, ...answer }] as const
+    })
+    const peers = await Promise.all(counted)
+    call.signal?.throwIfAborted()
+    return {
+      pins: pins.count(),
+      copies: sumCounts(peers.map(([, { copies }]) => copies)),
+      peerMap: Object.fromEntries(peers)
+    }
+  }
+
+  async recover(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
+    return await this.#global(cid, local, call, {
+      here: () => this.#parts.tracker.recover(cid, call),
+      there: (peer, options) => this.#parts.rpc.call(peer, rpcMethods.tracker.recover, { cid }, options)
+    })
+  }
+
+  async *recoverAll({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<GlobalPinInfo> {
+    const pages = this.#globalListing(local, {}, call, {
+      here: () => oneByOne(this.#parts.tracker.recoverAll(call)),
+      there: (peer, options) => oneByOne(this.#parts.rpc.stream(peer, rpcMethods.tracker.recoverAll, null, options))
+    })
+    for await (const page of pages) yield* page
+  }
+
+  /** This peer, or all members that hold pins. */
+  holders(local: boolean): readonly PeerLabel[] {
+    return local ? [{ id: this.#init.id, peername: this.#init.peername }] : holdersIn(this.#parts.members)
+  }
+
+  /** Combines the status of one CID from all peers. Only allocated peers are asked; the others are shown as `remote`. */
+  async #global(
+    cid: CidString,
+    local: boolean,
+    call: AbortOptions,
+    ask: { here: () => Promise<PinInfo>; there: (peer: PeerIdString, options: CallOptions) => Promise<PinInfo> }
+  ): Promise<GlobalPinInfo> {
+    const now = Date.now()
+    if (local) {
+      const info = await ask.here()
+      return globalOfInfo(info, { [this.#init.id]: shortOf(info) })
+    }
+    const pin = await this.#parts.pins.get(cid)
+    const signal = call.signal ?? AbortSignal.timeout(2 * STATUS_TIMEOUT_MS)
+    const silence = this.#silence(call)
+    const failed = this.#failed()
+    const copy = async (label: PeerLabel): Promise<PinInfoShort> => {
+      if (pin !== undefined && pin.allocations.length > 0 && !pin.allocations.includes(label.id)) {
+        return synthesize(label, 'remote', '', now, nextOfSettled('remote'))
+      }
+      try {
+        if (label.id === this.#init.id) return shortOf(await ask.here())
+        const timeoutMs = failed.has(label.id) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
+        return shortOf(await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal }))
+      } catch (error) {
+        // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
+        if (pin === undefined && (error as { code?: unknown }).code === 'pin-not-found')
+          return synthesize(label, 'unpinned', '', now, nextOfSettled('unpinned'))
+        return await this.#unknownCopy(label, error, pin, silence)
+      }
+    }
+    const entries = await Promise.all(this.holders(false).map(async (label) => [label.id, await copy(label)] as const))
+    return globalOf(cid, pin, Object.fromEntries(entries), now)
+  }
+
+  /** Members to which this peer has no connection. */
+  #failed(): ReadonlySet<PeerIdString> {
+    return new Set(this.#parts.members.list().flatMap(({ id, status }) => (status === 'failed' ? [id] : [])))
+  }
+
+  /** Tells since when a peer does not answer. The alerts are read once, when they are needed. */
+  #silence(call: AbortOptions): (peer: PeerIdString) => Promise<number> {
+    let alerts: Promise<readonly Alert[]> | undefined
+    return async (silent) => {
+      alerts ??= this.#parts.health.report(undefined, call).then(
+        (report) => report.alerts,
+        () => []
+      )
+      const alert = (await alerts).find(({ name, peer }) => name === 'ping' && peer === silent)
+      return alert?.triggeredAtMs ?? Date.now()
+    }
+  }
+
+  /** The status of a copy at a peer that does not answer, since when, and what happens next. */
+  async #unknownCopy(
+    label: PeerLabel,
+    error: unknown,
+    pin: Pick<Pin, 'allocations'> | undefined,
+    silence: (peer: PeerIdString) => Promise<number>
+  ): Promise<PinInfoShort> {
+    const next = nextOfSilentPeer(this.#init.repinGraceMs, pin?.allocations.length === 0)
+    return synthesize(label, 'cluster_error', errorMessage(error), await silence(label.id), next)
+  }
+
+  /** @param ask - returns the list of a peer */
+  #globalListing(
+    local: boolean,
+    options: Omit<MergeOptions, 'describeFailure'>,
+    call: AbortOptions,
+    ask: {
+      here: () => AsyncIterable<CopyPage>
+      there: (peer: PeerIdString, options: CallOptions) => AsyncIterable<CopyPage>
+    }
+  ): AsyncGenerator<readonly GlobalPinInfo[]> {
+    const failed = this.#failed()
+    const listOf = (peer: PeerIdString): AsyncIterable<CopyPage> => {
+      if (peer === this.#init.id) return ask.here()
+      if (!failed.has(peer)) return listAgain(() => ask.there(peer, call), STATUS_TIMEOUT_MS, call)
+      return listAgain(() => ask.there(peer, { ...call, timeoutMs: FAILED_TIMEOUT_MS }), FAILED_TIMEOUT_MS, call)
+    }
+    // In the order in which the answer names the peers.
+    const listings = this.holders(local)
+      .toSorted(byId)
+      .map((label) => ({ label, pages: listOf(label.id) }))
+    const silence = this.#silence(call)
+    const describeFailure = (label: PeerLabel, error: unknown, pin: Pin) =>
+      this.#unknownCopy(label, error, pin, silence)
+    return mergeListings(listings, { ...options, describeFailure })
+  }
+
+  /** Registers the RPC methods that other members call. */
+  #answerPeers(): void {
+    const { rpc, tracker } = this.#parts
+    rpc.handle(rpcMethods.tracker.status, ({ cid, isAwaited }, { signal }) =>
+      tracker.status(cid, { signal, isAwaited })
+    )
+    rpc.handle(rpcMethods.tracker.count, async () => tracker.count())
+    rpc.handle(rpcMethods.tracker.recover, ({ cid }, { signal }) => tracker.recover(cid, { signal }))
+    rpc.handleStream(rpcMethods.tracker.statusAll, ({ filter }, { signal }) =>
+      tracker.statusAll(filter === undefined ? undefined : new Set(filter), { signal })
+    )
+    // Each page is sent at once. Pages without the settled copies are nearly empty, and the caller takes a long silence for a failure.
+    rpc.handleStream(
+      rpcMethods.tracker.statusPages,
+      ({ filter, ...asked }, { signal }) =>
+        packed(this.#copiesHere({ ...asked, filter: filter && new Set(filter) }, { signal })),
+      0
+    )
+    rpc.handleStream(rpcMethods.tracker.recoverAll, (_request, { signal }) => tracker.recoverAll({ signal }))
+  }
+}
+
+const byId = (a: PeerLabel, b: PeerLabel): number => (a.id < b.id ? -1 : 1)
+
+/** The items of a slow list, each in a page of its own. */
+async function* oneByOne(infos: AsyncIterable<PinInfo>): AsyncGenerator<CopyPage> {
+  for await (const info of infos) yield { copies: [listedCopyOf(info)] }
+}
+
+async function* packed(pages: AsyncIterable<CopyPage>): AsyncGenerator<StatusPage> {
+  for await (const page of pages) yield packPage(page)
+}

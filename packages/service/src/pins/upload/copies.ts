@@ -1,0 +1,276 @@
+/**
+ * Manages the copies of added content: chooses the peers that get the blocks during the upload, and waits until enough of them have the content on
+ * disk before the client gets its answer. Called by `cluster-peer.ts` (`add`).
+ */
+
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import {
+  type AddOptions,
+  NotEnoughAllocationsError,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
+import type { BlockCopies } from '@quorate/ipfs'
+import { nameOfPeer } from '../../peer-names.ts'
+import type { CopyStatus, Member, Members, Pins, PinTracker } from '../../ports.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
+import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { isEverywhere } from '../requests/pin-request.ts'
+import { STATUS_TIMEOUT_MS } from '../status/global-status.ts'
+
+/** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/http-api.md`. */
+const ABSENCE_MS = 5000
+/** A peer that has not started to pin by then counts as unreachable, because its IPFS node may be down or its queue long. */
+const QUEUE_MS = 10_000
+/** So does a peer that gets no further block for this time. It would try again without end, also if the only node with the content is down. */
+const STALL_MS = 60_000
+/** After this time without a block, the ports between the two peers are checked. If one is blocked, the peer counts as unreachable at once. */
+const SUSPECT_MS = 2000
+const CHECK_AGAIN_MS = 15_000
+const MAX_CAUSES = 5
+const FIRST_PAUSE_MS = 4
+const LONGEST_PAUSE_MS = 250
+/** Made once, because an error with the place where it was made costs as much as a call to another peer. */
+const ENOUGH = new Error('there are enough copies')
+
+/** The decisions that are made before the content is read. */
+export interface CopyPlan {
+  /** The options for the pin of the root, which allocate it to the peers that got the blocks. */
+  readonly pinOptions: PinOptions
+  /** The peers that should hold the content. */
+  readonly holders: readonly PeerIdString[]
+  readonly copyTo: BlockCopies
+}
+
+export interface CopiesComponents {
+  readonly members: Members
+  readonly pins: Pins
+  readonly tracker: PinTracker
+  readonly rpc: PeerRpc
+  /** The ID of a member's IPFS node; undefined if unknown. */
+  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
+  /** Why blocks cannot get from this peer to another; undefined if no reason was found. */
+  readonly obstacleTo?: AwaitCopiesInit['obstacleTo']
+  readonly logger: Logger
+}
+
+export class Copies {
+  readonly #components: CopiesComponents
+  readonly #self: PeerIdString
+
+  constructor(components: CopiesComponents, self: PeerIdString) {
+    this.#components = components
+    this.#self = self
+  }
+
+  /** Chooses the peers before the CID is known, so that they can get the blocks during the upload. */
+  async plan(options: AddOptions, call: AbortOptions): Promise<CopyPlan> {
+    const { members, pins, ipfsNodeOf } = this.#components
+    const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
+    const pin = await pins.plan(pinOptions, call)
+    const holders = holdersOf(pin, ids(members))
+    const others = holders.filter((peer) => peer !== this.#self)
+    return {
+      holders,
+      pinOptions: isEverywhere(pin) ? pinOptions : { ...pinOptions, userAllocations: pin.allocations },
+      copyTo: {
+        nodes: others.map(ipfsNodeOf).filter((node) => node !== undefined),
+        count: Math.min(others.length, leastCopies(pin, ids(members)) - 1)
+      }
+    }
+  }
+
+  /**
+   * Resolves when the minimum number of copies is on disk, or cannot be reached for now.
+   *
+   * @returns what is missing, if there are fewer copies than the minimum, or if a peer that should have one is down
+   * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
+   */
+  async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
+    const { members, tracker, rpc, obstacleTo, logger } = this.#components
+    const { cid } = pin
+    const count = leastCopies(pin, ids(members))
+    const holders = holdersOf(pin, ids(members))
+    /** Why a holder has no copy, by peer. */
+    const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
+    const copies = await awaitCopies({
+      holders,
+      count,
+      obstacleTo: async (peer, signal) => (peer === this.#self ? undefined : await obstacleTo?.(peer, signal)),
+      onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
+      statusOf: (peer, signal) =>
+        peer === this.#self
+          ? tracker.status(cid, { signal, isAwaited: true })
+          : rpc.call(
+              peer,
+              rpcMethods.tracker.status,
+              { cid, isAwaited: true },
+              { signal, timeoutMs: STATUS_TIMEOUT_MS }
+            ),
+      signal: call.signal ?? new AbortController().signal
+    })
+    // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
+    const causes =
+      copies < count
+        ? [...missing].slice(0, MAX_CAUSES).map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause()}`)
+        : members
+            .list()
+            .filter(({ id, status }) => missing.has(id) && (status === 'failed' || status === 'left'))
+            .slice(0, MAX_CAUSES)
+            .map(({ id, status }) => `${nameOfPeer(id)} ${status === 'left' ? 'is stopped' : 'does not answer'}`)
+    if (copies === 0) {
+      const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
+      throw new NotEnoughAllocationsError([message, ...causes].join('. '))
+    }
+    if (copies < count)
+      logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
+    return copies < count || causes.length > 0 ? { copies, wanted: Math.max(count, holders.length), causes } : undefined
+  }
+}
+
+/** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
+export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
+  a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
+
+/** The members that hold pins. A client may hold none. */
+export const holdersIn = (members: Members): readonly Member[] => members.list().filter(({ holdsPins }) => holdsPins)
+
+const ids = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
+
+/** The peers that should hold a pin. */
+function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
+  return isEverywhere(pin) ? members : pin.allocations
+}
+
+/** The minimum number of copies: `replication_factor_min`, or a majority of the members if every peer holds the pin. */
+function leastCopies(pin: Pin, members: readonly PeerIdString[]): number {
+  return isEverywhere(pin) ? Math.floor(members.length / 2) + 1 : pin.replicationFactorMin
+}
+
+interface AwaitCopiesInit {
+  readonly holders: readonly PeerIdString[]
+  readonly count: number
+  /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
+  readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
+  /** Looks for a blocked port between this peer and one that gets no blocks. */
+  readonly obstacleTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
+  /** Called after each answer. `cause` tells why the peer has no copy, and is undefined if it has one. */
+  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
+  readonly signal: AbortSignal
+}
+
+type Answer = Pick<CopyStatus, 'status' | 'error' | 'next' | 'blockCount'>
+
+const unreachable = (error: unknown): Answer => ({
+  status: 'cluster_error',
+  error: errorMessage(error),
+  next: '',
+  blockCount: 0
+})
+
+/** Earlier releases tell their progress only in words (`tracker/next-step.ts`). Undefined if it is unknown. */
+function blocksOf({ blockCount, next }: Answer): number | undefined {
+  if (blockCount !== undefined) return blockCount
+  const words = /^(?:looks for a peer|fetches the content: (\d+) blocks)/.exec(next)
+  return words === null ? undefined : Number(words[1] ?? 0)
+}
+
+function causeOf({ status, error }: Answer, idleMs: number): string {
+  if (status === 'cluster_error') return `its status is unknown: ${error}`
+  if (error !== '') return `its attempt has failed: ${error}`
+  if (status === 'pinning') return `it has received no block for ${Math.round(idleMs / 1000)} s`
+  return status === 'pin_queued' ? 'the pin waits in its queue' : 'it has not learned of the pin yet'
+}
+
+/**
+ * Waits until `count` peers have the pin on disk, and returns the number of copies. Returns fewer if the other peers are unreachable or fail for five
+ * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
+ */
+export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
+  const { holders, count, statusOf, obstacleTo, onStatus, signal } = init
+  const finished = new AbortController()
+  const either = AbortSignal.any([signal, finished.signal])
+  let copies = 0
+  /** Peers that may still complete their copy. */
+  const hopeful = new Set(holders)
+  await new Promise<void>((resolve) => {
+    let giveUp: NodeJS.Timeout | undefined
+    const onChange = () => {
+      const isPossible = copies + hopeful.size >= count
+      if (isPossible) {
+        clearTimeout(giveUp)
+        giveUp = undefined
+      } else giveUp ??= setTimeout(finish, ABSENCE_MS)
+      if (copies >= count) finish()
+    }
+    const finish = () => {
+      clearTimeout(giveUp)
+      finished.abort(ENOUGH)
+      signal.removeEventListener('abort', finish)
+      resolve()
+    }
+    const watch = async (peer: PeerIdString) => {
+      let waitedMs = 0
+      let progressAtMs = 0
+      // Each attempt counts from zero, so only a new maximum is progress.
+      let mostBlocks = 0
+      let obstacle: string | undefined
+      let checkAtMs = 0
+      for (let pauseMs = FIRST_PAUSE_MS; !either.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+        const askedAtMs = performance.now()
+        const answer: Answer = await statusOf(peer, either).catch(unreachable)
+        if (either.aborted) return
+        const { status } = answer
+        const blockCount = blocksOf(answer)
+        waitedMs += performance.now() - askedAtMs
+        if (status === 'pinned') copies++
+        // The peer has not applied the pin yet, or the pin is queued there.
+        const isWaiting = status === 'unpinned' || status === 'pin_queued'
+        if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
+        mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
+        const idleMs = waitedMs - progressAtMs
+        // Blocks arrive, whatever the check has found.
+        if (idleMs < SUSPECT_MS) obstacle = undefined
+        else if (status !== 'pinned' && waitedMs >= checkAtMs) {
+          checkAtMs = waitedMs + CHECK_AGAIN_MS
+          const blocksBefore = mostBlocks
+          void obstacleTo?.(peer, either).then(
+            (found) => {
+              if (mostBlocks === blocksBefore) obstacle = found
+            },
+            () => undefined
+          )
+        }
+        const isFetching = status === 'pinning' && idleMs < STALL_MS
+        if (obstacle === undefined && (isFetching || (isWaiting && waitedMs < QUEUE_MS))) hopeful.add(peer)
+        else hopeful.delete(peer)
+        onStatus?.(peer, status === 'pinned' ? undefined : () => obstacle ?? causeOf(answer, idleMs))
+        onChange()
+        if (status === 'pinned') return
+        waitedMs += pauseMs
+        await pause(pauseMs, either)
+      }
+    }
+    signal.addEventListener('abort', finish)
+    onChange()
+    if (signal.aborted) finish()
+    for (const peer of holders) void watch(peer)
+  })
+  signal.throwIfAborted()
+  return copies
+}
+
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const done = () => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', done)
+      resolve()
+    }
+    const timer = setTimeout(done, ms)
+    signal.addEventListener('abort', done)
+  })
+}

@@ -1,0 +1,325 @@
+/**
+ * Adds content that is larger than one peer (`add` with `shard=true`), and removes it again. Called by `cluster-peer.ts`.
+ *
+ * The blocks are grouped into shards, in the order in which the importer makes them. A shard is a list of blocks and a pin of its own (`shard-pin`), so each
+ * shard can be on other peers. The list links to its blocks as raw bytes. With their own codecs, a pin of the list would also need all blocks
+ * below them, which are in other shards. IPFS nodes store blocks by their hash, so a garbage collection keeps them.
+ *
+ * The root is a pin that no peer holds (`meta-pin`). It references the last shard, and each shard the one before. It is committed last. Until then, the
+ * shards belong to no root, and expire after a day. An upload that is repeated within this time continues with them.
+ *
+ * Each root has its own shards, so that it can be removed without a look at the others. If a shard with the same blocks belongs to another
+ * root, a number in the list makes the difference.
+ */
+
+import { encode } from '@ipld/dag-cbor'
+import type { AbortOptions } from '@quorate/base'
+import {
+  type AddedOutput,
+  type AddOptions,
+  type CidString,
+  InvalidPinError,
+  type PeerIdString,
+  type Pin,
+  PinNotFoundError,
+  type Shortfall
+} from '@quorate/client/api'
+import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag/cids'
+import { linksOf } from '@quorate/ipfs/dag/links'
+import { BlockQueue } from '@quorate/ipfs/import/block-queue'
+import { AddError } from '@quorate/ipfs/import/errors'
+import { importFiles, isTopEntry } from '@quorate/ipfs/import/import-files'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import type { Pins, PinsetRequest } from '../../ports.ts'
+import { neededBy, rootOf, SHARD_OF } from '../requests/pin-request.ts'
+import { type Copies, worse } from './copies.ts'
+import { UploadedDag } from './uploaded-dag.ts'
+
+/** The size of a shard if the request has none. `ipfs-cluster-ctl` always sends this one. */
+const DEFAULT_SHARD_BYTES = 100 * 1024 * 1024
+/** Smaller shards would only fill the pinset. */
+const MIN_SHARD_BYTES = 1024 * 1024
+/** The list of so many blocks has less than 1 MiB, which every IPFS node accepts. */
+const MAX_SHARD_BLOCKS = 16_384
+/** How long the shards of an unfinished upload stay. */
+const UNFINISHED_MS = 24 * 60 * 60 * 1000
+/** While one shard is copied to its peers, the next one is read. */
+const CONCURRENT_COPIES = 2
+const CONCURRENT_UNPINS = 32
+
+export interface ShardedUploadsComponents {
+  readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
+  readonly pins: Pick<Pins, 'get' | 'list' | 'pinMany' | 'unpin'>
+  readonly copies: Pick<Copies, 'wait'>
+}
+
+export class ShardedUploads {
+  readonly #parts: ShardedUploadsComponents
+  readonly #self: PeerIdString
+  /** The shards of the uploads in progress. */
+  readonly #taken = new Set<CidString>()
+
+  constructor(components: ShardedUploadsComponents, self: PeerIdString) {
+    this.#parts = components
+    this.#self = self
+  }
+
+  /** Yields the output for the client. The root is the last item, when all shards have enough copies and the root is pinned. */
+  async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: AbortOptions): AsyncGenerator<AddedOutput> {
+    const abandoned = new AbortController()
+    const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
+    const upload = new Upload(this.#parts, { self: this.#self, taken: this.#taken, options, signal })
+    const importing = importFiles(entries, options, call)
+    let last: AddedOutput | undefined
+    let hasTop = false
+    try {
+      for (;;) {
+        const step = await importing.next()
+        if (step.done === true) {
+          await upload.finish(step.value)
+          const { shortfall } = upload
+          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
+          return
+        }
+        if ('block' in step.value) await upload.add(step.value.block)
+        else {
+          const { output } = step.value
+          if (isTopEntry(output, options)) {
+            // The shards belong to one root, so the others would be removed with it.
+            if (hasTop)
+              throw new AddError(
+                'invalid-content',
+                'shard=true needs a single file or directory: wrap several in a directory, or add them one by one'
+              )
+            hasTop = true
+          }
+          if (last !== undefined) yield last
+          last = output
+        }
+      }
+    } finally {
+      abandoned.abort()
+      await importing.return('').catch(() => undefined)
+      await upload.end()
+    }
+  }
+
+  /** Removes the shards of a root that was unpinned, the first one first. If this is interrupted, the leader removes the rest (`expiry.ts`). */
+  async removeShards(root: Pin, call: AbortOptions): Promise<void> {
+    await unpinAll(await shardsOf(root, this.#parts, call), this.#parts, call)
+  }
+
+  /** For a shard that does not name its root. @throws {InvalidPinError} if a root needs it */
+  async refuseNeeded(shard: Pin, call: AbortOptions): Promise<void> {
+    for await (const pin of this.#parts.pins.list(call)) {
+      if (pin.type !== 'meta-pin') continue
+      const shards = await shardsOf(pin, this.#parts, call)
+      if (shards.some(({ cid }) => cid === shard.cid)) throw neededBy(pin.cid, shard)
+    }
+  }
+}
+
+async function unpinAll(
+  shards: readonly Pin[],
+  { pins }: Pick<ShardedUploadsComponents, 'pins'>,
+  call: AbortOptions
+): Promise<void> {
+  for (let from = 0; from < shards.length; from += CONCURRENT_UNPINS) {
+    const removed = shards.slice(from, from + CONCURRENT_UNPINS).map(({ cid }) =>
+      pins.unpin(cid, call).catch((error: { code?: unknown }) => {
+        if (error.code !== 'pin-not-found') throw error
+      })
+    )
+    await Promise.all(removed)
+  }
+}
+
+/** The shards of a root, the first one first. */
+async function shardsOf(
+  root: Pin,
+  { pins, connector }: Pick<ShardedUploadsComponents, 'pins' | 'connector'>,
+  call: AbortOptions
+): Promise<readonly Pin[]> {
+  const shards: Pin[] = []
+  for (let next = root.reference; next !== undefined; ) {
+    const pin = await pins.get(next)
+    if (pin?.type === 'clusterdag-pin') {
+      // IPFS Cluster has made the root. A block lists its shards.
+      const links = linksOf(parseCid(next), await connector.getBlock(next, call))
+      const linked = await Promise.all(links.map((link) => pins.get(link.toString())))
+      return [...linked.filter((found) => found?.type === 'shard-pin'), pin] as Pin[]
+    }
+    if (pin?.type !== 'shard-pin') break
+    shards.push(pin)
+    next = pin.reference
+  }
+  return shards.reverse()
+}
+
+interface UploadInit {
+  readonly self: PeerIdString
+  readonly taken: Set<CidString>
+  readonly options: AddOptions
+  readonly signal: AbortSignal
+}
+
+/** The shard that is being filled. */
+interface OpenShard {
+  readonly blocks: Map<string, CID>
+  readonly queue: BlockQueue
+  readonly storing: ReturnType<IpfsConnector['putBlocks']>
+  bytes: number
+}
+
+class Upload {
+  /** Of the shard with the fewest copies. */
+  shortfall: Shortfall | undefined
+  readonly #parts: ShardedUploadsComponents
+  readonly #init: UploadInit
+  readonly #shardBytes: number
+  readonly #shards: CidString[] = []
+  readonly #copying: Promise<void>[] = []
+  /** Only for a CAR file, because the blocks of other uploads are made here. */
+  readonly #dag: UploadedDag | undefined
+  #open: OpenShard | undefined
+
+  constructor(components: ShardedUploadsComponents, init: UploadInit) {
+    this.#parts = components
+    this.#init = init
+    this.#shardBytes = Math.max(MIN_SHARD_BYTES, init.options.shardSizeBytes || DEFAULT_SHARD_BYTES)
+    this.#dag = init.options.format === 'car' ? new UploadedDag() : undefined
+  }
+
+  async add(block: IpfsBlock): Promise<void> {
+    const cid = parseCid(block.cid)
+    const key = blockKey(cid)
+    this.#dag?.add(cid, block.bytes)
+    if (inlineBytes(cid) !== undefined || this.#open?.blocks.has(key)) return
+    const { length } = block.bytes
+    if (this.#open !== undefined && this.#open.bytes + length > this.#shardBytes) await this.#close(this.#open)
+    this.#open ??= this.#begin()
+    this.#open.blocks.set(key, CID.createV1(RAW, cid.multihash))
+    this.#open.bytes += length
+    await this.#open.queue.push(block)
+    if (this.#open.blocks.size === MAX_SHARD_BLOCKS) await this.#close(this.#open)
+  }
+
+  /** Pins the root when all shards have copies. */
+  async finish(root: CidString): Promise<void> {
+    const { connector, pins } = this.#parts
+    const { options, signal } = this.#init
+    if (this.#open !== undefined) await this.#close(this.#open)
+    await Promise.all(this.#copying)
+    await this.#dag?.assertComplete(root, connector, { signal })
+    const before = await pins.get(root)
+    if (before !== undefined && before.type !== 'meta-pin')
+      throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
+    const replaced = before === undefined ? [] : await shardsOf(before, this.#parts, { signal })
+    await this.#pin(
+      this.#shards.map((_cid, at) =>
+        this.#shard(at, { expireAtMs: options.expireAtMs, metadata: { [SHARD_OF]: root } })
+      )
+    )
+    await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }])
+    await this.#remove(replaced)
+  }
+
+  /** Removes the shards that the root had before. First they lose their root, because a shard that has one cannot be unpinned. */
+  async #remove(replaced: readonly Pin[]): Promise<void> {
+    await this.#pin(
+      replaced
+        .filter(({ type }) => type === 'shard-pin')
+        .map(({ cid, reference, ...pin }) => ({
+          cid,
+          options: { ...pin, ...unfinished() },
+          part: { type: 'shard-pin', reference }
+        }))
+    )
+    await unpinAll(replaced, this.#parts, { signal: this.#init.signal })
+  }
+
+  /** Releases everything. */
+  async end(): Promise<void> {
+    const { queue, storing } = this.#open ?? {}
+    queue?.end()
+    await storing?.then(
+      ({ release }) => release(),
+      () => undefined
+    )
+    await Promise.allSettled(this.#copying)
+    for (const cid of this.#shards) this.#init.taken.delete(cid)
+  }
+
+  #begin(): OpenShard {
+    const queue = new BlockQueue()
+    const storing = this.#parts.connector.putBlocks(queue, { signal: this.#init.signal })
+    storing.catch((error) => queue.fail(error))
+    return { blocks: new Map(), queue, storing, bytes: 0 }
+  }
+
+  async #close(shard: OpenShard): Promise<void> {
+    const list = await this.#list([...shard.blocks.values()])
+    this.#shards.push(list.cid)
+    await shard.queue.push(list)
+    shard.queue.end()
+    this.#open = undefined
+    const copying = this.#copy(shard, this.#shards.length - 1)
+    copying.catch(() => undefined)
+    this.#copying.push(copying)
+    await this.#copying.at(-CONCURRENT_COPIES)
+  }
+
+  /** Makes the list of a shard, with the lowest number that no other root uses. */
+  async #list(blocks: readonly CID[]): Promise<IpfsBlock> {
+    const { taken, self } = this.#init
+    for (let number = 0; ; number++) {
+      // The name of the peer, because only this peer knows which shards its uploads use.
+      const bytes = encode({ blocks, number, peer: self })
+      const digest = Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes))
+      const cid = CID.createV1(DAG_CBOR, digest).toString()
+      if (taken.has(cid)) continue
+      taken.add(cid)
+      const pin = await this.#parts.pins.get(cid)
+      const root = pin && rootOf(pin)
+      if (root === undefined || (await this.#parts.pins.get(root))?.type !== 'meta-pin') return { cid, bytes }
+      taken.delete(cid)
+    }
+  }
+
+  /** Pins a shard, and keeps its blocks here until the other peers have them. */
+  async #copy(shard: OpenShard, at: number): Promise<void> {
+    const { signal } = this.#init
+    const { release } = await shard.storing
+    try {
+      await this.#pin([this.#shard(at, unfinished())])
+      const pin = await this.#parts.pins.get(this.#shards[at]!)
+      if (pin === undefined) throw new PinNotFoundError()
+      const shortfall = await this.#parts.copies.wait(pin, { signal })
+      this.shortfall = worse(this.shortfall, shortfall)
+    } finally {
+      release()
+    }
+  }
+
+  #shard(at: number, more: Pick<AddOptions, 'expireAtMs' | 'metadata'>): PinsetRequest {
+    const { options } = this.#init
+    return {
+      cid: this.#shards[at]!,
+      options: { ...options, name: `${options.name}-shard-${at}`, protected: undefined, ...more },
+      part: { type: 'shard-pin', reference: this.#shards[at - 1] }
+    }
+  }
+
+  async #pin(requests: readonly PinsetRequest[]): Promise<void> {
+    const refusals = await this.#parts.pins.pinMany(requests, { signal: this.#init.signal })
+    const refusal = refusals.find((error) => error !== undefined)
+    if (refusal !== undefined) throw refusal
+  }
+}
+
+const unfinished = (): Pick<AddOptions, 'expireAtMs' | 'metadata'> => ({
+  expireAtMs: Date.now() + UNFINISHED_MS,
+  metadata: {}
+})

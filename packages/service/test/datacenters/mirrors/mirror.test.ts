@@ -1,0 +1,322 @@
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { describe, it, type TestContext } from 'node:test'
+import { ApiError, type Pin, PinNotFoundError } from '@quorate/client/api'
+import { Mirror, type MirrorComponents, type MirrorPosition } from '../../../src/datacenters/mirrors/mirror.ts'
+import { MIRRORED_FROM } from '../../../src/datacenters/mirrors/plan.ts'
+import { preparePin } from '../../../src/pins/requests/pin-request.ts'
+import type { PinsetListener } from '../../../src/ports.ts'
+import { ChangeFeed } from '../../../src/state/change-feed.ts'
+import { compareCids } from '../../../src/state/cid-order.ts'
+import { silent, until } from '../../consensus/fakes.ts'
+import { testCid, testPin } from '../../state/fixtures.ts'
+
+const defaults = { replicationFactorMin: -1, replicationFactorMax: -1 }
+
+/** The pinset of a datacenter in memory, as another one reads it, and as its own mirror changes it. */
+class Datacenter {
+  readonly pins = new Map<string, Pin>()
+  feed = new ChangeFeed(0, 20)
+  index = 0
+  isCut = false
+  hasLeader = true
+  listings = 0
+  /** Ends the stream that a mirror reads. */
+  followed: AbortSignal | undefined
+  readonly refuses = new Set<string>()
+  #streams = new Set<AbortController>()
+
+  /** Called before a mirror writes. */
+  beforeWrite = (): void => undefined
+
+  set(pin: Pin): void {
+    const before = this.pins.get(pin.cid)
+    this.pins.set(pin.cid, pin)
+    this.feed.publish({ type: 'pin', pin, ...(before && { before }) }, ++this.index)
+  }
+
+  delete(cid: string): void {
+    const pin = this.pins.get(cid)
+    assert.ok(pin?.protected !== true, 'it is protected')
+    if (pin === undefined) return
+    this.pins.delete(cid)
+    this.feed.publish({ type: 'unpin', cid, pin }, ++this.index)
+  }
+
+  readonly unpinUnchanged: MirrorComponents['unpinUnchanged'] = async (pin) => {
+    this.beforeWrite()
+    const isUnchanged = this.pins.get(pin.cid) === pin
+    if (isUnchanged) this.delete(pin.cid)
+    return isUnchanged
+  }
+
+  cut(): void {
+    this.isCut = true
+    for (const stream of this.#streams) stream.abort()
+  }
+
+  /** What the mirror of another datacenter sees. */
+  theirs(): MirrorComponents['theirs'] {
+    const answer = (): void => {
+      if (this.isCut) throw new ApiError('internal', 'the link is cut')
+    }
+    const datacenter = this
+    return {
+      agent: async () => {
+        answer()
+        return { clusterId: 'c1' } as Awaited<ReturnType<MirrorComponents['theirs']['agent']>>
+      },
+      async allocation(cid) {
+        answer()
+        const pin = datacenter.pins.get(cid)
+        if (pin === undefined) throw new PinNotFoundError()
+        return { pin, stale: false }
+      },
+      async *allocations() {
+        answer()
+        datacenter.listings++
+        if (!datacenter.hasLeader) throw new ApiError('no-leader', 'no leader')
+        yield* sorted(datacenter.pins)
+      },
+      async *events({ types, after, signal } = {}) {
+        answer()
+        if ([...types!].includes('state')) {
+          const event = { type: 'state', pins: 0, leader: undefined, members: [], alerts: [] } as const
+          yield { event, index: datacenter.index }
+          return
+        }
+        datacenter.followed = signal
+        const stream = new AbortController()
+        datacenter.#streams.add(stream)
+        const queue: Parameters<PinsetListener>[] = []
+        const unfollow = datacenter.feed.follow((...change) => queue.push(change), after)
+        try {
+          while (!stream.signal.aborted && signal?.aborted !== true) {
+            const [change, index] = queue.shift() ?? []
+            if (change === undefined) await new Promise((resolve) => setTimeout(resolve, 1))
+            else if (change.type === 'unpin') yield { event: { type: 'unpin', cid: change.cid, name: '' }, index }
+            else yield { event: change, index }
+          }
+          answer()
+        } finally {
+          unfollow()
+        }
+      }
+    }
+  }
+
+  ours(): MirrorComponents['ours'] {
+    return {
+      get: async (cid) => this.pins.get(cid),
+      list: () => sorted(this.pins),
+      pinMany: async (requests) => {
+        this.beforeWrite()
+        return requests.map(({ cid, options }) => {
+          if (this.refuses.has(cid)) return new Error('no room')
+          this.set(preparePin(cid, options, this.pins.get(cid), defaults, Date.now()))
+          return undefined
+        })
+      },
+      follow: (listener, after) => this.feed.follow(listener, after)
+    }
+  }
+}
+
+async function* sorted(pins: ReadonlyMap<string, Pin>): AsyncGenerator<Pin> {
+  yield* [...pins.values()].sort((a, b) => compareCids(a.cid, b.cid))
+}
+
+function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: MirrorPosition): Mirror {
+  const rules = [{ from: 'dc1', name: '', metadata: {} }]
+  const { unpinUnchanged } = ours
+  const parts = { theirs: theirs.theirs(), ours: ours.ours(), unpinUnchanged, logger: silent }
+  const mirror = new Mirror(parts, rules, position)
+  const stopping = new AbortController()
+  const running = mirror.run(stopping.signal)
+  t.after(async () => {
+    stopping.abort()
+    await running
+  })
+  return mirror
+}
+
+const copies = ({ pins }: Datacenter): string[] =>
+  [...pins.values()].filter(({ metadata }) => metadata[MIRRORED_FROM] === 'dc1').map(({ cid }) => cid)
+
+describe('a running mirror', () => {
+  it('copies what is there, and then each change and removal', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    for (let number = 0; number < 1200; number++) theirs.pins.set(testCid(number), testPin(number))
+    const own = testPin(5, { name: 'own' })
+    ours.set(own)
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1199)
+    theirs.delete(testCid(1))
+    theirs.delete(testCid(5))
+    theirs.set(testPin(2, { name: 'renamed' }))
+    await until(() => copies(ours).length === 1198 && ours.pins.get(testCid(2))?.name === 'renamed')
+    assert.deepEqual(ours.pins.get(own.cid), own)
+    await until(() => mirror.status().state === 'following' && mirror.status().lagMs === 0)
+  })
+
+  it('continues after an interruption without reading everything again', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1 && mirror.status().state === 'following')
+    theirs.cut()
+    await until(() => mirror.status().state === 'waiting')
+    assert.equal(mirror.status().error, 'the link is cut')
+    theirs.delete(testCid(1))
+    theirs.set(testPin(2))
+    theirs.isCut = false
+    await until(() => copies(ours).join() === testCid(2))
+    assert.equal(theirs.listings, 1)
+  })
+
+  it('compares everything if it has missed changes', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1 && mirror.status().state === 'following')
+    theirs.cut()
+    await until(() => mirror.status().state === 'waiting')
+    theirs.delete(testCid(1))
+    for (let number = 100; number < 200; number++) theirs.set(testPin(number))
+    theirs.isCut = false
+    await until(() => copies(ours).length === 100 && !ours.pins.has(testCid(1)))
+    assert.equal(theirs.listings, 2)
+  })
+
+  it('compares everything again if a comparison was interrupted', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1 && mirror.status().state === 'following')
+    theirs.cut()
+    ours.delete(testCid(1))
+    await until(() => mirror.status().state === 'waiting')
+    theirs.hasLeader = false
+    theirs.isCut = false
+    await until(() => mirror.status().error === 'no leader')
+    assert.equal(mirror.position, undefined, 'the next leader must compare')
+    theirs.hasLeader = true
+    await until(() => copies(ours).length === 1)
+  })
+
+  it('forgets the changes that it has read before a comparison', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    for (const number of [1, 2]) theirs.set(testPin(number))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 2 && mirror.status().state === 'following')
+    ours.beforeWrite = () => {
+      throw new Error('no quorum')
+    }
+    theirs.delete(testCid(1))
+    await until(() => mirror.status().error === 'no quorum')
+    theirs.cut()
+    theirs.set(testPin(1))
+    // The other datacenter does not answer, so the mirror restores this copy only when it compares both pinsets later.
+    ours.delete(testCid(2))
+    await until(() => mirror.status().error === 'the link is cut')
+    ours.beforeWrite = () => undefined
+    theirs.isCut = false
+    await until(() => ours.pins.has(testCid(2)) && mirror.status().lagMs === 0)
+    theirs.set(testPin(3))
+    await until(() => ours.pins.has(testCid(3)))
+    assert.deepEqual(copies(ours).sort(), [1, 2, 3].map(testCid).sort())
+  })
+
+  it('begins where the mirror of the previous leader has ended', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    theirs.set(testPin(2))
+    const mirror = start(t, theirs, ours, { clusterId: 'c1', index: 1, ownIndex: 0 })
+    await until(() => mirror.position?.index === 2)
+    assert.deepEqual([copies(ours), theirs.listings], [[testCid(2)], 0])
+  })
+
+  it('puts a copy in the place of a pin that is removed here', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    for (const number of [1, 2]) {
+      theirs.set(testPin(number))
+      ours.set(testPin(number, { name: 'own' }))
+    }
+    const mirror = start(t, theirs, ours)
+    await until(() => mirror.status().state === 'following')
+    ours.delete(testCid(1))
+    await until(() => copies(ours).join() === testCid(1))
+    // The other datacenter does not answer, so the mirror restores this copy only when it compares both pinsets later.
+    theirs.cut()
+    ours.delete(testCid(2))
+    await until(() => mirror.status().state === 'waiting')
+    theirs.isCut = false
+    await until(() => copies(ours).length === 2)
+  })
+
+  it('keeps nothing in memory of the changes that it has copied', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    start(t, theirs, ours)
+    for (let number = 1; number <= 20; number++) {
+      theirs.set(testPin(number))
+      await until(() => copies(ours).length === number)
+    }
+    assert.ok(getEventListeners(theirs.followed!, 'abort').length < 5)
+  })
+
+  it('counts the pins that are refused, and copies the others', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    ours.refuses.add(testCid(1))
+    for (const number of [1, 2, 3]) theirs.set(testPin(number))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 2)
+    assert.deepEqual([mirror.status().copied, mirror.status().refused], [2, 1])
+    assert.equal(mirror.position, undefined, 'the next leader must try it again')
+  })
+
+  it('keeps a protected copy, and goes on', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 1)
+    ours.set({ ...ours.pins.get(testCid(1))!, protected: true })
+    theirs.delete(testCid(1))
+    theirs.set(testPin(2))
+    await until(() => copies(ours).length === 2)
+    assert.deepEqual([mirror.status().state, mirror.status().refused], ['following', 1])
+  })
+
+  it('keeps the pin that somebody has made here while the copy was on its way', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    const own = testPin(1, { name: 'own' })
+    const pinMeanwhile = (): void => {
+      ours.beforeWrite = () => undefined
+      ours.set(own)
+    }
+    start(t, theirs, ours)
+    ours.beforeWrite = pinMeanwhile
+    theirs.set(testPin(1))
+    await until(() => ours.index === 3)
+    assert.deepEqual([ours.pins.get(own.cid)?.name, copies(ours)], ['own', []])
+
+    theirs.set(testPin(2))
+    await until(() => copies(ours).length === 1)
+    ours.beforeWrite = () => {
+      ours.beforeWrite = () => undefined
+      ours.set(testPin(2, { name: 'own' }))
+    }
+    theirs.delete(testCid(2))
+    await until(() => ours.index === 5)
+    assert.deepEqual([ours.pins.get(testCid(2))?.name, copies(ours)], ['own', []])
+  })
+
+  it('learns from the previous leader which removals here it has not seen', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    theirs.set(testPin(1))
+    ours.set(testPin(1, { name: 'own' }))
+    ours.delete(testCid(1))
+    start(t, theirs, ours, { clusterId: 'c1', index: 1, ownIndex: 1 })
+    await until(() => copies(ours).length === 1)
+    assert.equal(theirs.listings, 0)
+  })
+})

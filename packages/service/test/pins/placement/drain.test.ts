@@ -1,0 +1,82 @@
+/** When a peer counts as drained, so that it can be removed. */
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import type { DrainProgress, GlobalPinInfo, Pin, TrackerStatus } from '@quorate/client/api'
+import { watchDrain } from '../../../src/pins/placement/drain.ts'
+import { staticMembers } from '../../members/static-members.ts'
+
+type Statuses = Readonly<Record<string, TrackerStatus>>
+
+const members = staticMembers('a', 'b', 'c', 'drained')
+
+/**
+ * Drains peer `a`, which has one pin.
+ *
+ * @param allocations - those of the pin after the leader has moved it. Empty: every peer holds it
+ * @param statuses - of its copies, one for each count. The last is repeated
+ */
+async function drain(
+  context: TestContext,
+  allocations: readonly string[],
+  ...statuses: readonly Statuses[]
+): Promise<readonly DrainProgress[]> {
+  let nowMs = 0
+  context.mock.method(performance, 'now', () => nowMs)
+  const reports: DrainProgress[] = []
+  const current = (): Statuses => statuses[Math.min(reports.length, statuses.length - 1)]!
+  const parts = {
+    members: { ...members, list: () => members.list().map((one) => ({ ...one, draining: one.id === 'drained' })) },
+    pins: {
+      list: async function* () {
+        yield { allocations } as Pin
+      }
+    },
+    keptCopies: async () => (current().a === 'unpin_queued' ? 1 : 0),
+    statuses: async function* () {
+      const copies = Object.entries(current()).map(([id, status]) => [id, { status }])
+      yield [{ allocations, peerMap: Object.fromEntries(copies) } as GlobalPinInfo]
+    }
+  }
+  for await (const report of watchDrain(parts, 'a', {})) {
+    reports.push(report)
+    nowMs += 6_000
+  }
+  return reports
+}
+
+describe('a peer is drained', () => {
+  it('when another peer has copied the pins that every peer holds', async (context) => {
+    const reports = await drain(
+      context,
+      [],
+      { a: 'pinned', b: 'pinning', c: 'pin_error', drained: 'pinned' },
+      { a: 'pinned', b: 'pinned', c: 'pin_error' }
+    )
+    assert.deepEqual(reports, [
+      { allocated: 0, kept: 1, stuck: 0 },
+      { allocated: 0, kept: 0, stuck: 0 }
+    ])
+  })
+
+  it('when the other holders of a pin that cannot be moved have copied it', async (context) => {
+    const reports = await drain(
+      context,
+      ['a', 'b'],
+      ...Array.from({ length: 4 }, () => ({ a: 'pinned', b: 'pinning' }) as const),
+      { a: 'pinned', b: 'pinned' }
+    )
+    assert.equal(reports.length, 5)
+    assert.deepEqual(reports.at(-1), { allocated: 1, kept: 0, stuck: 0 })
+  })
+
+  it('never, if no other peer can store a pin that was moved', async (context) => {
+    const reports = await drain(context, ['b'], { a: 'unpin_queued', b: 'pin_error' })
+    assert.deepEqual(reports.at(-1), { allocated: 0, kept: 1, stuck: 1 })
+  })
+
+  it('never, if it is down and a pin cannot be moved that no other peer has', async (context) => {
+    const reports = await drain(context, ['a'], { a: 'cluster_error' })
+    assert.deepEqual(reports.at(-1), { allocated: 1, kept: 1, stuck: 1 })
+  })
+})

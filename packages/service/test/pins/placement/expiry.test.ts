@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Pin } from '@quorate/client/api'
+import { Expiry, type ExpiryComponents } from '../../../src/pins/placement/expiry.ts'
+import { ChangeFeed } from '../../../src/state/change-feed.ts'
+import { silent, until } from '../../consensus/fakes.ts'
+import { testCid, testPin } from '../../state/fixtures.ts'
+import { FakePinset } from '../../tracker/fakes.ts'
+
+/** The leader of a cluster with a clock that the test moves. */
+class Leader {
+  nowMs = 1_000
+  /** How far the clock of the leader is ahead of the others. */
+  aheadMs = 0
+  reads = 0
+  ticks = 0
+  readonly unpinned: string[] = []
+  readonly #pinset = new FakePinset()
+  readonly #changes = new ChangeFeed(0)
+  readonly expiry = new Expiry(
+    {
+      raft: {
+        on: () => () => undefined,
+        status: () => {
+          this.ticks++
+          return { role: 'leader' }
+        }
+      } as unknown as ExpiryComponents['raft'],
+      consensus: {
+        logUnpinUnchanged: async ({ cid }: Pin) => {
+          this.unpin(cid)
+          return true
+        }
+      } as unknown as ExpiryComponents['consensus'],
+      pinset: {
+        get: (cid) => this.#pinset.get(cid),
+        count: () => this.#pinset.count(),
+        list: () => {
+          this.reads++
+          return this.#pinset.list()
+        }
+      },
+      follow: (listener) => this.#changes.follow(listener),
+      commonTime: async () => this.nowMs,
+      logger: silent,
+      now: () => this.nowMs + this.aheadMs
+    },
+    1
+  )
+
+  pin(number: number, more: Partial<Pin>): void {
+    const pin = testPin(number, more)
+    this.#pinset.pins.set(pin.cid, pin)
+    this.#changes.publish({ type: 'pin', pin }, number)
+  }
+
+  unpin(cid: string): void {
+    const pin = this.#pinset.pins.get(cid)!
+    this.#pinset.pins.delete(cid)
+    this.#changes.publish({ type: 'unpin', cid, pin }, 100 + this.unpinned.push(cid))
+  }
+}
+
+describe('expired pins', () => {
+  it('are unpinned, and the pinset is read only when a pin can have expired', async () => {
+    const leader = new Leader()
+    leader.pin(1, { expireAtMs: 5_000 })
+    leader.expiry.start()
+    await until(() => leader.ticks > 10)
+    assert.equal(leader.reads, 1)
+    leader.pin(2, { expireAtMs: 3_000 })
+    leader.nowMs = 4_000
+    await until(() => leader.unpinned.length === 1)
+    leader.nowMs = 6_000
+    await until(() => leader.unpinned.length === 2)
+    await leader.expiry.stop()
+    assert.deepEqual(leader.unpinned, [testCid(2), testCid(1)])
+    assert.equal(leader.reads, 3)
+  })
+})
+
+describe('a pin that has expired only by the clock of the leader', () => {
+  it('is kept until it has expired by the clocks of the others', async () => {
+    const leader = new Leader()
+    leader.aheadMs = 10_000
+    leader.pin(1, { expireAtMs: 5_000 })
+    leader.expiry.start()
+    await until(() => leader.reads > 2)
+    assert.deepEqual(leader.unpinned, [])
+    leader.nowMs = 5_000
+    await until(() => leader.unpinned.length === 1)
+    await leader.expiry.stop()
+  })
+})
+
+describe('a shard whose root was unpinned', () => {
+  it('is unpinned too, but not before the root can have been committed', async () => {
+    const leader = new Leader()
+    leader.pin(1, { type: 'meta-pin' })
+    for (const number of [2, 3])
+      leader.pin(number, {
+        type: 'shard-pin',
+        metadata: { 'shard-of': testCid(number === 2 ? 1 : 9) },
+        timestampMs: number === 2 ? 0 : 7_200_000
+      })
+    leader.nowMs = 7_200_000
+    leader.expiry.start()
+    await until(() => leader.ticks > 10)
+    assert.deepEqual(leader.unpinned, [])
+    leader.unpin(testCid(1))
+    await until(() => leader.unpinned.length === 2)
+    leader.nowMs = 2 * 7_200_000
+    await until(() => leader.unpinned.length === 3)
+    await leader.expiry.stop()
+    assert.deepEqual(leader.unpinned, [testCid(1), testCid(2), testCid(3)])
+  })
+})

@@ -1,0 +1,155 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Pin } from '@quorate/client/api'
+import { type CopiesConfirmedComponents, reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
+import { planMove, Repair } from '../../../src/pins/placement/repair.ts'
+import { ChangeFeed } from '../../../src/state/change-feed.ts'
+import { silent, until } from '../../consensus/fakes.ts'
+import { staticMembers } from '../../members/static-members.ts'
+import { testCid, testPin } from '../../state/fixtures.ts'
+import { FakePinset } from '../../tracker/fakes.ts'
+
+const pinAt = (number: number, allocations: string[], min = 2, max = 2): Pin =>
+  testPin(number, { allocations, replicationFactorMin: min, replicationFactorMax: max })
+
+describe('a move', () => {
+  const members = new Set(['a', 'b', 'c', 'd'])
+  const lost = new Set(['b'])
+
+  it('replaces a lost peer', () => {
+    assert.deepEqual(planMove(pinAt(1, ['a', 'b']), ['a', 'c'], lost, members), ['a', 'c'])
+  })
+
+  it('keeps a lost peer without a replacement, unless it was removed from the cluster', () => {
+    assert.equal(planMove(pinAt(1, ['a', 'b']), ['a'], lost, members), undefined)
+    assert.deepEqual(planMove(pinAt(1, ['a', 'x']), ['a'], lost, members), ['a'])
+    assert.equal(planMove(pinAt(1, ['x']), [], lost, members), undefined)
+  })
+
+  it('is not needed if only the order of the peers differs', () => {
+    assert.equal(planMove(pinAt(1, ['a', 'c']), ['c', 'a'], lost, members), undefined)
+  })
+})
+
+describe('a repair', () => {
+  it('moves only the pins of a peer that is down for the grace period, also those that are allocated to it later', async () => {
+    const pinset = new FakePinset()
+    for (const pin of [pinAt(1, ['a', 'b']), pinAt(2, ['a', 'c']), pinAt(3, [], -1, -1)]) pinset.pins.set(pin.cid, pin)
+    let nowMs = 0
+    const moves: unknown[] = []
+    const changes = new ChangeFeed(0)
+    const repair = new Repair(
+      {
+        members: staticMembers('a', 'b', 'c'),
+        pinset,
+        follow: (listener) => changes.follow(listener),
+        isLeader: () => true,
+        // Each check asks for every member once.
+        isAlive: (peer) => {
+          if (peer === 'a') nowMs += 1_000
+          return peer !== 'b'
+        },
+        choose: () => ['a', 'c'],
+        reallocate: async (cid, from, to) => {
+          moves.push([nowMs, cid, from, to])
+          return true
+        },
+        logger: silent,
+        now: () => nowMs
+      },
+      2_000
+    )
+    repair.start()
+    await until(() => moves.length > 0)
+    assert.deepEqual(moves, [[3_000, testCid(1), ['a', 'b'], ['a', 'c']]])
+    // Allocated by a peer that does not know yet that `b` is lost.
+    const late = pinAt(4, ['b', 'c'])
+    pinset.pins.set(late.cid, late)
+    changes.publish({ type: 'pin', pin: late }, 1)
+    await until(() => moves.length > 1)
+    assert.deepEqual((moves[1] as unknown[]).slice(1), [late.cid, ['b', 'c'], ['a', 'c']])
+    // `state import` brings the allocations of another cluster.
+    const imported = pinAt(5, ['x', 'y'])
+    pinset.pins.set(imported.cid, imported)
+    changes.publish({ type: 'pin', pin: imported }, 2)
+    await until(() => moves.length > 2)
+    assert.deepEqual((moves[2] as unknown[]).slice(1), [imported.cid, ['x', 'y'], ['a', 'c']])
+    // Its options can limit the copies of a pin that every peer held.
+    const limited = pinAt(6, [])
+    pinset.pins.set(limited.cid, limited)
+    changes.publish({ type: 'pin', pin: limited }, 3)
+    await until(() => moves.length > 3)
+    await repair.stop()
+    assert.deepEqual((moves[3] as unknown[]).slice(1), [limited.cid, [], ['a', 'c']])
+  })
+
+  it('moves the pins of a client that holds none any more', async () => {
+    const pinset = new FakePinset()
+    const pin = pinAt(1, ['b'], 1, 1)
+    pinset.pins.set(pin.cid, pin)
+    const members = staticMembers('a', 'b')
+    const moves: unknown[] = []
+    const repair = new Repair(
+      {
+        members: { ...members, list: () => members.list().map((one) => ({ ...one, holdsPins: one.id !== 'b' })) },
+        pinset,
+        follow: () => () => undefined,
+        isLeader: () => true,
+        isAlive: () => true,
+        choose: (_pin, lost) => ['a', 'b'].filter((peer) => !lost.has(peer)),
+        reallocate: async (...move) => moves.push(move.slice(0, 3)) > 0,
+        logger: silent
+      },
+      undefined
+    )
+    repair.start()
+    await until(() => moves.length > 0)
+    await repair.stop()
+    assert.deepEqual(moves, [[pin.cid, ['b'], ['a']]])
+  })
+})
+
+describe('the copy of a pin that was moved away', () => {
+  const keep = (
+    pin: Pin | undefined,
+    pinnedAt: string[],
+    { caughtUp = async () => undefined, holdsPins = true }: Partial<CopiesConfirmedComponents> = {}
+  ): Promise<string | undefined> =>
+    reasonToKeep(
+      {
+        id: 'a',
+        holdsPins,
+        pinset: { get: async () => pin },
+        caughtUp,
+        statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
+      },
+      testCid(1),
+      AbortSignal.timeout(1_000)
+    )
+
+  it('stays until every new copy is confirmed', async () => {
+    assert.match((await keep(pinAt(1, ['b', 'c']), ['b'])) ?? '', /pinned theirs: c$/)
+    assert.equal(await keep(pinAt(1, ['b', 'c']), ['b', 'c']), undefined)
+  })
+
+  it('is removed if the pin was removed', async () => {
+    assert.equal(await keep(undefined, []), undefined)
+  })
+
+  it('stays while the pinset may lack pins, as after a peer has joined again', async () => {
+    const refused = () => Promise.reject(new Error('there is no leader'))
+    assert.match((await keep(undefined, [], { caughtUp: refused })) ?? '', /until a leader confirms/)
+  })
+
+  it('stays at a client that holds no pins any more until the pin has moved', async () => {
+    const holdsPins = false
+    assert.match((await keep(pinAt(1, ['a']), [], { holdsPins })) ?? '', /allocated to this peer/)
+    assert.match((await keep(pinAt(1, ['b']), [], { holdsPins })) ?? '', /pinned theirs: b$/)
+    assert.equal(await keep(pinAt(1, ['b']), ['b'], { holdsPins }), undefined)
+    assert.equal(await keep(pinAt(1, [], -1, -1), [], { holdsPins }), undefined)
+  })
+
+  it('stays if the pin has moved back', async () => {
+    assert.match((await keep(pinAt(1, ['a', 'b']), ['b'])) ?? '', /allocated to this peer/)
+  })
+})
