@@ -183,7 +183,7 @@ Three peers are up. Try, in another terminal:
 
 Web page: http://127.0.0.1:${first.apiPort}/ui/
 REST API: ${peers.map((peer) => `http://127.0.0.1:${peer.apiPort}`).join(', ')}
-Data:     ${data}  (remove it to start anew)
+Data:     ${data}  (remove it to start with no data)
 Logs:     ${peers.map((peer) => peer.logFile).join(', ')}
 
 Ctrl-C stops the peers; the data stays.`)

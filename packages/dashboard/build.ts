@@ -34,7 +34,7 @@ export async function buildDashboard(): Promise<DashboardBuild> {
     metafile: true,
     logLevel: 'warning'
   })
-  // Otherwise the process of esbuild lives as long as this one.
+  // Otherwise the process of esbuild runs as long as this one.
   await stop()
   return { files: new Map(outputFiles.map(({ path, contents }) => [basename(path), contents])), metafile }
 }

@@ -117,7 +117,7 @@ describe('a daemon whose members are lied about', () => {
     assert.equal(await listed(record.peerId), undefined)
   })
 
-  it('keeps a member that lives, whatever it is accused of', async () => {
+  it('keeps a running member, whatever it is accused of', async () => {
     const stream = await greet(await describeAttacker())
     let contradictions = 0
     const stop = honest.follow((peerId) => {
@@ -189,12 +189,12 @@ describe('a daemon whose members are lied about', () => {
     for (let i = 0; i < 1000; i += 100) {
       const keys = await Promise.all(Array.from({ length: 100 }, () => newKey()))
       const records = await Promise.all(
-        keys.map((key, k) => describeAttacker({ name: `ghost-${i + k}`, addresses: ['/ip4/127.0.0.1/tcp/1'] }, key))
+        keys.map((key, k) => describeAttacker({ name: `forged-${i + k}`, addresses: ['/ip4/127.0.0.1/tcp/1'] }, key))
       )
       await stream.send(encodeMessage(news(records.map(recordOf))))
     }
     await until('the daemon has read them', async () => {
-      for await (const { name } of daemon.client.members()) if (name === 'ghost-999') return true
+      for await (const { name } of daemon.client.members()) if (name === 'forged-999') return true
       return false
     })
     assert.deepEqual(await listed(), unharmed)

@@ -3,7 +3,7 @@
  * the programs themselves by `compatibility-page.ts`. What is listed here as refused is not checked.
  */
 
-export type Verdict = 'same' | 'better' | 'refused'
+export type Verdict = 'same' | 'better' | 'offered' | 'ignored' | 'refused'
 
 /** The tests that the page names: a file, and the title of a test in it. */
 export const shownBy = {
@@ -65,6 +65,17 @@ export const shownBy = {
 } as const satisfies Readonly<Record<string, readonly [file: string, title: string]>>
 
 export type Shown = keyof typeof shownBy
+
+/** What a test checks, if that is less than its title or the verdict suggests. */
+export const testLimits: Readonly<Partial<Record<Shown, string>>> = {
+  ctl: 'Compares output and exit code with those of `ipfs-cluster-ctl`. Skipped without that program',
+  ctlFlags:
+    'Each flag is used once, and the command succeeds. The output is compared only if `ipfs-cluster-ctl` is installed',
+  daemonFlags: 'The flags are parsed and passed on. No daemon runs',
+  flags: 'The name is in the output of `--help`, or is absent from it. The flag is not used',
+  keys: 'The schema knows the names in a `service.json` of IPFS Cluster. The effect of a key is not tested',
+  folder: 'A `service.json` of IPFS Cluster is read without an error'
+}
 
 export interface Entry {
   readonly name: string
@@ -172,13 +183,24 @@ export const ctlFlags: Readonly<Record<string, readonly string[]>> = {
   commands: []
 }
 
-/** The tests of the flags of a command. `flags` only reads the help text. */
-export const flagsShownBy: Readonly<Record<'ctl' | 'service', (command: string) => Shown>> = {
-  ctl: (command) => (ctlFlags[command]?.length === 0 ? 'ctl' : 'ctlFlags'),
-  service: (command) => {
-    if (command.startsWith('state')) return 'state'
-    return command === 'init' ? 'initFlags' : command === 'daemon' ? 'daemonFlags' : 'flags'
-  }
+/** The flags of `ipfs-cluster-service` that a test uses. For the others, only the help text is read. */
+const usedServiceFlags: Readonly<Record<string, Shown>> = {
+  'init --consensus': 'initFlags',
+  'init --peers': 'initFlags',
+  'init --randomports': 'initFlags',
+  'daemon --bootstrap -j': 'daemonFlags',
+  'daemon --leave -x': 'daemonFlags',
+  'daemon --stats': 'daemonFlags',
+  'daemon --upgrade -u': 'daemonFlags',
+  'state export --file -f': 'state',
+  'state import --force -f': 'state',
+  'state cleanup --force -f': 'state'
+}
+
+/** The test of a command, or of a command with one of its flags. */
+export const flagsShownBy: Readonly<Record<'ctl' | 'service', (name: string) => Shown>> = {
+  ctl: (name) => (ctlFlags[name]?.length === 0 ? 'ctl' : missingFlags[`ctl ${name}`] ? 'flags' : 'ctlFlags'),
+  service: (name) => usedServiceFlags[name] ?? 'flags'
 }
 
 /** The same for `ipfs-cluster-service`. */
@@ -204,10 +226,10 @@ export const keyNotes: Readonly<Record<string, string>> = {
   'api.pinsvcapi.cors_allowed_origins': 'except that pages that match only a `*` may only read'
 }
 
-/** Why a flag is missing. */
-export const missingFlags: Readonly<Record<string, string>> = {
-  'ctl --secret': 'the address for HTTP over libp2p needs no secret',
-  'ctl add --nocopy': 'content is always copied into the IPFS node, where it cannot change',
-  'service daemon --tracing': 'traces are not supported',
-  'service daemon --upgrade -u': 'has no effect in IPFS Cluster either'
+/** Why a flag is missing from the help text, and what happens if it is given. */
+export const missingFlags: Readonly<Record<string, readonly [verdict: Verdict, reason: string]>> = {
+  'ctl --secret': ['refused', 'the address for HTTP over libp2p needs no secret'],
+  'ctl add --nocopy': ['refused', 'content is always copied into the IPFS node, where it cannot change'],
+  'service daemon --tracing': ['ignored', 'traces are not supported'],
+  'service daemon --upgrade -u': ['ignored', 'it has no effect in IPFS Cluster either']
 }

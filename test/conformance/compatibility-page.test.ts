@@ -1,4 +1,4 @@
-/** Keeps `docs/compatibility.md` current, and its claims true: every flag and key is there, and every test that it names exists. */
+/** Keeps `docs/compatibility.md` current: every flag and key is there, and every test that it names exists. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

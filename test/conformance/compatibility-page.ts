@@ -9,6 +9,14 @@ import * as data from './compatibility-data.ts'
 import { ctlHelp, serviceHelp } from './help-text.ts'
 import { testsTable } from './named-tests.ts'
 
+/** The row of a command or flag that Quorate has. It is "same" only if a test uses it. */
+function knownFlag(program: 'ctl' | 'service', name: string): data.Entry {
+  const shown = data.flagsShownBy[program](name)
+  const refused = data.refusedValues[`${program} ${name}`]
+  const note = refused === undefined ? {} : { note: `except ${refused}, which is refused` }
+  return { name, verdict: shown === 'flags' ? 'offered' : 'same', ...note, shown }
+}
+
 /** One row for each flag of a program. */
 async function flagRows(
   program: 'ctl' | 'service',
@@ -18,23 +26,16 @@ async function flagRows(
   const rows: data.Entry[] = []
   for (const [command, names] of Object.entries(flags)) {
     const text = await help(command)
-    const shown = data.flagsShownBy[program](command)
-    if (names.length === 0) rows.push({ name: command, verdict: 'same', shown })
+    if (names.length === 0) rows.push(knownFlag(program, command))
     for (const name of names) {
       const missing = name.split(' ').filter((form) => !new RegExp(`(?:^|[\\s,])${form}(?![\\w-])`, 'm').test(text))
       const full = `${command} ${name}`.trim()
-      const reason = data.missingFlags[`${program} ${full}`]
+      const [verdict, reason] = data.missingFlags[`${program} ${full}`] ?? []
       if (missing.length > 0 && reason === undefined)
         throw new Error(`quorate-${program} ${command} has no ${missing.join(', ')}, and there is no reason for it`)
       if (missing.length === 0 && reason !== undefined) throw new Error(`quorate-${program} ${full} is there after all`)
-      const refused = data.refusedValues[`${program} ${full}`]
-      const note = reason ?? (refused && `except ${refused}, which is refused`)
-      rows.push({
-        name: full,
-        verdict: reason === undefined ? 'same' : 'refused',
-        ...(note === undefined ? {} : { note }),
-        shown: reason === undefined ? shown : 'flags'
-      })
+      const row = knownFlag(program, full)
+      rows.push(verdict === undefined || reason === undefined ? row : { ...row, verdict, note: reason })
     }
   }
   return rows
@@ -58,13 +59,13 @@ function keysOf(shape: Shape, written: JsonObject, prefix: string, unused: strin
     if (entry.kind === 'group') return keysOf(entry.members, written[key] as JsonObject, `${prefix}${key}.`, unused)
     if (unused === undefined && entry.options.inert !== true) {
       const note = data.keyNotes[`${prefix}${key}`]
-      return [{ name: `${prefix}${key}`, verdict: 'same', ...(note === undefined ? {} : { note }), shown: 'keys' }]
+      return [{ name: `${prefix}${key}`, verdict: 'offered', ...(note === undefined ? {} : { note }), shown: 'keys' }]
     }
     return [
       {
         name: `${prefix}${key}`,
-        verdict: 'refused',
-        note: `read, without effect: ${unused ?? entry.meaning}`,
+        verdict: 'ignored',
+        note: unused ?? entry.meaning,
         shown: 'folder'
       }
     ]
@@ -92,7 +93,7 @@ export async function compatibilityTables(): Promise<string> {
     ['ipfs-cluster-ctl', entries(ctlRows)],
     ['ipfs-cluster-service', entries(serviceRows)],
     ['service.json', entries(keyRows())],
-    ['The tests', testsTable(data.shownBy)]
+    ['The tests', testsTable(data.shownBy, data.testLimits)]
   ]
   return parts.map(([title, text]) => `## ${title}\n\n${text}`).join('\n')
 }

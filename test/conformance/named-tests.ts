@@ -17,8 +17,14 @@ export function assertTestsExist(tests: NamedTests): void {
   }
 }
 
-export const testsTable = (tests: NamedTests): string =>
+/** @param limits - by name, what a test checks. With it the table has one more column. */
+export const testsTable = (tests: NamedTests, limits?: Readonly<Record<string, string>>): string =>
   table(
-    ['Name', 'File', 'Test'],
-    Object.entries(tests).map(([name, [file, title]]) => [name, `[${file.split('/').at(-1)}](../${file})`, title])
+    ['Name', 'File', 'Test', ...(limits ? ['What it checks'] : [])],
+    Object.entries(tests).map(([name, [file, title]]) => [
+      name,
+      `[${file.split('/').at(-1)}](../${file})`,
+      title,
+      ...(limits ? [limits[name] ?? ''] : [])
+    ])
   )

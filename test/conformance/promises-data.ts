@@ -121,7 +121,7 @@ const startingTheCluster: readonly Row[] = [
   ['A peerstore may have `/dns4` and `/dns6` addresses, which follow their names', ['fixedList', 'movedName', 'dns6']],
   [
     '`--bootstrap` replaces the old consensus data',
-    ['keptAside', 'untouched'],
+    ['backedUp', 'untouched'],
     'It keeps a backup, and changes nothing before the cluster has accepted the peer'
   ],
   ['The new peer receives the members, and writes their addresses to its peerstore at once', ['oneByOne']],
@@ -131,7 +131,7 @@ const startingTheCluster: readonly Row[] = [
   ['`daemon` restarts one peer or all', ['oneRestart', 'fixedList']],
   [
     '`--bootstrap` on a restart is for a peer that was removed',
-    ['member', 'keptAside', 'allPins'],
+    ['member', 'backedUp', 'allPins'],
     'A member just restarts. A peer of another cluster backs up its data and joins, as users of IPFS Cluster expect'
   ],
   ['`peers ls` lists all peers, and each sees the same number', ['oneByOne']],
@@ -200,13 +200,13 @@ const datacenters: readonly Row[] = [
   ['Each starts by itself. Its name is in lower case, and `dc1` by default', ['ownNodes', 'wrongDatacenter']],
   ['After one join, all servers are in the wide-area pool', ['wanJoin']],
   ['`members -wan` lists servers as `NODE.DC`', ['wanJoin']],
-  ['Clients are not in that pool. Their servers forward for them', ['wanClients', 'farNodes']],
+  ['Clients are not in that pool. Their servers forward for them', ['wanClients', 'remoteNodes']],
   ['`join -wan` takes one server or several', ['wanJoin']],
   ['Before the join, a server lists only itself there', ['ownNodes']],
   ['`/v1/catalog/datacenters` lists all datacenters on any node, its own first', ['bothListed']],
   [
     '`/v1/catalog/nodes?dc=` works on any node. An unknown and an unreachable datacenter have different errors',
-    ['farNodes', 'unknownDatacenter', 'goneDatacenter']
+    ['remoteNodes', 'unknownDatacenter', 'goneDatacenter']
   ],
   [
     'All servers must reach each other. The log and `health reachability` name a server that is out of reach',

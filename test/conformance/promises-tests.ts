@@ -55,7 +55,7 @@ export const shownBy = {
   bothListed: [datacenters, 'list both datacenters on any node, its own first'],
   farDns: [datacenters, 'find a node of the other one by DNS only with the name of its datacenter'],
   cutLink: [datacenters, 'go on when the link is cut, and the mirrors catch up afterwards'],
-  farNodes: [datacenters, 'know all nodes of each other, and store the files of each other'],
+  remoteNodes: [datacenters, 'know all nodes of each other, and store the files of each other'],
   killedDatacenter: [datacenters, 'lose no write in one when the other is killed'],
 
   interfaces: [
@@ -75,7 +75,7 @@ export const shownBy = {
   dht: [start, 'finds the rest over the DHT'],
   member: [start, 'is a no-op on a member'],
   untouched: [start, 'touches nothing when the target cannot be reached'],
-  keptAside: [start, 'joins again with --bootstrap, and its old data is kept aside'],
+  backedUp: [start, 'joins again with --bootstrap, and its old data is backed up'],
   forgotten: [
     firstStart,
     'makes one cluster when init_peerset was forgotten on one, which refuses and names the difference'

@@ -118,7 +118,7 @@ describe('a cluster that one server starts', () => {
     assert.doesNotMatch((await a.ctl('members')).stdout, /peer3/)
   })
 
-  it('lets a server leave for good', async () => {
+  it('lets a server leave permanently', async () => {
     const [a, b] = daemons as [Daemon, Daemon, Daemon, Daemon]
     const end = b.exited()
     assert.deepEqual(await b.ctl('leave'), { code: 0, stdout: 'Graceful leave complete\n', stderr: '' })

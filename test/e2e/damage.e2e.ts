@@ -64,7 +64,7 @@ describe('damage on disk', () => {
     await survives(daemons[2]!, (folder) => spoil(join(folder, 'raft', 'hard-state'), 0, 1))
   })
 
-  it('in the database of the state has it built anew', async () => {
+  it('in the database of the state has it rebuilt', async () => {
     await survives(daemons[0]!, async (folder) => {
       const state = join(folder, 'state')
       for (const generation of (await readdir(state)).filter((name) => name.startsWith('gen-'))) {

@@ -14,7 +14,7 @@ const LAST_LIMIT = 160
 const STEP = Number(process.env.QUORATE_FILE_LIMIT_STEP ?? 8)
 
 describe('a peer with too few file descriptors', () => {
-  it('names the cause, and sets nothing aside', async (t) => {
+  it('names the cause, and moves no file', async (t) => {
     const service = ['sh', '-c', '[ -z "$LIMIT" ] || ulimit -n "$LIMIT"; exec "$@"', 'sh', ...defaultPrograms.service]
     const peer = await Daemon.init({ name: 'peer', programs: { service, ctl: defaultPrograms.ctl } })
     t.after(() => peer.remove())

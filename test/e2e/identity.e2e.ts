@@ -14,7 +14,7 @@ import { PinLoad } from './support/pin-load.ts'
 const READY_MS = 60_000
 
 /** Three peers with `init_peerset`. Their names in the configuration are their peer IDs alone. */
-async function foundingCluster(): Promise<readonly Daemon[]> {
+async function initPeersetCluster(): Promise<readonly Daemon[]> {
   const daemons = await initPeers(3)
   for (const daemon of daemons) {
     const file = join(daemon.folder, 'service.json')
@@ -58,7 +58,7 @@ const hasBackup = async (daemon: Daemon): Promise<boolean> =>
   (await readdir(daemon.folder)).some((name) => name.startsWith('raft.old.'))
 
 for (const [how, make] of [
-  ['of a fixed peerset', foundingCluster],
+  ['of a fixed peerset', initPeersetCluster],
   ['that joined', () => bootstrapCluster(3)]
 ] as const) {
   describe(`a voter ${how} whose data is gone`, () => {
@@ -131,7 +131,7 @@ describe('a voter whose disk was restored from an older copy', () => {
       await third.ready(READY_MS)
       assert.notEqual(await nameOf(third), before)
       assert.match(first.log, /older copy/)
-      assert.ok(await hasBackup(third), 'what was put back is kept aside')
+      assert.ok(await hasBackup(third), 'what was put back is backed up')
       await load.send([third], 10)
       await assertWhole(daemons, load)
     } finally {

@@ -189,21 +189,21 @@ describe('bootstrap', () => {
 
   it('refuses a second daemon with the same identity', async () => {
     const [first, second] = daemons as [Daemon, Daemon, Daemon]
-    const [twin] = await initPeers(1)
-    strangers.push(twin!)
+    const [duplicate] = await initPeers(1)
+    strangers.push(duplicate!)
     // A copied folder that listens elsewhere.
-    const config = JSON.parse(await readFile(join(twin!.folder, 'service.json'), 'utf8')) as {
+    const config = JSON.parse(await readFile(join(duplicate!.folder, 'service.json'), 'utf8')) as {
       cluster: Record<string, unknown>
     }
     const original = JSON.parse(await readFile(join(second.folder, 'service.json'), 'utf8')) as {
       cluster: Record<string, unknown>
     }
     config.cluster.secret = original.cluster.secret
-    await writeFile(join(twin!.folder, 'service.json'), JSON.stringify(config))
-    await cp(join(second.folder, 'identity.json'), join(twin!.folder, 'identity.json'))
-    twin!.start(['--bootstrap', first.address])
-    assert.equal(await twin!.exited(), 1)
-    assert.match(twin!.log, /another daemon runs with the identity of this peer/)
+    await writeFile(join(duplicate!.folder, 'service.json'), JSON.stringify(config))
+    await cp(join(second.folder, 'identity.json'), join(duplicate!.folder, 'identity.json'))
+    duplicate!.start(['--bootstrap', first.address])
+    assert.equal(await duplicate!.exited(), 1)
+    assert.match(duplicate!.log, /another daemon runs with the identity of this peer/)
     await assertAllSeeAll(daemons)
   })
 })
@@ -236,7 +236,7 @@ describe('a removed peer', () => {
     assert.match(third.log, /removed from the cluster/)
   })
 
-  it('joins again with --bootstrap, and its old data is kept aside', async () => {
+  it('joins again with --bootstrap, and its old data is backed up', async () => {
     const [first, , third] = daemons as [Daemon, Daemon, Daemon]
     await third.start(['--bootstrap', first.address]).ready()
     await assertAllSeeAll(daemons)
@@ -265,7 +265,7 @@ describe('a removed peer', () => {
     await assertAllSeeAll(daemons)
   })
 
-  it('learns of it also while it waits for its state to be made anew', async () => {
+  it('learns of it also while it waits for its state to be rebuilt', async () => {
     const [first, second, third] = daemons as [Daemon, Daemon, Daemon]
     await third.stop()
     await rm(join(third.folder, 'state'), { recursive: true })

@@ -29,7 +29,7 @@ export const faultNames = [
   'partition',
   'one-way',
   'full-disk',
-  'rot',
+  'corrupt',
   'wipe',
   'roll-back'
 ] as const
@@ -44,7 +44,7 @@ export const faultNeeds: Readonly<Record<FaultName, 'network' | 'disk' | undefin
   partition: 'network',
   'one-way': 'network',
   'full-disk': 'disk',
-  rot: undefined,
+  corrupt: undefined,
   wipe: undefined,
   'roll-back': undefined
 }
@@ -53,7 +53,7 @@ export const faultNeeds: Readonly<Record<FaultName, 'network' | 'disk' | undefin
  * After these faults, a peer may have lost acknowledged data. Of three peers, only one at a time may be affected. Otherwise no majority would have
  * all data.
  */
-export const forgetful: ReadonlySet<FaultName> = new Set(['rot', 'wipe', 'roll-back'])
+export const forgetful: ReadonlySet<FaultName> = new Set(['corrupt', 'wipe', 'roll-back'])
 
 const SHORTEST_HOLD_MS = 100
 /** Longer than all time limits for a missing peer. So the cluster has continued without the peer when it returns. */
@@ -132,7 +132,7 @@ export const faults: Readonly<Record<FaultName, (context: FaultContext) => Promi
     context.note(`${victim.name} went on without room`)
   },
 
-  async rot(context) {
+  async corrupt(context) {
     const { random } = context
     const victim = pickVictim(context)
     const who = describe(context, victim)

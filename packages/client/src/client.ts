@@ -250,7 +250,7 @@ export class QuorateClient {
     return await this.#object(routes.join, {}, { addresses, wan: options.wan ?? false }, options)
   }
 
-  /** The node that answers leaves for good, and stops. */
+  /** The node that answers leaves permanently, and stops. */
   async leave(options: AbortOptions = {}): Promise<void> {
     await this.#nothing(routes.leave, {}, {}, options)
   }
@@ -260,7 +260,7 @@ export class QuorateClient {
     return await this.#object(routes.invite, {}, { expireInMs: options.expireInMs ?? 15 * 60_000 }, options)
   }
 
-  /** Declares that a failed node has left for good. @param options - `prune` also removes it from the list */
+  /** Declares that a failed node has left permanently. @param options - `prune` also removes it from the list */
   async forceLeave(name: string, options: AbortOptions & { readonly prune?: boolean } = {}): Promise<void> {
     await this.#nothing(routes.forceLeave, { name }, { prune: options.prune ?? false }, options)
   }

@@ -95,14 +95,14 @@ export function layoutBandwidth(bandwidth: BandwidthByProtocol): string {
 
 /** One block per member. The block of the leader also has a line for each follower. */
 export function layoutRaftPeer(peer: RaftPeer): string {
-  const voice = peer.voice === '' ? 'no member' : peer.voice
-  if (peer.error !== '') return `${peer.id} | ${voice} | ERROR: ${printable(peer.error)}`
+  const suffrage = peer.voice === '' ? 'no member' : peer.voice
+  if (peer.error !== '') return `${peer.id} | ${suffrage} | ERROR: ${printable(peer.error)}`
   const lines = [
     [
       peer.id,
       printable(peer.peername),
       peer.role === 'leader' ? 'LEADER' : peer.role,
-      voice,
+      suffrage,
       `Term: ${peer.term}`,
       `Log: ${peer.baseIndex + 1}--${peer.lastIndex}`,
       `Committed: ${peer.commitIndex}`,

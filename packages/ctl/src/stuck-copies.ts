@@ -27,7 +27,7 @@ const stuckPeers = (before: GlobalPinInfo, after: GlobalPinInfo): string[] =>
   )
 
 /** Why a peer gets nothing from any of the peers that have the content; undefined if it may. */
-function obstacleOf(peer: string, { peerMap }: GlobalPinInfo, checks: readonly NodeCheck[]): string | undefined {
+function blockerOf(peer: string, { peerMap }: GlobalPinInfo, checks: readonly NodeCheck[]): string | undefined {
   const failure = (from: string, to: string): string | undefined => {
     const node = checks.find(({ id }) => id === from)
     const port = node?.ports.find((check) => check.peer === to && check.network === 'ipfs')
@@ -66,11 +66,9 @@ export async function watchStuckCopies(
     const warnings: string[] = []
     for (const peer of stuckPeers(before, info)) {
       const copy = peerMap[peer]!
-      const obstacle = obstacleOf(peer, info, checks)
-      if (obstacle !== undefined) peerMap[peer] = { ...copy, status: 'pin_error', error: obstacle }
-      warnings.push(
-        `${copy.peername || peer} receives no block${obstacle ? `, because ${obstacle}` : ''}. Still waiting`
-      )
+      const blocker = blockerOf(peer, info, checks)
+      if (blocker !== undefined) peerMap[peer] = { ...copy, status: 'pin_error', error: blocker }
+      warnings.push(`${copy.peername || peer} receives no block${blocker ? `, because ${blocker}` : ''}. Still waiting`)
     }
     const verdict = judgeProgress({ ...info, peerMap }, target)
     if (mayFail && verdict.type === 'failed') throw new WaitFailedError(printable(verdict.reason), info)

@@ -21,7 +21,7 @@ interface Loaded {
   readonly state: 'reading' | 'some' | 'all'
 }
 
-/** Mounted anew for another search or filter. */
+/** Mounted again for another search or filter. */
 export function PinList({ search, filter }: { readonly search: string; readonly filter: string }) {
   const reader = useRef<AsyncGenerator<readonly Pin[]> | undefined>(undefined)
   const [{ rows, state }, setLoaded] = useState<Loaded>({ rows: [], state: 'reading' })

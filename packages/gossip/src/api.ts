@@ -115,7 +115,7 @@ export interface Gossip {
    */
   leave(options?: { readonly permanent?: boolean; readonly signal?: AbortSignal }): Promise<void>
   /**
-   * Declares that a failed member has left for good. A member that is alive contradicts and stays.
+   * Declares that a failed member has left permanently. A member that is alive contradicts and stays.
    *
    * @param options.prune - also removes it from `members`, also if it has left already. @default false
    * @returns false if no member has this name

@@ -31,7 +31,7 @@ const FREE_CONNECTIONS = 32
 /** How often it does so. */
 const IDLE_INTERVAL_MS = 10_000
 /** The log says only so often that another process has the identity of this node. */
-const TWIN_WARNING_MS = 60_000
+const DUPLICATE_WARNING_MS = 60_000
 /** Changes within this time are written to the file together. */
 const SAVE_DELAY_MS = 1000
 
@@ -109,7 +109,7 @@ class Libp2pGossip implements Gossip {
   /** Peers that were linked, and whose connections may still be open. */
   readonly #unlinked = new Set<string>()
   #idleCheckMs = 0
-  #nextTwinWarningMs = 0
+  #nextDuplicateWarningMs = 0
   #ticker: NodeJS.Timeout | undefined
   #saving: NodeJS.Timeout | undefined
 
@@ -242,7 +242,7 @@ class Libp2pGossip implements Gossip {
     for (const { to, message } of effects.messages) this.#links.send(to, encodeMessage(message))
     if (effects.links !== undefined) this.#setLinks(effects.links)
     if (effects.refute && this.#record.departure === 'none') this.#refute()
-    if (effects.twin !== undefined) this.#warnOfTwin(effects.twin)
+    if (effects.duplicate !== undefined) this.#warnOfDuplicate(effects.duplicate)
     if (effects.changed.size > 0) this.#onChanged(effects)
     for (const wake of this.#waiting) wake()
   }
@@ -337,9 +337,9 @@ class Libp2pGossip implements Gossip {
       })
   }
 
-  #warnOfTwin(record: MemberRecord): void {
-    if (now() < this.#nextTwinWarningMs) return
-    this.#nextTwinWarningMs = now() + TWIN_WARNING_MS
+  #warnOfDuplicate(record: MemberRecord): void {
+    if (now() < this.#nextDuplicateWarningMs) return
+    this.#nextDuplicateWarningMs = now() + DUPLICATE_WARNING_MS
     this.#init.log.warn(
       `Another process uses the identity of this node: ${record.peerId}, named ${record.name}, at ${record.addresses.join(', ')}. Was its identity file copied?`
     )

@@ -61,7 +61,7 @@ describe('a group of nodes', () => {
     assert.deepEqual(a.gossip.self.tags, { cluster: 'x' })
   })
 
-  it('lists a failed node as left for good once an administrator says so, and keeps one that is alive', async () => {
+  it('lists a failed node as left permanently once an administrator says so, and keeps one that is alive', async () => {
     await using a = await startNode('a')
     await using b = await startNode('b')
     const c = await startNode('c')

@@ -39,7 +39,7 @@ export interface Committed<Result> {
 
 /** The identity and options of a node. */
 export interface RaftInit {
-  /** The node's name in the configuration, for good: 1 to 256 ASCII characters, the `nodeId` of its transport. */
+  /** The node's name in the configuration, which never changes: 1 to 256 ASCII characters, the `nodeId` of its transport. */
   readonly id: NodeId
   /**
    * Ends the start when it aborts, with its reason. Without it a damaged node waits for its peers without a limit. Has no effect once the node is
@@ -103,7 +103,7 @@ export interface RaftEvents {
    * explains it; `peer` is the peer concerned, if there is one.
    */
   alarm: { code: string; detail: string; peer?: NodeId }
-  /** The node stopped for good. */
+  /** The node stopped permanently. */
   halt: { reason: string }
 }
 

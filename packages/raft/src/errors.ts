@@ -95,7 +95,7 @@ export class RaftStartError extends Error {
 }
 
 /**
- * Which data is lost for good:
+ * Which data is lost permanently:
  * - `hard-state-lost`: both copies of term and vote. The node might vote twice in one term.
  * - `history-lost`: entries that the node acknowledged, and no other member has a copy that can be verified.
  * - `state-lost`: neither the log nor any member's snapshot leads from the node's state to the current one.

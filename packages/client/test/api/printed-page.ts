@@ -1,6 +1,6 @@
 /**
  * Pages of the manual of which a part is printed from code: the part stands between two marks, a test holds it to what would be
- * printed now, and writes it anew with `QUORATE_UPDATE_DOCS=1`.
+ * printed now, and writes it again with `QUORATE_UPDATE_DOCS=1`.
  */
 
 import assert from 'node:assert/strict'
@@ -17,7 +17,7 @@ export async function assertPrinted(name: string, printed: string): Promise<void
   assert.ok(from >= 0 && to > from, `docs/${name} must have the marks ${begin} and ${end}`)
   const fresh = `${page.slice(0, from + begin.length)}\n\n${printed}\n${page.slice(to)}`
   if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(file, fresh)
-  else assert.equal(page, fresh, `print docs/${name} anew with QUORATE_UPDATE_DOCS=1`)
+  else assert.equal(page, fresh, `print docs/${name} again with QUORATE_UPDATE_DOCS=1`)
 }
 
 /** A table; bars inside the cells are escaped. */

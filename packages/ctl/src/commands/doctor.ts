@@ -151,7 +151,7 @@ function quorum(facts: Facts): Finding[] {
       problem(
         'quorum',
         `${alert ?? 'there is no majority, so writes wait.'} ${list}`,
-        'start the missing servers, and let them reach each other. If they are lost for good: quorate-service recover on the remaining one'
+        'start the missing servers, and let them reach each other. If they are lost permanently: quorate-service recover on the remaining one'
       )
     ]
   if (sick.length === 0) return []

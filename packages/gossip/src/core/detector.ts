@@ -112,7 +112,7 @@ export class Detector {
     this.#giveUp(link, false)
   }
 
-  /** Accuses the peer, and begins to wait anew. */
+  /** Accuses the peer, and begins to wait again. */
   #giveUp(link: Link, closed: boolean): void {
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
@@ -178,7 +178,7 @@ export class Detector {
     const link = this.#links.get(target)
     if (link?.asked?.delete(from.peerId) !== true) return
     if (!reached || link.silentSinceMs === undefined) return
-    // The peer lives, and only this link is slow or broken. TCP or libp2p close a broken one.
+    // The peer is alive, and only this link is slow or broken. TCP or libp2p close a broken one.
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
     link.patience = 1

@@ -31,16 +31,16 @@ const ALONE_INTERVAL_MS = 1000
 /** How often a client with an unreachable neighbour checks its link to a server. */
 const SERVER_LINK_INTERVAL_MS = 500
 /** Another process that contradicts this one so often must be running now. */
-const TWIN_RECORDS = 3
+const DUPLICATE_RECORDS = 3
 /** Most processes with the identity of this node that are remembered. */
-const MAX_TWINS = 16
+const MAX_DUPLICATES = 16
 
 const noEffects = (): Effects => ({
   messages: [],
   changed: new Set(),
   links: undefined,
   refute: false,
-  twin: undefined
+  duplicate: undefined
 })
 
 /** A member that is suspect. */
@@ -72,7 +72,7 @@ export class GossipCore {
   #linksChanged = false
   #remembered: readonly string[] = []
   /** How often other processes have contradicted this one in its own name, by process ID. */
-  readonly #twins = new Map<number, number>()
+  readonly #duplicates = new Map<number, number>()
   /** Highest incarnation of a record that an earlier process of this node made. */
   #highestSeen = 0
   #random: number
@@ -233,7 +233,7 @@ export class GossipCore {
     }
     const link = this.#links.get(peerId)
     if (link?.up === true && link.heardMs > suspect.sinceMs && link.silentSinceMs === undefined) {
-      // It lives, and will refute.
+      // It is alive, and will refute.
       suspect.sinceMs = link.heardMs
       return
     }
@@ -424,9 +424,9 @@ export class GossipCore {
     this.#highestSeen = record.incarnation
     this.#step.effects.refute = true
     if (record.departure !== 'none') return
-    const times = (this.#twins.get(record.processId) ?? 0) + 1
-    if (this.#twins.size < MAX_TWINS || times > 1) this.#twins.set(record.processId, times)
-    if (times >= TWIN_RECORDS) this.#step.effects.twin = record
+    const times = (this.#duplicates.get(record.processId) ?? 0) + 1
+    if (this.#duplicates.size < MAX_DUPLICATES || times > 1) this.#duplicates.set(record.processId, times)
+    if (times >= DUPLICATE_RECORDS) this.#step.effects.duplicate = record
   }
 
   // --- accusations ------------------------------------------------------------------------------------------------------------

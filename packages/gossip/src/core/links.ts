@@ -33,7 +33,7 @@ export interface Link {
   lost: boolean
   /** Last message from the peer, or when the link came up. */
   heardMs: number
-  /** Since when this node has waited for a sign of life. Undefined while it does not wait. */
+  /** Since when this node has waited for any message from the peer. Undefined while it does not wait. */
   silentSinceMs: number | undefined
   pingedMs: number
   /** The members that were asked to probe the peer, and did not respond yet. Undefined if none was asked in this silence. */

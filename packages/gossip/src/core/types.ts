@@ -15,7 +15,7 @@ export interface MemberRecord {
   readonly datacenter: string
   readonly addresses: readonly string[]
   readonly tags: Readonly<Record<string, string>>
-  /** The member has announced that it stops: until its next start, or for good. */
+  /** The member has announced that it stops: until its next start, or permanently. */
   readonly departure: 'none' | 'temporary' | 'permanent'
   /** The record as its member encoded and signed it. The core only passes it on. */
   readonly signed: Uint8Array
@@ -106,5 +106,5 @@ export interface Effects {
   /** Another member claims something about this node that is wrong. The driver makes a new record and passes it in with `self`. */
   refute: boolean
   /** Another process uses the identity of this node: its record. */
-  twin: MemberRecord | undefined
+  duplicate: MemberRecord | undefined
 }

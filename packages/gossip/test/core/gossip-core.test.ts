@@ -97,9 +97,10 @@ describe('a node', () => {
 
   it('tells that another process uses its identity once that one goes on to contradict', () => {
     const node = new Node()
-    const twin = (incarnation: number) => node.hear('a', says(record('self', { incarnation, processId: 2 }))).twin
-    assert.deepEqual([twin(10), twin(20)], [undefined, undefined])
-    assert.equal(twin(30)?.processId, 2)
+    const duplicate = (incarnation: number) =>
+      node.hear('a', says(record('self', { incarnation, processId: 2 }))).duplicate
+    assert.deepEqual([duplicate(10), duplicate(20)], [undefined, undefined])
+    assert.equal(duplicate(30)?.processId, 2)
   })
 
   it('knows no more members than it may, and forgets those that are gone first', () => {

@@ -28,7 +28,7 @@ const SETTLED_TIMEOUTS = 10
 
 /**
  * The wait after an attempt, in election timeouts on top of the above. Proposals are refused during an attempt, and it may fail. The wait doubles
- * with each further attempt, up to about a minute. So attempts cost less than a two-hundredth of the time, and still happen if the obstacle
+ * with each further attempt, up to about a minute. So attempts cost less than a two-hundredth of the time, and still happen if the blocker
  * disappears.
  */
 const RETRY_TIMEOUTS = 8

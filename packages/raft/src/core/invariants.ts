@@ -1,5 +1,5 @@
 /**
- * Conditions that must always hold inside one node. If one does not, the node stops for good before it can send anything false: `raft.ts` turns the
+ * Conditions that must always hold inside one node. If one does not, the node stops permanently before it can send anything false: `raft.ts` turns the
  * error into the effect `halt`.
  */
 

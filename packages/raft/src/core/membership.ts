@@ -25,9 +25,9 @@ export function changeMembers(s: CoreState, ticket: number, change: MembershipCh
     s.refuse(ticket, 'transferring', `leadership is being transferred to ${s.transfer.to}`)
     return
   }
-  const obstacle = changeObstacle(s, leading)
-  if (obstacle !== undefined) {
-    s.refuse(ticket, 'change-in-progress', obstacle)
+  const blocker = changeBlocker(s, leading)
+  if (blocker !== undefined) {
+    s.refuse(ticket, 'change-in-progress', blocker)
     return
   }
   const next = planChange(s.log.config.config, change)
@@ -52,7 +52,7 @@ export function changeMembers(s: CoreState, ticket: number, change: MembershipCh
  * entry of this leader's term must be committed, so that no other leader can still commit a change that starts from the same configuration (Ongaro's
  * correction of 2015 to single-server changes).
  */
-function changeObstacle(s: CoreState, leading: Leading): string | undefined {
+function changeBlocker(s: CoreState, leading: Leading): string | undefined {
   const { index, config } = s.log.config
   if (index > s.log.commitIndex) return `the configuration at ${index} is not committed yet`
   if (isJoint(config)) return `the joint configuration at ${index} is not left yet`

@@ -157,7 +157,7 @@ export type Effect =
       readonly committed: boolean
     }
   /**
-   * The state machine's state is wrong: a majority has another one at `index`. Do not serve, keep or copy it. The node has stopped for good and
+   * The state machine's state is wrong: a majority has another one at `index`. Do not serve, keep or copy it. The node has stopped permanently and
    * answers nothing more.
    */
   | { readonly type: 'state-diverged'; readonly index: Index; readonly detail: string }
@@ -173,7 +173,7 @@ export type Effect =
       /** The peer concerned, if there is one. */
       readonly peer?: NodeId
     }
-  /** An invariant is broken; the node has stopped for good and answers nothing more. */
+  /** An invariant is broken; the node has stopped permanently and answers nothing more. */
   | { readonly type: 'halt'; readonly reason: string }
 
 /** Limits and times of a node. Times in milliseconds. */

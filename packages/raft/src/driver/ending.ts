@@ -31,7 +31,7 @@ export class Ending<Result> {
     return this.#why
   }
 
-  /** Stops for good. The node sends nothing more. */
+  /** Stops permanently. The node sends nothing more. */
   halt(reason: string): void {
     if (this.#why !== undefined) return
     const { transport, disk } = this.#components

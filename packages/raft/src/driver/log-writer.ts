@@ -25,7 +25,7 @@ export interface LogWriterInit {
   readonly storage: Pick<LogStorage, 'persist'>
   /** Everything up to `seq` is durable. The messages in `release` may be sent now. */
   readonly onPersisted: (seq: number, release: readonly Envelope[]) => void
-  /** The storage failed, for good. */
+  /** The storage failed permanently. */
   readonly onFailed: (error: unknown) => void
 }
 

@@ -1,5 +1,5 @@
 /**
- * Starts a new group from the data of one member, after a majority was lost for good. All entries in its log count as committed, because they may
+ * Starts a new group from the data of one member, after a majority was lost permanently. All entries in its log count as committed, because they may
  * have been; entries that only the lost members had are gone. The old log is only read. The new group has another cluster ID, so surviving members of
  * the old group never exchange messages with it.
  *

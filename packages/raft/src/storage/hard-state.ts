@@ -4,8 +4,8 @@
  * Every change is written to one slot and synced, then written to the other and synced. An acknowledged change is therefore in both slots, and a
  * reader can always decide:
  * - Both slots are sound: the one with the higher number counts. If they differ, the change was never acknowledged, and either is correct.
- * - One slot is damaged: either its write was cut short, and then the other slot holds everything acknowledged, or it rotted, and then the other is
- *   its copy. (Writing the slots alternately is common and saves a sync, but brings back an older vote if the newer slot rots.)
+ * - One slot is damaged: either its write was cut short, and then the other slot holds everything acknowledged, or it is corrupt, and then the other is
+ *   its copy. (Writing the slots alternately is common and saves a sync, but brings back an older vote if the newer slot is corrupted.)
  * - Both slots are damaged, which a single crash cannot cause: the vote is lost, and the node must not vote.
  *
  * The slots also contain the mark: the last frame of the log that was durable when the slot was written (`segment-log.ts`).

@@ -3,7 +3,7 @@
  * a start (`inspectGroup`).
  *
  * If a part of the log cannot be read, there are two cases. Either a crash cut the last commit short; then it was never acknowledged, and is dropped.
- * Or acknowledged data has rotted; this is a fault. It is a fault if anything newer exists (a later commit in the segment, a later segment, or a mark
+ * Or acknowledged data is corrupt; this is a fault. It is a fault if anything newer exists (a later commit in the segment, a later segment, or a mark
  * in the hard state that includes it), or if all sectors of the part were written. `segment-log.ts` describes the remaining doubt. Every other
  * contradiction is a fault as well: a missing segment or one of the wrong length, entries that do not follow from the base, a log that ends before
  * the mark.

@@ -113,7 +113,7 @@ function linksOf(entries: readonly Entry[], places: ReadonlyMap<Index, ReadonlyS
 
 /**
  * A log that was closed ends at its mark. Otherwise it ends with the last frame, if that is the last data in the last file, and the mark does not
- * count a later one. If the end of the file has rotted, the end of the log is unknown, because there may have been more frames than the mark counts.
+ * count a later one. If the end of the file is corrupt, the end of the log is unknown, because there may have been more frames than the mark counts.
  */
 function endOf(last: LastFrame | undefined, mark: DurableMark): LogPlace | undefined {
   if (last !== undefined && last.seq > mark.seq) return last.isTail ? last.end : undefined

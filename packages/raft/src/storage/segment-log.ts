@@ -6,12 +6,12 @@
  *   are sent over the wire) to a file that the kernel syncs on each write. The next call begins only when that is done. Nothing is overwritten: a
  *   truncation is a frame, too, and takes effect when the log is read.
  *
- * **Cut short or rotten.** If a frame cannot be read, it is dropped if it was never acknowledged, and a fault otherwise. Recording after each commit
+ * **Interrupted or corrupt.** If a frame cannot be read, it is dropped if it was never acknowledged, and a fault otherwise. Recording after each commit
  *   that it is durable would need a second sync, so this is inferred:
  * 1. A later frame or segment proves that the frame was durable, because frames are written one at a time.
  * 2. The mark in the hard state counts the frames that were durable when it was written. It is updated at most `markDelayMs` after a commit, in
  *   another file, and when the log is loaded and closed.
- * 3. A write that was cut short lacks sectors. If all bytes are there but wrong, they rotted.
+ * 3. A write that was cut short lacks sectors. If all bytes are there but wrong, they are corrupt.
  *
  * One doubt remains. Suppose a node stops without `close`, and the frames of its last `markDelayMs` are then damaged so that whole sectors become
  * zero, or the file is cut short. This looks like a write that the stop interrupted, so these frames are dropped. Damage anywhere else is a fault.

@@ -10,7 +10,7 @@ import type { Effect, RaftCore } from '../../src/core/types.ts'
 import { groupChecksum, RandomGroup, tightOptions } from './random-group.ts'
 
 /** Serializes and deserializes a value, as storing it in a file would. */
-function twinOf(core: RaftCore): RaftCore {
+function copyOf(core: RaftCore): RaftCore {
   return restoreCore(deserialize(serialize(captureCore(core))), groupChecksum)
 }
 
@@ -26,26 +26,26 @@ describe('a core restored from a checkpoint', () => {
       fc.integer({ min: 1, max: 40 }),
       (seed, every) => {
         const group = new RandomGroup(seed)
-        const twins = new Map<string, RaftCore>()
+        const copies = new Map<string, RaftCore>()
         group.onStep = (id, input, nowMs, core, step) => {
           // Makes a new checkpoint regularly, because an old one that works says nothing about the current state.
           if (group.prng.between(0, every) < 1) {
-            twins.set(id, twinOf(core))
+            copies.set(id, copyOf(core))
             roles.add(core.status(nowMs).role)
           }
           const effects = step()
-          const twin = twins.get(id)
+          const copy = copies.get(id)
           for (const { type } of effects) seen.add(type)
-          if (twin === undefined) return
+          if (copy === undefined) return
           const same: Effect[] = []
-          twin.step(input, nowMs, same)
+          copy.step(input, nowMs, same)
           assert.deepEqual(same, effects)
         }
         for (let i = 0; i < 2500; i++) group.act()
         for (const { id, core } of group.nodes) {
-          const twin = twins.get(id)
-          if (twin !== undefined)
-            assert.ok(bytesOf(captureCore(twin)).equals(bytesOf(captureCore(core))), `state of ${id}`)
+          const copy = copies.get(id)
+          if (copy !== undefined)
+            assert.ok(bytesOf(captureCore(copy)).equals(bytesOf(captureCore(core))), `state of ${id}`)
         }
       }
     )
@@ -64,9 +64,9 @@ describe('a core restored from a checkpoint', () => {
     const checkpoint = captureCore(core)!
     const before = bytesOf(checkpoint)
     for (let i = 0; i < 2; i++) {
-      const twin = restoreCore(checkpoint, groupChecksum)
-      assert.ok(bytesOf(captureCore(twin)).equals(before))
-      for (let at = 0; at < 50; at++) twin.step({ type: 'tick' }, group.nowMs + at * 100, [])
+      const copy = restoreCore(checkpoint, groupChecksum)
+      assert.ok(bytesOf(captureCore(copy)).equals(before))
+      for (let at = 0; at < 50; at++) copy.step({ type: 'tick' }, group.nowMs + at * 100, [])
     }
     assert.ok(bytesOf(checkpoint).equals(before), 'the checkpoint has changed with what was made of it')
   })

@@ -1,4 +1,4 @@
-/** What drivers can rely on for any input: the core halts for good after an error, and refuses invalid options. */
+/** What drivers can rely on for any input: the core halts permanently after an error, and refuses invalid options. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -48,7 +48,7 @@ export async function runCase({ image, seed, around }: CaseInit): Promise<Outcom
   }
 }
 
-interface Life {
+interface CaseNode {
   id: NodeId
   fileSystem: CrashFileSystem
   machine: RegisterMachine
@@ -64,7 +64,7 @@ class Trial {
   readonly #random: Random
   readonly #image: Image
   readonly #around: ((log: LogStorage) => LogStorage) | undefined
-  readonly #lives: Life[]
+  readonly #nodes: CaseNode[]
   readonly #failures: Error[] = []
   #sound = 0
   #repaired = 0
@@ -76,11 +76,11 @@ class Trial {
     this.#random = this.#world.random
     this.#image = image
     this.#around = around
-    this.#lives = this.#prepare(image.nodes)
+    this.#nodes = this.#prepare(image.nodes)
   }
 
   /** Copies the disks, damages some, and draws the start times. Sometimes the damaged nodes start long before the others. */
-  #prepare(nodes: readonly NodeImage[]): Life[] {
+  #prepare(nodes: readonly NodeImage[]): CaseNode[] {
     const random = this.#random
     const victims = new Set<NodeId>()
     const count = 1 + random.below((nodes.length - 1) / 2)
@@ -109,10 +109,10 @@ class Trial {
 
   async run(): Promise<Outcome> {
     const clock = this.#world.clock()
-    for (const life of this.#lives) clock.after(life.startsAtMs, () => this.#start(life))
-    await this.#demand('all nodes run', () => this.#lives.every(({ raft }) => raft !== undefined))
+    for (const node of this.#nodes) clock.after(node.startsAtMs, () => this.#start(node))
+    await this.#demand('all nodes run', () => this.#nodes.every(({ raft }) => raft !== undefined))
     await this.#write('after damage')
-    const victim = this.#lives.find(({ isVictim }) => isVictim)!
+    const victim = this.#nodes.find(({ isVictim }) => isVictim)!
     const ledByVictim = this.#random.below(3) === 0
     if (ledByVictim) {
       await this.#demand(`${victim.id} leads`, () => this.#handTo(victim))
@@ -120,7 +120,7 @@ class Trial {
     }
     this.#judge()
     return {
-      victims: this.#lives.filter(({ isVictim }) => isVictim).length,
+      victims: this.#nodes.filter(({ isVictim }) => isVictim).length,
       sound: this.#sound,
       repaired: this.#repaired,
       quarantined: this.#quarantined,
@@ -130,14 +130,14 @@ class Trial {
   }
 
   end(): void {
-    for (const { stop, raft } of this.#lives) {
+    for (const { stop, raft } of this.#nodes) {
       stop.abort()
       void raft?.close().catch(() => {})
     }
   }
 
-  #start(life: Life): void {
-    const { id, fileSystem, machine, isVictim, stop } = life
+  #start(node: CaseNode): void {
+    const { id, fileSystem, machine, isVictim, stop } = node
     let faults = 0
     const around = (inner: LogStorage): LogStorage => {
       const log = isVictim && this.#around !== undefined ? this.#around(inner) : inner
@@ -159,39 +159,39 @@ class Trial {
     this.#world.start({ id, fileSystem, machine, around, logger, signal: stop.signal, knownPeers: voters }).then(
       (raft) => {
         if (stop.signal.aborted) return
-        life.raft = raft
+        node.raft = raft
         if (isVictim) {
           if (faults > 0) this.#repaired++
           else this.#sound++
         }
-        raft.on('halt', ({ reason }) => this.#ended(life, new Error(reason)))
+        raft.on('halt', ({ reason }) => this.#ended(node, new Error(reason)))
         if (fileSystem.cutAt < Number.POSITIVE_INFINITY) fileSystem.cutAt = Number.POSITIVE_INFINITY
       },
-      (error: unknown) => this.#ended(life, error as Error)
+      (error: unknown) => this.#ended(node, error as Error)
     )
   }
 
-  #ended(life: Life, error: Error): void {
-    if (life.stop.signal.aborted) return
-    life.raft = undefined
-    if (life.fileSystem.cutAt < Number.POSITIVE_INFINITY && causes(error).some((cause) => cause instanceof PowerCut)) {
+  #ended(node: CaseNode, error: Error): void {
+    if (node.stop.signal.aborted) return
+    node.raft = undefined
+    if (node.fileSystem.cutAt < Number.POSITIVE_INFINITY && causes(error).some((cause) => cause instanceof PowerCut)) {
       this.#powerCuts++
-      this.story.push(`${life.id}: the power goes at ${this.#world.nowMs} ms`)
-      life.fileSystem = life.fileSystem.image(this.#random.below(2 ** 32))
-      life.machine = life.machine.crash()
-      this.#world.kill(life.id)
-      this.#world.clock().after(100, () => this.#start(life))
+      this.story.push(`${node.id}: the power goes at ${this.#world.nowMs} ms`)
+      node.fileSystem = node.fileSystem.image(this.#random.below(2 ** 32))
+      node.machine = node.machine.crash()
+      this.#world.kill(node.id)
+      this.#world.clock().after(100, () => this.#start(node))
     } else if (error.name === 'QuarantineNeededError') {
       this.#quarantined++
-      this.story.push(`${life.id}: ${error.message}`)
-      const former = life.id
-      life.id = `${former}#2`
-      life.fileSystem = new CrashFileSystem()
-      life.machine = new RegisterMachine()
-      this.#start(life)
-      this.#replace(former, life.id)
+      this.story.push(`${node.id}: ${error.message}`)
+      const former = node.id
+      node.id = `${former}#2`
+      node.fileSystem = new CrashFileSystem()
+      node.machine = new RegisterMachine()
+      this.#start(node)
+      this.#replace(former, node.id)
     } else {
-      this.#failures.push(new Error(`${life.id} ended: ${error.name}: ${error.message}`, { cause: error }))
+      this.#failures.push(new Error(`${node.id} ended: ${error.name}: ${error.message}`, { cause: error }))
     }
   }
 
@@ -218,14 +218,14 @@ class Trial {
   }
 
   #leader(): Raft<string> | undefined {
-    return this.#lives.map(({ raft }) => raft).find((raft) => raft?.status().role === 'leader')
+    return this.#nodes.map(({ raft }) => raft).find((raft) => raft?.status().role === 'leader')
   }
 
-  #handTo(life: Life): boolean {
-    if (life.raft?.status().role === 'leader') return true
+  #handTo(node: CaseNode): boolean {
+    if (node.raft?.status().role === 'leader') return true
     if (this.#random.below(50) === 0)
       void this.#leader()
-        ?.transferLeadership(life.id)
+        ?.transferLeadership(node.id)
         .catch(() => {})
     return false
   }
@@ -259,32 +259,32 @@ class Trial {
     }
     attempt()
     await this.#demand(`all nodes have the write ${text}`, () =>
-      this.#lives.every(({ machine }) => machine.texts.at(-1) === text)
+      this.#nodes.every(({ machine }) => machine.texts.at(-1) === text)
     )
     await this.#demand(`all nodes vote`, () => {
       const config = this.#leader()?.status().config
       return (
         config !== undefined &&
         config.outgoing.length === 0 &&
-        this.#lives.every(({ id }) => config.voters.includes(id))
+        this.#nodes.every(({ id }) => config.voters.includes(id))
       )
     })
   }
 
   #judge(): void {
-    for (const { id, machine } of this.#lives) {
+    for (const { id, machine } of this.#nodes) {
       const texts = new Map(machine.applied.map(({ index, text }) => [index, text]))
       for (const { index, text } of this.#image.acknowledged) {
         if (texts.get(index) !== text) throw new Error(`${id} lacks what was acknowledged at ${index}: ${text}`)
       }
-      if (machine.texts.join('\n') !== this.#lives[0]!.machine.texts.join('\n')) {
-        throw new Error(`${id} and ${this.#lives[0]!.id} hold different things`)
+      if (machine.texts.join('\n') !== this.#nodes[0]!.machine.texts.join('\n')) {
+        throw new Error(`${id} and ${this.#nodes[0]!.id} hold different things`)
       }
     }
   }
 
   #describe(): string {
-    return this.#lives
+    return this.#nodes
       .map(({ id, raft, machine }) => {
         const status = raft?.status()
         return `${id} ${status === undefined ? 'does not run' : `${status.role} of term ${status.term} at ${status.lastIndex}`}, applied ${machine.appliedIndex()}`

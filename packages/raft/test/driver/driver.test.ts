@@ -221,7 +221,7 @@ describe('openRaft', () => {
     })
   }
 
-  it('stops for good when the state cannot be made durable', async () => {
+  it('stops permanently when the state cannot be made durable', async () => {
     await using group = await Group.start(['a'])
     const leader = await group.leader()
     await leader.raft.propose(bytes('x'))
@@ -265,7 +265,7 @@ describe('openRaft', () => {
     assert.ok(asked.includes(second.id))
   })
 
-  it('stops for good when a write fails, and sends nothing more', async () => {
+  it('stops permanently when a write fails, and sends nothing more', async () => {
     await using group = await Group.start(['a', 'b', 'c'])
     const leader = await group.leader()
     const halted = new Promise<string>((resolve) => leader.raft.on('halt', ({ reason }) => resolve(reason)))

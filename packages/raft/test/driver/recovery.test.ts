@@ -124,7 +124,7 @@ describe('a group that is created from a log', () => {
 
   it('begins at the index of the state if the damage ends the log before it', async () => {
     const disk = oldDisk()
-    disk.faults = [{ file: 'x', offset: 0, fromIndex: 3, detail: 'rotten' }]
+    disk.faults = [{ file: 'x', offset: 0, fromIndex: 3, detail: 'corrupt' }]
     disk.entries = disk.entries.slice(0, 2)
     const machine = new RegisterMachine()
     await machine.apply([{ index: 1, payload: Buffer.from('all of it') }], 4)

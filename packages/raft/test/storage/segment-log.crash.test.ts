@@ -27,7 +27,7 @@ class HeldTimers {
   }
 }
 
-interface Life {
+interface ProcessRun {
   /** The states that may be on disk afterwards. */
   readonly possible: readonly LogState[]
   readonly cut: boolean
@@ -37,13 +37,13 @@ const open = (fileSystem: CrashFileSystem, clock: HeldTimers, segmentBytes: numb
   openSegmentLog({ folder: '/node/raft', fileSystem, clock, segmentBytes })
 
 /** One process: loads the log, makes up to `steps` steps, and is stopped or closes the log. */
-async function live(
+async function runProcess(
   fileSystem: CrashFileSystem,
   before: readonly LogState[],
   random: Random,
   steps: number,
   closes: boolean
-): Promise<Life> {
+): Promise<ProcessRun> {
   const clock = new HeldTimers()
   const log = open(fileSystem, clock, 300 + random.below(2000))
   let possible = before
@@ -80,11 +80,11 @@ describe('segment log, power cuts', () => {
       for (let cutAt = 1; ; cutAt++) {
         const fileSystem = new CrashFileSystem()
         fileSystem.cutAt = cutAt
-        const life = await live(fileSystem, [emptyState], randomFrom(seed), 12, true)
-        if (!life.cut) break
+        const ran = await runProcess(fileSystem, [emptyState], randomFrom(seed), 12, true)
+        if (!ran.cut) break
         cuts += 1
         for (let outcome = 1; outcome <= 3; outcome++) {
-          await live(fileSystem.image(seed * 1000 + outcome), life.possible, randomFrom(outcome), 3, true)
+          await runProcess(fileSystem.image(seed * 1000 + outcome), ran.possible, randomFrom(outcome), 3, true)
         }
       }
     }
@@ -99,10 +99,12 @@ describe('segment log, power cuts', () => {
       for (let round = 0; round < 12; round++) {
         fileSystem.cutAt =
           random.below(8) === 0 ? Number.POSITIVE_INFINITY : 1 + random.below(random.below(2) === 0 ? 10 : 60)
-        const life = await live(fileSystem, possible, random, 15, random.below(2) === 0).catch((error: unknown) => {
-          throw new Error(`seed ${seed}, life ${round}`, { cause: error })
-        })
-        possible = life.possible
+        const ran = await runProcess(fileSystem, possible, random, 15, random.below(2) === 0).catch(
+          (error: unknown) => {
+            throw new Error(`seed ${seed}, process ${round}`, { cause: error })
+          }
+        )
+        possible = ran.possible
         fileSystem = random.below(4) === 0 ? fileSystem.copy() : fileSystem.image(random.below(2 ** 32))
       }
     }
@@ -140,8 +142,8 @@ describe('segment log, power cuts', () => {
         )
         await log.close()
         // The process restarts and reads its page cache. Then the power fails.
-        const next = await live(fileSystem, possible, random, 0, false)
-        await live(fileSystem.image(failAt), next.possible, random, 2, true)
+        const next = await runProcess(fileSystem, possible, random, 0, false)
+        await runProcess(fileSystem.image(failAt), next.possible, random, 2, true)
       }
     }
   })

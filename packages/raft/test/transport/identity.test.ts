@@ -244,7 +244,7 @@ describe('a voter whose disk was restored from an older copy', () => {
     await until('c has what was acknowledged', () => c.machine.texts.includes('acknowledged'))
   })
 
-  it('is refused for good once a leader found that it lacks acknowledged entries', async () => {
+  it('is refused permanently once a leader found that it lacks acknowledged entries', async () => {
     const refused: string[] = []
     const secret = newSecret()
     await using hosts = new AsyncDisposableStack()

@@ -99,11 +99,11 @@ describe('a peer that says hello', () => {
       const answer = seen.objection('x', again)
       if (objection === undefined) assert.equal(answer, undefined)
       else assert.match(answer ?? '', objection)
-      assert.equal(seen.objection('x#00ff00ff', again), undefined, 'another life of it is a stranger')
+      assert.equal(seen.objection('x#00ff00ff', again), undefined, 'another incarnation of it is a stranger')
     })
   }
 
-  it('is refused for good once a leader saw that it lost its log', () => {
+  it('is refused permanently once a leader saw that it lost its log', () => {
     const seen = new PeersSeen()
     seen.recordHello('x', nodeStart())
     seen.refuse('x', 'it lost its log')
@@ -167,18 +167,18 @@ describe('a table of peers that could not be written', () => {
 describe('the number of a start', () => {
   it('increases by one with each start, and each start has another boot ID', async (context) => {
     const path = await folder(context)
-    const lives = [
+    const starts = [
       await countBoot(path, { term: 0, lastIndex: 0 }),
       await countBoot(path, { term: 2, lastIndex: 9 }),
       // Another leader may have truncated the log.
       await countBoot(path, { term: 3, lastIndex: 5 })
     ].map((started) => (typeof started === 'string' ? assert.fail(started) : started))
     assert.deepEqual(
-      lives.map(({ boot }) => boot),
+      starts.map(({ boot }) => boot),
       [1, 2, 3]
     )
-    assert.equal(new Set(lives.map(({ bootId }) => bootId)).size, 3)
-    assert.deepEqual([lives[2]!.term, lives[2]!.lastIndex], [3, 5])
+    assert.equal(new Set(starts.map(({ bootId }) => bootId)).size, 3)
+    assert.deepEqual([starts[2]!.term, starts[2]!.lastIndex], [3, 5])
   })
 
   it('shows that the log was restored from an older copy or lost', async (context) => {

@@ -60,7 +60,7 @@ export class RemoteServers implements Servers {
     }
   }
 
-  /** If the server fails, the next one begins anew with the disks as they are then. */
+  /** If the server fails, the next one begins again with the disks as they are then. */
   rebalance(options: AbortOptions = {}): AsyncIterable<RebalanceProgress> {
     return this.#link.stream('move pins', options, (server, signal) =>
       this.#rpc.stream(server, rpcMethods.servers.rebalance, null, { signal, timeoutMs: REBALANCE_SILENCE_MS })

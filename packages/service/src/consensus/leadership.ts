@@ -112,8 +112,14 @@ export class Leadership implements Servers {
     } catch (error) {
       options.signal?.throwIfAborted()
       const message = errorMessage(error)
-      const voice = voiceOf(raft.status().config, (name) => peerOf(name) === peer)
-      return { ...unknownPeer, id: peer, peername: peernameOf(peer), error: message || 'it does not answer', voice }
+      const suffrage = suffrageOf(raft.status().config, (name) => peerOf(name) === peer)
+      return {
+        ...unknownPeer,
+        id: peer,
+        peername: peernameOf(peer),
+        error: message || 'it does not answer',
+        voice: suffrage
+      }
     }
   }
 
@@ -130,8 +136,8 @@ export class Leadership implements Servers {
     let node: NodeId | undefined
     if (to !== undefined && role === 'leader') {
       if (to === this.#id) throw refused(to, 'it is already the leader')
-      const voice = voiceOf(config, (name) => peerOf(name) === to)
-      if (voice !== 'voter') throw refused(to, whyNot[voice])
+      const suffrage = suffrageOf(config, (name) => peerOf(name) === to)
+      if (suffrage !== 'voter') throw refused(to, whyNot[suffrage])
       node = config.voters.find((name) => peerOf(name) === to)
     }
     for (let attempt = 1; ; attempt++) {
@@ -211,7 +217,7 @@ export const unknownPeer: Omit<RaftPeer, 'id'> = {
  * @param isIt - matches the name of one node, or all names of a peer. A peer that rejoins has two names, and counts as a learner
  *   (`member-names.ts`)
  */
-function voiceOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: NodeId) => boolean): RaftVoice {
+function suffrageOf({ voters, outgoing, learners }: ClusterConfig, isIt: (name: NodeId) => boolean): RaftVoice {
   if (learners.some(isIt)) return 'learner'
   if (voters.some(isIt)) return 'voter'
   return outgoing.some(isIt) ? 'leaving' : ''
@@ -232,7 +238,7 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
     peername,
     error: '',
     role,
-    voice: voiceOf(status.config, (name) => name === status.id),
+    voice: suffrageOf(status.config, (name) => name === status.id),
     term: status.term,
     leader: status.leader === undefined ? undefined : peerOf(status.leader),
     baseIndex: status.baseIndex,

@@ -8,7 +8,7 @@
  * - `raft/promise.json` says which new cluster this server has promised to form (`founding.ts`), until it has done so.
  *
  * The files have a checksum, and are replaced atomically and synced. `group.json` also has a copy, which is used if the file is damaged or
- * missing, because nothing else says which cluster the data belongs to. `membership.json` has no copy: an operator deletes it to start anew.
+ * missing, because nothing else says which cluster the data belongs to. `membership.json` has no copy: an operator deletes it to start a new cluster.
  */
 
 import { createHash, randomBytes } from 'node:crypto'
@@ -52,7 +52,7 @@ export type Proposal = z.infer<typeof proposalSchema>
 export type FoundingPromise = z.infer<typeof promiseSchema>
 export { proposalSchema }
 
-/** Which cluster the consensus data is of, and a random name for this life of the data folder. */
+/** Which cluster the consensus data is of, and the random incarnation ID of that data. */
 export type Group = z.infer<typeof groupSchema>
 /** What this peer was when it last knew. */
 export type MembershipRecord = z.infer<typeof membershipSchema>
@@ -103,7 +103,7 @@ export const seedOf = (group: Group): Uint8Array => Buffer.from(`${group.cluster
  */
 export const readGroup = async (raftFolder: string): Promise<Group | undefined> => (await readBoth(raftFolder)).group
 
-/** As `readGroup`, and writes the file and its copy anew unless both are sound and the same. */
+/** As `readGroup`, and writes the file and its copy again unless both are sound and the same. */
 export async function mendGroup(raftFolder: string): Promise<Group | undefined> {
   const { group, isWhole } = await readBoth(raftFolder)
   if (group !== undefined && !isWhole) await writeGroup(raftFolder, group)

@@ -1,5 +1,5 @@
 /**
- * Moves a folder, also to another file system, because `raft.data_folder` may be on another disk. Called to move old data aside
+ * Moves a folder, also to another file system, because `raft.data_folder` may be on another disk. Called to back up old data
  * (`bootstrap/back-up-data.ts`, `bootstrap/recover.ts`).
  */
 

@@ -1,5 +1,5 @@
 /**
- * Checks the folder of consensus data, and moves it aside as a backup. Called by the daemon before it opens the log, after a confirmed join,
+ * Checks the folder of consensus data, and renames it as a backup. Called by the daemon before it opens the log, after a confirmed join,
  * and when this peer was removed. `@quorate/raft` reads and writes the contents.
  *
  * IPFS Cluster deletes the folder if it has no snapshot yet, which loses the log. Quorate always renames it.

@@ -68,7 +68,7 @@ export class WideArea implements Datacenters {
   readonly #host: OpenedClusterHost
   readonly #http: PeerHttp
   readonly #gossip: Gossip
-  readonly #fence: Fence
+  readonly #filter: DatacenterFilter
   readonly #report: ReturnType<typeof createReporter>
   readonly #distances = new Map<string, { readonly ms: number | undefined; readonly atMs: number }>()
   /** The server of each datacenter that answered last. */
@@ -78,12 +78,12 @@ export class WideArea implements Datacenters {
   #reaching: Promise<readonly ServerReach[]> | undefined
   readonly #answers = new Map<DatacenterApi, AnswerRequest>()
 
-  private constructor(init: WideAreaInit, host: OpenedClusterHost, gossip: Gossip, fence: Fence) {
+  private constructor(init: WideAreaInit, host: OpenedClusterHost, gossip: Gossip, filter: DatacenterFilter) {
     this.local = init.config.cluster.datacenter
     this.#init = init
     this.#host = host
     this.#gossip = gossip
-    this.#fence = fence
+    this.#filter = filter
     this.#joinErrors = new JoinErrors(init.config.cluster.wan.retryJoin)
     this.#forgetNames = knowNames(() => this.members().filter(({ datacenter }) => datacenter !== this.local))
     this.#http = new PeerHttp(host.libp2p)
@@ -96,7 +96,7 @@ export class WideArea implements Datacenters {
     const { wan, datacenter, secret, previousSecret, connectionManager, dialPeerTimeoutMs } = config.cluster
     const log = logger('datacenters')
     const report = createReporter(log, Number.POSITIVE_INFINITY)
-    const fence = new Fence(datacenter, report)
+    const filter = new DatacenterFilter(datacenter, report)
     const host = await openClusterHost({
       metrics: new BandwidthMeter().metrics,
       privateKey,
@@ -111,7 +111,7 @@ export class WideArea implements Datacenters {
       mdns: false,
       datastore: undefined,
       onSecretMismatch: ({ code, address, message }) => report(code, address, `wide-area pool: ${message}`),
-      isMember: (peer) => fence.members().some(({ peerId }) => peerId === peer),
+      isMember: (peer) => filter.members().some(({ peerId }) => peerId === peer),
       mayConnect: () => true
     })
     try {
@@ -135,13 +135,13 @@ export class WideArea implements Datacenters {
         log: {
           debug: (message) => log.debug(message),
           info: (message) => log.info(message),
-          // A node that is refused tries again and again. The fence reports it once.
+          // A node that is refused tries again and again. The filter reports it once.
           warn: (message) => (message.includes(': refused ') ? log.debug(message) : report(message, '', message))
         },
-        refuse: (member) => fence.refusal(member)
+        refuse: (member) => filter.refusal(member)
       })
-      fence.members = () => gossip.members()
-      const area = new WideArea(init, host, gossip, fence)
+      filter.members = () => gossip.members()
+      const area = new WideArea(init, host, gossip, filter)
       gossip.follow((peer, member) => area.#onChange(peer, member))
       gossip.follow(logFailures(log, (member) => hostAndPort(member.addresses)))
       await area.#http.serve(
@@ -185,8 +185,8 @@ export class WideArea implements Datacenters {
     })
     const publish = (): void => {
       const clusterId = pool.clusterId()
-      if (clusterId === this.#fence.clusterId) return
-      this.#fence.clusterId = clusterId
+      if (clusterId === this.#filter.clusterId) return
+      this.#filter.clusterId = clusterId
       const tags = { build: this.#init.version, ...(clusterId === undefined ? {} : { cluster: clusterId }) }
       this.#gossip.setTags(tags).catch((error: unknown) => log.error(errorMessage(error)))
     }
@@ -405,7 +405,7 @@ const unknownDatacenter = (name: string, known: readonly string[]): ApiError =>
   new ApiError('unknown-datacenter', `there is no datacenter '${name.slice(0, 64)}'. Known: ${known.join(', ')}`)
 
 /** Keeps clients out, and a second datacenter with the name of another. */
-export class Fence {
+export class DatacenterFilter {
   clusterId: string | undefined
   members: () => readonly Member[] = () => []
   readonly #datacenter: string
@@ -425,7 +425,7 @@ export class Fence {
   #reason({ name, peerId, role, datacenter, tags }: Member): string | undefined {
     if (role !== 'server') return `'${name}' is a client, and only servers join the wide-area pool`
     if (!name.endsWith(`.${datacenter}`)) return `'${name}' must end in '.${datacenter}', the name of its datacenter`
-    // Servers that are gone do not keep the name. Otherwise a datacenter that was lost could not be set up anew.
+    // Servers that are gone do not keep the name. Otherwise a datacenter that was lost could not be set up again.
     const ours = this.members().find(
       (other) =>
         other.datacenter === datacenter && other.peerId !== peerId && other.tags.cluster !== undefined && isLive(other)

@@ -74,7 +74,7 @@ export class PortChecks {
       .flatMap((server) => {
         const target = { peer: server.id, name: server.name }
         const endpoints = endpointsOf(server.addresses)
-        const ipfs = server.datacenter === self.datacenter ? [] : this.#farNodeAt(endpoints)
+        const ipfs = server.datacenter === self.datacenter ? [] : this.#remoteIpfsNodeAt(endpoints)
         return [
           this.#check({ ...target, network: 'wan' }, endpoints, endpointsOf(self.addresses)),
           ...(ipfs.length === 0 ? [] : [this.#check({ ...target, network: 'ipfs' }, ipfs, ownIpfs)])
@@ -104,7 +104,7 @@ export class PortChecks {
   }
 
   /** The endpoints of the IPFS node in another datacenter that is on the same host as a server. The list of these nodes has no names. */
-  #farNodeAt(server: readonly Endpoint[]): readonly Endpoint[] {
+  #remoteIpfsNodeAt(server: readonly Endpoint[]): readonly Endpoint[] {
     const hosts = new Set(server.filter((endpoint) => !isLocal(endpoint)).map(({ host }) => host))
     const nodes = Map.groupBy(this.#parts.farNodes(), (address) => address.split('/p2p/').at(-1))
     return endpointsOf(

@@ -200,7 +200,7 @@ const session = z.string().regex(/^[0-9a-f]{32}$/)
 
 /** A peer's name in the configuration, and its start, as in the hello of `@quorate/raft`. */
 const nodeName = z.string().min(1).max(256)
-const life = z.object({
+const nodeStart = z.object({
   boot: count,
   bootId: z.string().regex(/^[0-9a-f]{16}$/),
   term: count,
@@ -406,7 +406,7 @@ export const rpcMethods = {
     membership: unary(
       'Cluster.membership',
       'open',
-      z.object({ name: nodeName, life: life.optional() }).nullable(),
+      z.object({ name: nodeName, life: nodeStart.optional() }).nullable(),
       z.object({
         clusterId: z.string(),
         /** Whether a leader has confirmed the answer, which takes a quorum. Otherwise it may be outdated. */

@@ -10,7 +10,7 @@ import { syncFolder } from '@quorate/base/disk'
 
 const CURRENT = 'current'
 /** The folder for the latest damaged database. */
-const ASIDE = 'damaged'
+const DAMAGED_FOLDER = 'damaged'
 const NAME = /^gen-(\d{1,15})$/
 
 /** Returns the current folder, and creates it if there is none. Deletes other databases, which interrupted restores left behind. */
@@ -33,10 +33,10 @@ export async function openCurrentGeneration(folder: string): Promise<string> {
 }
 
 /** Keeps an unusable database for inspection by an operator. It replaces the one kept before. */
-export async function setAside(folder: string, name: string): Promise<void> {
-  const aside = join(folder, ASIDE)
-  await rm(aside, { recursive: true, force: true })
-  await rename(join(folder, name), aside)
+export async function keepAsDamaged(folder: string, name: string): Promise<void> {
+  const kept = join(folder, DAMAGED_FOLDER)
+  await rm(kept, { recursive: true, force: true })
+  await rename(join(folder, name), kept)
 }
 
 /** The name after `name`. Deletes what an earlier attempt left in that folder. */

@@ -21,7 +21,7 @@ import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetVie
 import { decodeTokenRecord } from './access-token.ts'
 import { MalformedError } from './byte-codec.ts'
 import { SnapshotUnreadableError } from './errors.ts'
-import { makeCurrent, nextGeneration, openCurrentGeneration, setAside } from './generations.ts'
+import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { type LevelSnapshot, scan, scanPages } from './level-store.ts'
 import { decodeOperation, decodePeerRecord, type OpResult, type PeerRecord } from './ops.ts'
 import { PinBatch, pinKey } from './pin-batch.ts'
@@ -90,7 +90,7 @@ export async function openPinsetState(init: PinsetStateInit): Promise<PinsetStat
   const empty = await openGeneration({ folder, name: next, discarded: true, onChange })
   if (empty === undefined) throw new Error(`cannot open the state: ${join(folder, next)} is not empty`)
   await makeCurrent(folder, next)
-  await setAside(folder, name)
+  await keepAsDamaged(folder, name)
   return empty
 }
 

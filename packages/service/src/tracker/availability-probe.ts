@@ -26,7 +26,7 @@ const MAX_NEW = 4 * GROUP
 /** The runner gets no more pins while so many wait to be tried. */
 const MAX_PREFERRED = GROUP
 
-export interface ScoutComponents {
+export interface AvailabilityProbeComponents {
   readonly store: OperationStore
   readonly runner: Runner
   readonly connector: IpfsConnector
@@ -35,8 +35,8 @@ export interface ScoutComponents {
 
 type Waiting = readonly [id: string, cid: CidString]
 
-export class Scout {
-  readonly #components: ScoutComponents
+export class AvailabilityProbe {
+  readonly #components: AvailabilityProbeComponents
   readonly #stopping = new AbortController()
   /** New pins that were not asked about yet, the newest last. */
   readonly #new = new Map<string, CidString>()
@@ -48,7 +48,7 @@ export class Scout {
   #olderPauseMs = FIRST_OLDER_PAUSE_MS
   #ended: Promise<void> | undefined
 
-  constructor(components: ScoutComponents) {
+  constructor(components: AvailabilityProbeComponents) {
     this.#components = components
   }
 

@@ -9,8 +9,8 @@
  * - A quarter of the slots is reserved for retries, so that a long queue of new pins does not starve them.
  * - New pins are taken from both ends of the queue in turn, so that a pin made now does not wait for all older ones.
  * - A quarter of the slots tries the newest pins. There, a pin without a block goes back to the queue if others wait: after `TRIAL_MS`, so that available
- *   content is pinned at once, however many pins without a provider are in the queue. If `scout.ts` finds such content, this happens later.
- * - A pin is tried before all others if a client waits for it, or if `scout.ts` has found its content.
+ *   content is pinned at once, however many pins without a provider are in the queue. If `availability-probe.ts` finds such content, this happens later.
+ * - A pin is tried before all others if a caller waits for it, or if `availability-probe.ts` has found its content.
  *
  * While the IPFS node is unavailable, no operation is started and no attempt is counted. The runner polls the node until it answers.
  */
@@ -340,7 +340,7 @@ export class Runner {
     return earliest
   }
 
-  /** Each attempt costs all members processor time, so there are fewer of them if `scout.ts` finds the content that members have. */
+  /** Each attempt costs all members processor time, so there are fewer of them if `availability-probe.ts` finds the content that members have. */
   #trialMs(): number {
     return this.#components.connector.findNear === undefined || this.#preferred.size > 0 ? TRIAL_MS : this.#graceMs()
   }

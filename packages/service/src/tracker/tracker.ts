@@ -37,7 +37,7 @@ import type {
 } from '../ports.ts'
 import { cidFromBytes } from '../state/pin-codec.ts'
 import { noteDamage, openRenewable } from '../state/renewable-store.ts'
-import { Scout } from './availability-probe.ts'
+import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
@@ -109,7 +109,7 @@ export function createTracker(components: TrackerComponents, config: TrackerConf
 interface Parts {
   readonly store: OperationStore
   readonly runner: Runner
-  readonly scout: Scout
+  readonly availability: AvailabilityProbe
   readonly status: StatusReader
 }
 
@@ -192,20 +192,20 @@ class DurableTracker implements LocalPinTracker {
       isCompared: () => this.#isCompared,
       now
     })
-    const scout = new Scout({ store, runner, connector, clock: this.#clock })
+    const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
     let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
       if (hasFailed !== store.failedPinCount > 0) {
         hasFailed = !hasFailed
         this.#components.onProblemsChanged?.()
       }
-      scout.written(updates)
+      availability.written(updates)
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
-    this.#parts = { store, runner, scout, status }
+    this.#parts = { store, runner, availability, status }
     runner.start()
-    scout.start()
+    availability.start()
     this.#drain()
     this.#compare()
   }
@@ -219,7 +219,7 @@ class DurableTracker implements LocalPinTracker {
     await this.#draining
     this.#cancelCompare?.()
     await this.#comparing
-    await parts.scout.stop()
+    await parts.availability.stop()
     await parts.runner.stop()
     await parts.store.close()
   }

@@ -10,5 +10,5 @@ it('docs/configuration.md is in step with the schema', async () => {
   const text = await readFile(page, 'utf8')
   const fresh = withTables(text)
   if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(page, fresh)
-  else assert.equal(text, fresh, 'print it anew with QUORATE_UPDATE_DOCS=1')
+  else assert.equal(text, fresh, 'print it again with QUORATE_UPDATE_DOCS=1')
 })

@@ -27,5 +27,5 @@ it('docs/consul-files.md is in step with the tables of keys', async () => {
     parts[at] = [header, '| --- | --- |', ...rows].join('\n')
   }
   if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(page, parts.join('\n\n'))
-  else assert.equal(text, parts.join('\n\n'), 'print it anew with QUORATE_UPDATE_DOCS=1')
+  else assert.equal(text, parts.join('\n\n'), 'print it again with QUORATE_UPDATE_DOCS=1')
 })

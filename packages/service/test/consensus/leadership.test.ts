@@ -239,20 +239,20 @@ describe('the consensus status', () => {
   it('shows a rejoining peer as a learner until it votes under its new name', async () => {
     const name = 'b#00000002'
     const back = { voters: ['a', 'b', 'c'], outgoing: [], learners: [name] }
-    const voices = async ({ leadership }: ReturnType<typeof setUp>) =>
+    const suffrages = async ({ leadership }: ReturnType<typeof setUp>) =>
       (await collect(leadership.status())).map(({ id, voice }) => `${id} ${voice}`)
 
     const leader = setUp('a')
     leader.raft.config = back
-    assert.deepEqual(await voices(leader), ['a voter', 'b learner', 'c voter'])
+    assert.deepEqual(await suffrages(leader), ['a voter', 'b learner', 'c voter'])
     leader.raft.config = { voters: ['a', name, 'c'], outgoing: ['a', 'b', 'c'], learners: [] }
-    assert.deepEqual(await voices(leader), ['a voter', 'b voter', 'c voter'])
+    assert.deepEqual(await suffrages(leader), ['a voter', 'b voter', 'c voter'])
 
     const itself = setUp('a', undefined, name)
     itself.raft.config = back
-    assert.equal((await voices(itself))[1], 'b learner')
+    assert.equal((await suffrages(itself))[1], 'b learner')
     // Its own configuration is outdated: the voter under its old name had the data that is lost now.
     itself.raft.config = { ...back, learners: [] }
-    assert.equal((await voices(itself))[1], 'b ')
+    assert.equal((await suffrages(itself))[1], 'b ')
   })
 })

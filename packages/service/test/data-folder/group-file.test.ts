@@ -130,7 +130,7 @@ describe('the name of a cluster', () => {
     assert.match(clusterIdOfPeerset(['a']), /^[0-9a-f]{32}$/)
   })
 
-  it('goes into the seed of the checksums with the life of the folder', () => {
+  it('goes into the seed of the checksums with the incarnation', () => {
     const [first, second] = [newGroup('c', 'me'), newGroup('c', 'me')]
     assert.notDeepEqual(seedOf(first), seedOf(second))
     assert.deepEqual(seedOf(first), seedOf({ ...first }))

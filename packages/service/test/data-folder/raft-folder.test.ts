@@ -17,7 +17,7 @@ async function contents(folder: string): Promise<Record<string, string>> {
   )
 }
 
-describe('moving consensus data aside', () => {
+describe('backing up consensus data', () => {
   it('numbers backups from the newest, and deletes only the oldest if there are too many', async (context) => {
     const folder = await temporaryFolder(context)
     const raft = join(folder, 'raft')

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Member } from '@quorate/gossip'
-import { Fence } from '../../src/datacenters/wide-area.ts'
+import { DatacenterFilter } from '../../src/datacenters/wide-area.ts'
 
 const server = (name: string, cluster: string, status: Member['status']): Member => ({
   peerId: `${name} ${cluster}`,
@@ -15,10 +15,10 @@ const server = (name: string, cluster: string, status: Member['status']): Member
   permanent: false
 })
 
-it('a datacenter keeps its name while one of its servers is alive, and can be set up anew after that', () => {
-  const fence = new Fence('dc2', () => undefined)
-  fence.members = () => [server('a', 'old', 'failed'), server('b', 'old', 'alive')]
-  assert.match(fence.refusal(server('a', 'new', 'alive')) ?? '', /there is a datacenter 'dc1' already/)
-  fence.members = () => [server('a', 'old', 'failed'), server('b', 'old', 'left')]
-  assert.equal(fence.refusal(server('a', 'new', 'alive')), undefined)
+it('a datacenter keeps its name while one of its servers is alive, and can be set up again after that', () => {
+  const filter = new DatacenterFilter('dc2', () => undefined)
+  filter.members = () => [server('a', 'old', 'failed'), server('b', 'old', 'alive')]
+  assert.match(filter.refusal(server('a', 'new', 'alive')) ?? '', /there is a datacenter 'dc1' already/)
+  filter.members = () => [server('a', 'old', 'failed'), server('b', 'old', 'left')]
+  assert.equal(filter.refusal(server('a', 'new', 'alive')), undefined)
 })

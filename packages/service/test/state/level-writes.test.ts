@@ -78,7 +78,7 @@ describe('too few file descriptors', () => {
 
 describe('services.json', () => {
   for (const text of ['{"services":[', 'null', '{"servicez":[],"checks":[]}', '{"services":[{}],"checks":[]}']) {
-    it(`is set aside if it contains ${text}`, async (t) => {
+    it(`is treated as damaged if it contains ${text}`, async (t) => {
       const file = join(await temporaryFolder(t), 'services.json')
       await writeFile(file, text)
       assert.deepEqual(await readRegistered(file, silent), { services: [], checks: [] })
@@ -86,7 +86,7 @@ describe('services.json', () => {
     })
   }
 
-  it('is not set aside if it is a folder', async (t) => {
+  it('is not treated as damaged if it is a folder', async (t) => {
     const file = join(await temporaryFolder(t), 'services.json')
     await mkdir(file)
     await assert.rejects(readRegistered(file, silent), /EISDIR/)

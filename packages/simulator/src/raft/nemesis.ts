@@ -208,7 +208,7 @@ export class Nemesis {
     this.#stopped = true
     this.#overload.stop()
     this.#network.unblockAll()
-    this.#history.note(this.#world.nowUs, TraceCode.heal, -1, 0, 0, 'for good')
+    this.#history.note(this.#world.nowUs, TraceCode.heal, -1, 0, 0, 'permanently')
     for (const node of this.#nodes) {
       if (!node.up) node.start()
       else if (node.paused) node.resume()

@@ -402,7 +402,7 @@ export class SimNode implements SimActor, SteppedNode {
       case 'state-diverged':
         if (!this.view.broken)
           throw new Violation('state-diverged', `n${this.slot} ended, and was right: ${effect.detail}`)
-        this.#makeStateAnew()
+        this.#rebuildState()
         return
       default:
         this.#requests.answer(effect)
@@ -419,7 +419,7 @@ export class SimNode implements SimActor, SteppedNode {
   }
 
   /** The process ends, discards its state, and starts again, like the driver and its next start. */
-  #makeStateAnew(): void {
+  #rebuildState(): void {
     const { world, profile } = this.#around
     const { boot } = this
     world.schedule(1, EventKind.call, this.slot, 0, 0, () => {

@@ -105,7 +105,7 @@ export class SafetyHistories {
         const [voter, term] = key.split('@')
         return `${slot(Number(voter))}@${term}:${name(candidate)}`
       })
-      return `ghost ${committed} ${leaders} ${votes.sort()}`
+      return `history ${committed} ${leaders} ${votes.sort()}`
     }
     const same = text(
       (id) => id,

@@ -44,7 +44,7 @@ const terms: readonly Rule[] = [
   ),
   rule(
     'Every write to the log is synced',
-    ['storage/segment-log.ts persist', 'storage/file-system.ts nodeFileSystem'],
+    ['storage/segment-log.ts persist', 'packages/base/src/disk/file-system.ts nodeFileSystem'],
     [
       'storage/stories/acknowledged-is-synced.txt',
       'storage/segment-log.crash.test.ts "keeps everything that was acknowledged, whole, wherever the power fails"'
@@ -224,7 +224,7 @@ const elections: readonly Rule[] = [
 const membership: readonly Rule[] = [
   rule(
     'A membership change waits until the previous one and an entry of the leader’s own term are committed',
-    ['core/membership.ts changeObstacle'],
+    ['core/membership.ts changeBlocker'],
     ['change-waits-for-own-term.txt', 'one-change-at-a-time.txt'],
     ['no-own-term-barrier', 'change-on-uncommitted-config']
   ),

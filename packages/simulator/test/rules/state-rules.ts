@@ -31,7 +31,7 @@ const snapshots: readonly Rule[] = [
   ),
   rule(
     'An incomplete snapshot is ignored',
-    ['storage/snapshot-writer.ts commit', 'storage/file-system.ts writeFileAtomically'],
+    ['storage/snapshot-writer.ts commit', 'packages/base/src/disk/file-system.ts writeFileAtomically'],
     [
       'storage/stories/snapshot-whole-or-not.txt',
       'storage/snapshot-files.test.ts "keeps every committed snapshot that was not replaced, whole, wherever the power fails"'
@@ -140,7 +140,7 @@ const disks: readonly Rule[] = [
   ),
   rule(
     'With a full disk, a node can still vote and compact its log. It refuses proposals and transfers leadership',
-    ['storage/disk-reserve.ts openDiskReserve', 'driver/driver.ts'],
+    ['packages/base/src/disk/disk-reserve.ts openDiskReserve', 'driver/driver.ts'],
     ['storage/disk-reserve.test.ts'],
     ['full-disk-ignored']
   ),

@@ -34,7 +34,7 @@ export interface Actor {
   seed: number
   core: RaftCore
   up: boolean
-  /** An invariant was broken, so the node has stopped for good. */
+  /** An invariant was broken, so the node has stopped permanently. */
   halted: boolean
   hardState: HardState
   base: LogBase

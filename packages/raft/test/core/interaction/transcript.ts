@@ -2,7 +2,7 @@
  * The language of the transcripts beside this file: a text of commands goes in, the same text with what happened comes out.
  *
  * In a transcript a line that begins with `> ` is a command, one with `#` a remark; both stay as they are. All other lines
- * are what happened, and are made anew by `UPDATE_TRANSCRIPTS=1`. Links are first in, first out.
+ * are what happened, and are rewritten by `UPDATE_TRANSCRIPTS=1`. Links are first in, first out.
  *
  * ```
  * option NAME N                a core option, before the first `nodes`

@@ -15,7 +15,7 @@ export const MIRRORED_CLUSTER = 'mirrored-cluster'
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
   readonly name: string
-  /** Another one if the datacenter was set up anew. */
+  /** Another one if the datacenter was set up again. */
   readonly clusterId: string
 }
 
@@ -79,7 +79,7 @@ export function planSteps(
 ): readonly Step[] {
   // This datacenter has pinned it itself, or it is the copy of another mirror.
   if (held !== undefined && held.metadata[MIRRORED_FROM] !== source.name) return []
-  // A datacenter that has lost its pins and was set up anew has not removed them.
+  // A datacenter that has lost its pins and was set up again has not removed them.
   if (wanted === undefined) return held?.metadata[MIRRORED_CLUSTER] === source.clusterId ? [{ type: 'unpin', cid }] : []
   if (held === undefined) return [{ type: 'pin', cid, options: wanted }]
   if (isSame(wanted, held)) return []

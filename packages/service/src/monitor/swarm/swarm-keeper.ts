@@ -142,7 +142,7 @@ export class SwarmKeeper {
 
   /** The IDs of the IPFS nodes in the datacenters that may read here. */
   readers(): readonly PeerIdString[] {
-    return this.#readers ?? this.#farNodes()
+    return this.#readers ?? this.#remoteNodes()
   }
 
   /** Tries at once to connect to the nodes that are not connected. Never rejects. */
@@ -190,14 +190,14 @@ export class SwarmKeeper {
     if (isChanged) this.#connectSoon()
   }
 
-  #farNodes(): readonly PeerIdString[] {
+  #remoteNodes(): readonly PeerIdString[] {
     const members = new Set(this.memberNodes())
     return [...new Set(this.#far.map(nodeIn)).difference(members)]
   }
 
   #roles(): SwarmRoles {
     const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
-    return { servers, far: this.#farNodes(), readers: this.readers(), isComplete: this.#isComplete }
+    return { servers, far: this.#remoteNodes(), readers: this.readers(), isComplete: this.#isComplete }
   }
 
   #connectSoon(): void {

@@ -81,13 +81,13 @@ describe('a mirror', () => {
     assert.equal(copyOf(testPin(1, { type: 'meta-pin' }), dc1, [everything], nowMs)?.metadata[MIRRORED_FROM], 'dc1')
   })
 
-  it('adopts the copies of a datacenter that was set up anew, and removes none that are missing there', () => {
-    const anew: MirrorSource = { name: 'dc1', clusterId: 'c2' }
+  it('adopts the copies of a datacenter that was set up again, and removes none that are missing there', () => {
+    const recreated: MirrorSource = { name: 'dc1', clusterId: 'c2' }
     const held = testPin(1, { metadata: { [MIRRORED_FROM]: 'dc1', [MIRRORED_CLUSTER]: 'c1' } })
-    assert.deepEqual(planSteps(held.cid, anew, undefined, held), [])
+    assert.deepEqual(planSteps(held.cid, recreated, undefined, held), [])
     assert.deepEqual(planSteps(held.cid, dc1, undefined, held), [{ type: 'unpin', cid: held.cid }])
-    const options = copyOf(testPin(1), anew, [everything], nowMs)
-    assert.deepEqual(planSteps(held.cid, anew, options, held), [{ type: 'pin', cid: held.cid, options }])
+    const options = copyOf(testPin(1), recreated, [everything], nowMs)
+    assert.deepEqual(planSteps(held.cid, recreated, options, held), [{ type: 'pin', cid: held.cid, options }])
   })
 
   it('joins two lists in the order of the CIDs', async () => {

@@ -41,7 +41,7 @@ it('services of clients are there again after a restart; those of the configurat
   await assert.rejects(again.deregister('nothing'), /Unknown service ID/)
 })
 
-it('a damaged file is put aside', async (context) => {
+it('a damaged file is renamed', async (context) => {
   const file = join(await temporaryFolder(context), 'services.json')
   await writeFile(file, '{"services": [')
   const registry = await open(context, file)

@@ -264,7 +264,7 @@ describe('the protocol', () => {
     assert.deepEqual(answers, ['172.20.20.10', '172.20.20.11'])
   })
 
-  it('steps aside with a warning if the port is in use', async () => {
+  it('does not start, and warns, if the port is in use', async () => {
     const warnings: string[] = []
     const logger = { ...silent, warn: (text: unknown) => warnings.push(String(text)) } as Logger
     const { server } = await serve(members, `/ip4/127.0.0.1/udp/${port}`, logger)

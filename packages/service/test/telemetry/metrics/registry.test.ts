@@ -24,7 +24,7 @@ describe('the metrics', () => {
   it('are all in docs/metrics.md', async () => {
     const text = await readFile(page, 'utf8')
     if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(page, printed(text))
-    else assert.equal(text, printed(text), 'print it anew with QUORATE_UPDATE_DOCS=1')
+    else assert.equal(text, printed(text), 'print it again with QUORATE_UPDATE_DOCS=1')
   })
 
   it('have the format of Prometheus', async () => {

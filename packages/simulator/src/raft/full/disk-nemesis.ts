@@ -112,7 +112,7 @@ export class DiskNemesis {
     const { bugs, crash } = this.#c
     switch (disaster) {
       case 'rot':
-        return this.#rot(node)
+        return this.#corrupt(node)
       case 'wipe':
         crash(node.slot)
         if (bugs.has('wiped-under-old-name')) this.#exchange(node, new FolderNode())
@@ -154,7 +154,7 @@ export class DiskNemesis {
     this.#c.onRenamed(node.slot)
   }
 
-  #rot(node: FullNode): boolean {
+  #corrupt(node: FullNode): boolean {
     const prng = this.#prng
     const extent = this.#dataToDamage(node)
     if (extent === undefined || extent.to <= extent.from) return false

@@ -3,7 +3,7 @@
  * it continues where it stopped; if more changed than commits added at the end, it reads everything again.
  *
  * It uses the storage's functions that decode single records, and is otherwise independent of the reader of a node. Called by `full-node.ts`;
- * `disk-nemesis.ts` asks it which bytes may rot.
+ * `disk-nemesis.ts` asks it which bytes may be corrupted.
  */
 
 import type { HardState, LogBase } from '../../../../raft/src/core/types.ts'
@@ -115,7 +115,7 @@ export class DiskReader {
     if (renamed) this.#readNames(folder)
     const voted = this.#readHardState()
     const rebased = this.#readBase()
-    if (rebased || this.#rewritten()) this.#readAnew()
+    if (rebased || this.#rewritten()) this.#readAgain()
     else this.#readOn()
     this.#folderVersion = folder.version
     return voted
@@ -187,7 +187,7 @@ export class DiskReader {
     return current !== undefined && current.node.rewrites !== this.#rewrites
   }
 
-  #readAnew(): void {
+  #readAgain(): void {
     const base = this.#base
     if (base === undefined) return
     if (this.#folder !== undefined) this.#readNames(this.#folder)

@@ -274,7 +274,7 @@ export class FullNode implements SimActor {
       prng,
       profile: () => this.#around.profile.disk,
       slowest: this.slot === 0,
-      onDurable: () => this.#platterChanged(),
+      onDurable: () => this.#diskChanged(),
       onFault: (code) => {
         run.faulted = true
         history.note(world.nowUs, TraceCode.alarm, this.slot, code.length, 0, code)
@@ -349,7 +349,7 @@ export class FullNode implements SimActor {
     const { panel, mutations, world, history, judge, consequencesOnly, onElection, board } = this.#around
     const { view, slot } = this
     judge(() => {
-      this.#platterChanged()
+      this.#diskChanged()
       view.disk.state = { ...machine.state, index: init.appliedIndex }
       if (!consequencesOnly) judgeLoaded(view, init, run.repaired ? undefined : run.before)
       panel.started(view, (world.nowUs * this.#clockRate) / 1000)
@@ -374,7 +374,7 @@ export class FullNode implements SimActor {
     judge(() => panel.stateStands(this.view, state))
   }
 
-  #platterChanged(): void {
+  #diskChanged(): void {
     const { panel, judge } = this.#around
     judge(() => {
       if (this.reader.refresh()) panel.diskChanged(this.view)

@@ -33,7 +33,7 @@ const MS = 1000
 const S = 1_000_000
 
 /**
- * Draws the part of the world that the core mode does not have. If data can be lost for good, the voters do not change, except for machines that
+ * Draws the part of the world that the core mode does not have. If data can be lost permanently, the voters do not change, except for machines that
  * return under a new name. Up to a minority of the first voters can lose data, and any other membership change could make these a majority.
  *
  * @returns the two profiles, adapted to each other
