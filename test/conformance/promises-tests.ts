@@ -99,8 +99,8 @@ export const shownBy = {
 
   faults: [simulation, 'form one cluster, whatever partitions, restarts and losses there are meanwhile'],
   oneMissing: [simulation, 'form no cluster while one is missing, and one when it comes'],
-  noNumber: [unit('members/first-servers'), 'forms none without a number'],
-  oneNumber: [unit('members/first-servers'), 'counts servers without a number'],
+  noNumber: [unit('bootstrap/bootstrap-expect-plan'), 'forms none without a number'],
+  oneNumber: [unit('bootstrap/bootstrap-expect-plan'), 'counts servers without a number'],
   serverCount: [unit('agent/server-count'), 'warns about 1, 2 and another even number of servers'],
   helpTable: [unit('cli/consul-options'), 'shows in its help how many failures each number of servers tolerates'],
   devAlone: [unit('cli/consul-options'), '-dev is refused with -bootstrap-expect'],

@@ -157,7 +157,7 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     status: 429,
     retryable: true,
     meaning:
-      'The client has sent more requests than `rate_limit` allows. Nothing was changed. The header `Retry-After` says how long to wait.',
+      'The caller has sent more requests than `rate_limit` allows. Nothing was changed. The header `Retry-After` says how long to wait.',
     message: 'too many requests'
   },
   'invalid-pin': {
@@ -292,7 +292,7 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
   'too-many-streams': {
     status: 503,
     retryable: true,
-    meaning: 'The peer sends events to as many clients as it can. Use another peer, or try again later.',
+    meaning: 'The peer sends events to as many callers as it can. Use another peer, or try again later.',
     message: 'too many streams of events are open'
   },
   'response-timeout': {

@@ -218,7 +218,7 @@ function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
 function addRecover(cli: Cli, { io, exit }: Context): void {
   cli.command(
     'recover',
-    'make a cluster anew from this peer, when the majority of its voters is lost for good',
+    'create a new cluster from the data of this server, when a majority of the voters is lost permanently',
     (recover) =>
       recover
         .option('peers', {

@@ -45,7 +45,7 @@ export async function runRecover(init: RecoverArguments, io: CommandIo): Promise
     if (init.dryRun) return 0
     const awaited = awaitedOf(init.peers, id, position)
     io.out(describeLoss(position, [id, ...awaited]))
-    if (!init.yes && !(await questions.confirm('The cluster will be made anew from this peer.'))) return 1
+    if (!init.yes && !(await questions.confirm('A new cluster will be created from the data of this server.'))) return 1
     const { clusterId } = await recover(at, awaited)
     io.out(`Done. What was here is in ${dataFolder}.old.0.\n${nextSteps(clusterId, id)}`)
     return 0
@@ -105,7 +105,7 @@ export function describePosition(position: FolderPosition, id: string): string {
   if (damage !== undefined) lines.push(`  Damaged:         ${damage}`)
   if (group.quarantined !== undefined) {
     lines.push(
-      `  Set aside:       the members found this data older than what the peer had promised (${group.quarantined})`
+      `  Stale:           the members refused this data, because it is older than what they have seen of this server (${group.quarantined})`
     )
   }
   return `${lines.join('\n')}\n`
@@ -130,7 +130,7 @@ const nextSteps = (clusterId: string, id: string): string =>
   [
     `The cluster is ${clusterId} now, and this peer is its only voter. Start it:`,
     '  quorate-service daemon',
-    'then each of the others, which keeps its old data aside and learns the state anew:',
+    'Then start each other peer. It backs up its old data and copies the state from this one:',
     `  quorate-service daemon --bootstrap <address of this peer>/p2p/${id}`,
     ''
   ].join('\n')

@@ -142,7 +142,7 @@ export const sections = {
     shape: pinsvcapiShape,
     status: 'served',
     meaning:
-      'The Pinning Service API, for `ipfs pin remote` and other clients. Without this section, or if its address is in use, it is not served.'
+      'The Pinning Service API, for `ipfs pin remote` and other callers. Without this section, or if its address is in use, it is not served.'
   }),
   ipfsproxy: spec({
     path: ['api', 'ipfsproxy'],
@@ -150,7 +150,7 @@ export const sections = {
     shape: ipfsproxyShape,
     status: 'served',
     meaning:
-      'The [IPFS proxy](ipfs-proxy.md), for `ipfs --api` and other clients of Kubo. Without this section, or if its address is in use, it is not served.'
+      'The [IPFS proxy](ipfs-proxy.md), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
   }),
   gateway: spec({
     path: ['api', 'gateway'],

@@ -2,7 +2,7 @@
  * What operators and networks do to servers that start: a thousand seeds for each case, with lost messages, partitions and restarts. There is never a second
  * cluster. `QUORATE_SEED` repeats one seed, `QUORATE_SEEDS` changes their number.
  *
- *   npm test -- --only=simulation members/starts
+ *   npm test -- --only=simulation bootstrap/starts
  */
 
 import assert from 'node:assert/strict'

@@ -37,7 +37,7 @@ const trustedProxies: Field<readonly string[]> = {
   allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
 }
 
-/** The keys with which every HTTP endpoint tells its clients apart and limits them. */
+/** The keys with which every HTTP endpoint tells its callers apart and limits them. */
 export const clientsShape = {
   trustedProxies,
   rateLimit: integer(
@@ -47,7 +47,7 @@ export const clientsShape = {
   ),
   rateLimitBurst: integer(
     0,
-    'How many requests a client may send at once after a pause. `0`: as many as `rate_limit`.',
+    'How many requests a caller may send at once after a pause. `0`: as many as `rate_limit`.',
     {
       min: 0,
       max: 1_000_000,
@@ -92,7 +92,7 @@ function httpShape(listen: string) {
       'What these users may do: `read`, `pin` (also add, pin and unpin) or `admin`, by user name. Users that are not listed are `admin`.'
     ),
     anonymousRole: anonymousRole(
-      'What clients without credentials may do: `none`, `read`, `pin` or `admin`. `default`: `admin` without `basic_auth_credentials`, otherwise `none`.'
+      'What callers without credentials may do: `none`, `read`, `pin` or `admin`. `default`: `admin` without `basic_auth_credentials`, otherwise `none`.'
     ),
     httpLogFile: path('', 'The access log, a file with one line for each request.', { omit: true }),
     auditLogFile: path('', 'The audit log, a file with one JSON object for each request that needs the role `admin`.', {
@@ -105,7 +105,7 @@ function httpShape(listen: string) {
     headers: textListMap('Headers that are added to each response.'),
     allowedHosts: texts(
       [],
-      'Host names that clients may use for this peer, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. Not checked with HTTPS or basic authentication.',
+      'Host names that callers may use for this peer, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. Not checked with HTTPS or basic authentication.',
       { omit: true }
     ),
     ...clientsShape,
@@ -140,11 +140,11 @@ export const ipfsproxyShape = {
   idleTimeoutMs: duration('1m0s', 'How long an idle connection is kept open.', { zero: true }),
   maxHeaderBytes,
   anonymousRole: anonymousRole(
-    'What clients without an access token may do: `none`, `read`, `pin` or `admin`, which is the default.'
+    'What callers without an access token may do: `none`, `read`, `pin` or `admin`, which is the default.'
   ),
   allowedHosts: texts(
     [],
-    'Host names that clients may use for the proxy, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name.',
+    'Host names that callers may use for the proxy, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name.',
     { omit: true }
   ),
   ...clientsShape,
@@ -197,7 +197,7 @@ export const dnsShape = {
     nonEmpty: true,
     omit: true
   }),
-  ttlMs: duration('0s', 'How long clients may remember an answer.', { zero: true, omit: true })
+  ttlMs: duration('0s', 'How long callers may remember an answer.', { zero: true, omit: true })
 } as const
 
 /** The values that all HTTP APIs have. Times in milliseconds, paths absolute or undefined. */

@@ -80,7 +80,7 @@ export const clusterShape = {
       {
         omit: true,
         fallbackText:
-          '`["/ip4/0.0.0.0/tcp/9196"]` with `quorate-service agent`, or if `datacenter`, `mirrors` or another key of `wan` is set; otherwise `[]`'
+          '`["/ip4/0.0.0.0/tcp/9196"]` with `quorate-service agent`, with `--server` or `--bootstrap-expect` unless `trusted_peers` is restricted, or if `datacenter`, `mirrors` or another key of `wan` is set; otherwise `[]`'
       }
     ),
     announceMultiaddress: addresses(
@@ -195,7 +195,7 @@ export const clusterShape = {
     floodPublish: boolean(false, 'Publish to everybody.', { inert: true })
   }),
   dialPeerTimeoutMs: duration('3s', 'Time limit for connecting to a peer.'),
-  stateSyncIntervalMs: duration('5m0s', 'How often this peer checks for expired pins.'),
+  stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
     'How often this peer retries its failed pins. It also retries them when it starts.'

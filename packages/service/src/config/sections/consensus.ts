@@ -22,7 +22,10 @@ export const raftShape = {
     'The number of servers that form the cluster, this one included. Each of them waits until it knows this number of servers, and then they form one cluster. The number must be the same on all of them. 0: this server does not take part. It has no effect after the cluster has had a leader.',
     { min: 0, max: 64, omit: true }
   ),
-  waitForLeaderTimeoutMs: duration('15s', 'How long a starting peer waits for a leader before the start fails.'),
+  waitForLeaderTimeoutMs: duration(
+    '15s',
+    'How long a write waits for a leader before it fails, and how long the servers of a new cluster wait for each other. A member that restarts waits without a limit.'
+  ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
   commitRetryDelayMs: duration('200ms', 'The pauses between such tries grow by themselves.', { inert: true }),
@@ -44,7 +47,7 @@ export const raftShape = {
   }),
   electionTimeoutMs: duration(
     '450ms',
-    'A peer that hears from no leader starts an election after this time, or up to twice as long. It must not be below `heartbeat_timeout`.',
+    'A server that hears from no leader starts an election after this time, or up to twice as long. It must not be below `heartbeat_timeout`.',
     { minMs: 5 }
   ),
   priority: integer(
