@@ -1,6 +1,6 @@
 /** The interface of an IPFS node. */
 
-import type { AbortOptions, Startable } from '@quorate/base'
+import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 
 export interface PinProgress {
@@ -122,6 +122,8 @@ export interface IpfsConnector extends Startable {
   repoStat(options?: AbortOptions): Promise<RepoStat>
   /** As of a few seconds ago. Undefined if it announces nothing. Kubo keeps its own account. */
   announceStatus?(): AnnounceStatus | undefined
+  /** The background work of the node. Missing for Kubo, which does not report it. */
+  workers?(options?: AbortOptions): Promise<readonly WorkerStatus[]>
   /** IDs of the nodes it is connected to. */
   swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]>
   /** Connects to the IPFS nodes of the other members. Retries in the background until the next call. */

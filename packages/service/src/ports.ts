@@ -7,7 +7,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
-import type { AbortOptions, Startable } from '@quorate/base'
+import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type {
   AccessToken,
@@ -434,24 +434,20 @@ export interface ClusterHealth {
   checks?: ((options: { readonly local: boolean }, call?: AbortOptions) => Promise<readonly NodeCheck[]>) | undefined
 }
 
-/** What the HTTP API calls (`api/cluster-peer.ts`). */
+/** What the endpoints call (`api/cluster-peer.ts`). */
 export interface ClusterPeer {
   readonly id: PeerIdString
   readonly version: string
+  readonly pins: PinsApi
+  readonly peers: PeersApi
+  readonly content: ContentApi
   readonly health: ClusterHealth
-  info(options?: AbortOptions): Promise<PeerInfo>
-  peers(options?: AbortOptions): AsyncIterable<PeerInfo>
-  peerAdd(peer: PeerIdString, options?: AbortOptions): Promise<PeerInfo>
-  /** Moves the pins of the peer to others first. */
-  peerRemove(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Moves the pins of a peer to others, and tells how many are left until there are none. Continues when the caller goes away. */
-  peerDrain(peer: PeerIdString, options?: AbortOptions): AsyncIterable<DrainProgress>
-  /** Lets a peer that was drained hold pins again. */
-  peerUndrain(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** Moves pins from full disks to emptier ones, until the caller goes away. Another call continues. */
-  peersRebalance(options?: AbortOptions): AsyncIterable<RebalanceProgress>
-  peersRaft(options?: AbortOptions): AsyncIterable<RaftPeer>
-  peersTransfer(to: PeerIdString | undefined, options?: AbortOptions): Promise<PeerIdString>
+  /** The background work of this peer and of its embedded IPFS node. */
+  workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
+}
+
+/** The pinset and the status of its copies (`api/pins.ts`). */
+export interface PinsApi {
   /** Validates, allocates and commits. Returns the pin. */
   pin(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<Pin>
   /** Pins many CIDs while their lines arrive. Yields the answers in the order of the lines. */
@@ -473,6 +469,27 @@ export interface ClusterPeer {
   statusCount(options: { local: boolean }, call?: AbortOptions): Promise<GlobalStatusCount>
   recover(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>
   recoverAll(options: { local: boolean }, call?: AbortOptions): AsyncIterable<GlobalPinInfo>
+}
+
+/** The members (`api/peers.ts`). */
+export interface PeersApi {
+  info(options?: AbortOptions): Promise<PeerInfo>
+  list(options?: AbortOptions): AsyncIterable<PeerInfo>
+  add(peer: PeerIdString, options?: AbortOptions): Promise<PeerInfo>
+  /** Moves the pins of the peer to others first. */
+  remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
+  /** Moves the pins of a peer to others, and tells how many are left until there are none. Continues when the caller goes away. */
+  drain(peer: PeerIdString, options?: AbortOptions): AsyncIterable<DrainProgress>
+  /** Lets a peer that was drained hold pins again. */
+  undrain(peer: PeerIdString, options?: AbortOptions): Promise<void>
+  /** Moves pins from full disks to emptier ones, until the caller goes away. Another call continues. */
+  rebalance(options?: AbortOptions): AsyncIterable<RebalanceProgress>
+  raft(options?: AbortOptions): AsyncIterable<RaftPeer>
+  transfer(to: PeerIdString | undefined, options?: AbortOptions): Promise<PeerIdString>
+}
+
+/** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */
+export interface ContentApi {
   /** Imports files and pins them. Yields each entry, the root last. */
   add(files: AsyncIterable<AddEntry>, options: AddOptions, call?: AbortOptions): AsyncIterable<AddedOutput>
   repoGc(options: { local: boolean }, call?: AbortOptions): AsyncIterable<RepoGcResult>

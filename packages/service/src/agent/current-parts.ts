@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../consensus/leadership.ts'
-import type { Agent, ClusterPeer } from '../ports.ts'
+import type { Agent, ClusterPeer, PeersApi } from '../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** @param own - the members that are not passed on */
@@ -21,7 +21,9 @@ function forwardTo<T extends object>(current: () => T, own: Partial<T> = {}): T 
 export function currentParts(progress: StartProgress, { id, version }: { id: PeerIdString; version: string }) {
   const role = () => progress.requireRole()
   const info = async (options?: AbortOptions): Promise<PeerInfo> =>
-    progress.role === undefined && progress.node !== undefined ? progress.node.info() : await role().peer.info(options)
+    progress.role === undefined && progress.node !== undefined
+      ? progress.node.info()
+      : await role().peer.peers.info(options)
   async function* alone<T>(describe: (info: PeerInfo) => T): AsyncGenerator<T> {
     yield describe(await info())
   }
@@ -31,9 +33,13 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       id,
       version,
       health: forwardTo(() => role().peer.health),
-      info,
-      peers: (options) => progress.role?.peer.peers(options) ?? alone((self) => self),
-      peersRaft: (options) => progress.role?.peer.peersRaft(options) ?? alone(withoutLog)
+      pins: forwardTo(() => role().peer.pins),
+      content: forwardTo(() => role().peer.content),
+      peers: forwardTo<PeersApi>(() => role().peer.peers, {
+        info,
+        list: (options) => progress.role?.peer.peers.list(options) ?? alone((self) => self),
+        raft: (options) => progress.role?.peer.peers.raft(options) ?? alone(withoutLog)
+      })
     }),
     agent: progress.node && forwardTo(agent, { datacenters: forwardTo(() => agent().datacenters) }),
     events: forwardTo(() => role().events),

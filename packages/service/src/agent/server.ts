@@ -61,6 +61,8 @@ export interface Server extends AsyncDisposable {
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly readiness: Readiness
+  /** Not started yet. */
+  readonly expiry: Expiry
   /** Resolves once the state holds what was committed before the start. Until then pins are missing in it, and the tracker must not see it. */
   stateComplete(): Promise<void>
   /** Brings the pins of `state import` into the cluster, if there are any. To be called once the node is ready. */
@@ -119,8 +121,6 @@ export async function startServer(init: ServerInit): Promise<Server> {
     },
     config.cluster.stateSyncIntervalMs
   )
-  expiry.start()
-  parts.defer(() => expiry.stop())
   const pins = new LocalPins(
     { consensus, state, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
@@ -156,6 +156,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
     raft,
     consensus,
     readiness,
+    expiry,
     stateComplete: async () => {
       if (begunAnew) await stateCaughtUp(raft, node.starting)
     },

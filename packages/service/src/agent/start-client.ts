@@ -195,7 +195,7 @@ export async function startClient(init: ClientInit): Promise<Client> {
 
   const running = parts.move()
   return {
-    remove: (peer, options) => node.peer.peerRemove(peer, options),
+    remove: (peer, options) => node.peer.peers.remove(peer, options),
     servers,
     server: () => link.server(),
     ipfsFailure: () => ipfs.swarm.failure(),

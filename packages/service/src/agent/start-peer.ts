@@ -6,7 +6,9 @@
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
-import { type PinMover, QuorateClusterPeer } from '../api/cluster-peer.ts'
+import { createClusterPeer } from '../api/cluster-peer.ts'
+import type { PinMover } from '../api/peers.ts'
+import { Workers } from '../api/workers.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { ownRaftState } from '../consensus/leadership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -185,10 +187,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
   parts.defer(() => alerts.stop())
   server.announce()
   server.answerClients({ monitor, peer: node.peer })
-  repair.start()
-  parts.defer(() => repair.stop())
-  mirrors.start()
-  parts.defer(() => mirrors.stop())
+  for (const worker of [repair, server.expiry, mirrors]) parts.use(node.workers.run(worker))
   void farNodes.start()
   parts.defer(() => farNodes.stop())
 
@@ -196,7 +195,7 @@ export async function startPeer(init: PeerInit): Promise<Peer> {
   return {
     raft: server.raft,
     consensus: server.consensus,
-    remove: (peer, options) => node.peer.peerRemove(peer, options),
+    remove: (peer, options) => node.peer.peers.remove(peer, options),
     ipfsFailure: () => ipfs.swarm.failure(),
     waitReady: async (signal) => {
       await server.readiness.wait({ signal })
@@ -271,17 +270,19 @@ export interface NodeInit {
   readonly leader: () => PeerIdString | undefined
   /** Follows the whole pinset. @default `follow` of `pins`, which on a client has only some of the changes */
   readonly followPins?: EventHubComponents['followPins']
-  /** How `peersRebalance` moves pins, or what does all of it on a node without consensus. */
-  readonly mover: PinMover | ClusterPeer['peersRebalance']
+  /** How `rebalance` moves pins, or what does all of it on a node without consensus. */
+  readonly mover: PinMover | ClusterPeer['peers']['rebalance']
   readonly version: string
   readonly logger: (component: string) => Logger
 }
 
 export interface Node {
   /** What clients call. */
-  readonly peer: QuorateClusterPeer
+  readonly peer: ClusterPeer
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker
+  /** Starts and lists background work. */
+  readonly workers: Workers
   /** Begins to pin, and to tell the members about this node. @returns stops it */
   start(): Promise<AsyncDisposable>
 }
@@ -376,7 +377,8 @@ export function createNode(init: NodeInit): Node {
   const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
   const obstacleTo = checks.obstacleTo.bind(checks)
   const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, obstacleTo, logger: logger('cluster') }, id)
-  const peer = new QuorateClusterPeer(
+  const workers = new Workers()
+  const peer = createClusterPeer(
     {
       health,
       members,
@@ -388,7 +390,8 @@ export function createNode(init: NodeInit): Node {
       rpc,
       directory,
       copies,
-      mover: init.mover
+      mover: init.mover,
+      workers
     },
     {
       id,
@@ -408,6 +411,7 @@ export function createNode(init: NodeInit): Node {
     peer,
     events,
     tracker,
+    workers,
     async start() {
       await using parts = new AsyncDisposableStack()
       parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))

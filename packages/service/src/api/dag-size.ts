@@ -1,4 +1,4 @@
-/** The size of a DAG from its root block alone, because reading the whole DAG would take too long. Called by `cluster-peer.ts`. */
+/** The size of a DAG from its root block alone, because reading the whole DAG would take too long. Called by `holders.ts`. */
 
 import { decode } from '@ipld/dag-pb'
 import type { CidString } from '@quorate/client/api'

@@ -39,7 +39,7 @@ export interface AnswerClientsComponents {
   readonly tokens: PinsetState['tokens']
   readonly monitor: PeerMonitor
   /** This server, as the REST API calls it. */
-  readonly peer: Pick<ClusterPeer, 'health' | 'peersRebalance'>
+  readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
   /** Why this server cannot answer yet; undefined when it can. */
   readonly notReady: () => string | undefined
@@ -227,7 +227,7 @@ function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): v
   rpc.handleStream(
     rpcMethods.servers.rebalance,
     async function* (_request, { signal }) {
-      for await (const { disks, ...progress } of here.peersRebalance({ signal }))
+      for await (const { disks, ...progress } of here.peers.rebalance({ signal }))
         yield { ...progress, disks: [...disks] }
     },
     0

@@ -1,4 +1,4 @@
-/** Manages the servers for a client, by asking one of them. Each operation may be repeated at another server. Called by `api/cluster-peer.ts`. */
+/** Manages the servers for a client, by asking one of them. Each operation may be repeated at another server. Called by `api/peers.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, RaftPeer, RebalanceProgress } from '@quorate/client/api'

@@ -1,6 +1,6 @@
 /**
  * Shows the consensus status of each member, and transfers leadership when an operator asks for it (dissertation §3.10). Works on any peer: a
- * transfer is forwarded to the leader, and the status is collected from all members. Called by `cluster-peer.ts`.
+ * transfer is forwarded to the leader, and the status is collected from all members. Called by `api/peers.ts`.
  *
  * Operators use peer IDs, so this file translates them to and from the names of Raft nodes.
  */

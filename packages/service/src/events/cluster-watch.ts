@@ -23,7 +23,7 @@ const WATCH_INTERVAL_MS = 1_000
 const STATS_INTERVAL_MS = 2_000
 
 export interface ClusterWatchComponents {
-  readonly peer: Pick<ClusterPeer, 'health' | 'statusCount' | 'peersRaft'>
+  readonly peer: Pick<ClusterPeer, 'health' | 'pins' | 'peers'>
   readonly members: Members
   readonly pins: Pick<PinsetReader, 'count'>
   readonly leader: () => PeerIdString | undefined
@@ -126,8 +126,8 @@ export class ClusterWatch {
     let commitsBefore = new Map<PeerIdString, RaftPeer['commits']>()
     return async (signal) => {
       const [{ pins, copies, peerMap }, raft, disks] = await Promise.all([
-        peer.statusCount({ local: false }, { signal }),
-        listOf(peer.peersRaft({ signal })),
+        peer.pins.statusCount({ local: false }, { signal }),
+        listOf(peer.peers.raft({ signal })),
         this.#disks(signal)
       ])
       const now = { atMs: performance.now(), ...this.#changes }

@@ -18,7 +18,7 @@ import {
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DAG_CBOR } from '@quorate/ipfs/dag/cids'
 import { CID } from 'multiformats/cid'
-import { type ClusterPeerInit, QuorateClusterPeer } from '../../src/api/cluster-peer.ts'
+import { type ClusterPeerInit, createClusterPeer } from '../../src/api/cluster-peer.ts'
 import type { PeerDirectory } from '../../src/members/peer-directory.ts'
 import { type AllocatePin, LocalPins, type LocalPinsComponents } from '../../src/pins/requests/local-pins.ts'
 import { listedCopyOf, packPage } from '../../src/pins/status/status-pages.ts'
@@ -141,10 +141,11 @@ function setUp({
     tracker: { status: async (cid: string) => infoOf(cid, 'a'), ...tracker } as PinTracker
   }
   const ipfsNodeOf = (id: string) => `${id}-ipfs`
-  const peer = new QuorateClusterPeer(
+  const peer = createClusterPeer(
     {
       ...parts,
       pinset,
+      workers: { list: () => [] },
       mover: () => assert.fail('not used'),
       copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
       servers: { ...servers } as Servers,
@@ -184,7 +185,7 @@ describe('the count of all copies', () => {
       tracker: { count: () => ({ pinned: 1, pin_error: 2 }) }
     })
     rpc.onCall = async (to) => (to === 'b' ? { pinned: 3 } : Promise.reject(new Error('no answer')))
-    assert.deepEqual(await peer.statusCount({ local: false }), {
+    assert.deepEqual(await peer.pins.statusCount({ local: false }), {
       pins: 1,
       copies: { pinned: 4, pin_error: 2 },
       peerMap: {
@@ -198,14 +199,14 @@ describe('the count of all copies', () => {
 
 describe('many pins', () => {
   const answersTo = async (
-    peer: QuorateClusterPeer,
+    peer: ReturnType<typeof createClusterPeer>,
     ...requests: { readonly cid: string; readonly options?: Partial<PinOptions> }[]
   ) => {
     const lines = requests.map(({ cid, options }, at) => ({
       line: at + 1,
       request: { cid, options: { ...defaultPinOptions, ...options } }
     }))
-    return (await collect(peer.pinMany(listOf(lines)))).flat()
+    return (await collect(peer.pins.pinMany(listOf(lines)))).flat()
   }
 
   it('are checked and allocated one by one, and committed together', async () => {
@@ -259,9 +260,9 @@ describe('a pin', () => {
         return ['b', 'c']
       }
     })
-    assert.deepEqual((await peer.pin(cidA, defaultPinOptions)).allocations, [])
+    assert.deepEqual((await peer.pins.pin(cidA, defaultPinOptions)).allocations, [])
     const options = { ...defaultPinOptions, replicationFactorMin: 1, replicationFactorMax: 2, userAllocations: ['c'] }
-    assert.deepEqual((await peer.pin(cidA, options)).allocations, ['b', 'c'])
+    assert.deepEqual((await peer.pins.pin(cidA, options)).allocations, ['b', 'c'])
     assert.equal(asked.length, 1)
     assert.deepEqual(
       logged.map(({ allocations }) => allocations),
@@ -272,16 +273,16 @@ describe('a pin', () => {
   it('that updates another pin copies it, and fails with not found if there is none', async () => {
     const source = pinOf(cidA, { name: 'old', allocations: ['b'], replicationFactorMin: 1, replicationFactorMax: 1 })
     const { peer, logged } = setUp({ pins: [source] })
-    const pin = await peer.pin(cidB, { ...defaultPinOptions, pinUpdate: cidA })
+    const pin = await peer.pins.pin(cidB, { ...defaultPinOptions, pinUpdate: cidA })
     assert.deepEqual([pin.cid, pin.name, pin.allocations, pin.pinUpdate], [cidB, 'old', ['b'], cidA])
-    await assert.rejects(peer.pin(cidA, { ...defaultPinOptions, pinUpdate: cidB }), { name: 'PinNotFoundError' })
+    await assert.rejects(peer.pins.pin(cidA, { ...defaultPinOptions, pinUpdate: cidB }), { name: 'PinNotFoundError' })
     assert.equal(logged.length, 1)
   })
 
   it('that updates itself keeps its options and its source', async () => {
     const old = { name: 'old', metadata: { k: 'v' }, allocations: ['b'], pinUpdate: cidB }
     const { peer } = setUp({ pins: [pinOf(cidA, { ...old, replicationFactorMin: 1, replicationFactorMax: 1 })] })
-    const pin = await peer.pin(cidA, { ...defaultPinOptions, name: 'new', pinUpdate: cidA })
+    const pin = await peer.pins.pin(cidA, { ...defaultPinOptions, name: 'new', pinUpdate: cidA })
     assert.deepEqual(
       [pin.name, pin.metadata, pin.allocations, pin.replicationFactorMin, pin.pinUpdate],
       ['new', { k: 'v' }, ['b'], 1, cidB]
@@ -295,17 +296,17 @@ describe('a pin', () => {
       return cidB
     }
     const { peer } = setUp({ connector: { resolve } })
-    assert.equal((await peer.pinPath(`/ipfs/${cidA}`, defaultPinOptions)).cid, cidA)
-    assert.equal((await peer.pinPath(`/ipfs/${cidA}/a`, defaultPinOptions)).cid, cidB)
-    assert.equal((await peer.pinPath('/ipns/example.org', defaultPinOptions)).cid, cidB)
+    assert.equal((await peer.pins.pinPath(`/ipfs/${cidA}`, defaultPinOptions)).cid, cidA)
+    assert.equal((await peer.pins.pinPath(`/ipfs/${cidA}/a`, defaultPinOptions)).cid, cidB)
+    assert.equal((await peer.pins.pinPath('/ipns/example.org', defaultPinOptions)).cid, cidB)
     assert.deepEqual(resolved, [`/ipfs/${cidA}/a`, '/ipns/example.org'])
   })
 
   it('of a shard cannot be unpinned while its root is there', async () => {
     const shard = pinOf(cidA, { type: 'shard-pin', metadata: { 'shard-of': cidB } })
     const { peer } = setUp({ pins: [shard, pinOf(cidB, { type: 'meta-pin' })] })
-    await assert.rejects(peer.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
-    assert.equal((await setUp({ pins: [shard] }).peer.unpin(cidA)).cid, cidA)
+    await assert.rejects(peer.pins.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
+    assert.equal((await setUp({ pins: [shard] }).peer.pins.unpin(cidA)).cid, cidA)
   })
 
   it('of a shard that IPFS Cluster has made cannot be unpinned while its root is there', async () => {
@@ -318,19 +319,19 @@ describe('a pin', () => {
       pinOf(cidB, { type: 'meta-pin', reference: listCid })
     ]
     const { peer } = setUp({ pins, connector: { getBlock: async () => list } })
-    await assert.rejects(peer.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
-    assert.equal((await setUp({ pins: [shard] }).peer.unpin(cidA)).cid, cidA)
+    await assert.rejects(peer.pins.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
+    assert.equal((await setUp({ pins: [shard] }).peer.pins.unpin(cidA)).cid, cidA)
   })
 
   it('is rejected by a follower, like every write', async () => {
     const { peer, logged } = setUp({ init: { followerMode: true }, pins: [pinOf(cidA)] })
     const refused = { code: 'read-only' }
-    await assert.rejects(peer.pin(cidA, defaultPinOptions), refused)
-    await assert.rejects(peer.unpin(cidA), refused)
-    await assert.rejects(peer.peerAdd('x'), refused)
-    await assert.rejects(peer.peerRemove('x'), refused)
-    await assert.rejects(collect(peer.add(listOf(), defaultAddOptions)), refused)
-    assert.equal((await peer.allocation(cidA, 'local')).pin.cid, cidA)
+    await assert.rejects(peer.pins.pin(cidA, defaultPinOptions), refused)
+    await assert.rejects(peer.pins.unpin(cidA), refused)
+    await assert.rejects(peer.peers.add('x'), refused)
+    await assert.rejects(peer.peers.remove('x'), refused)
+    await assert.rejects(collect(peer.content.add(listOf(), defaultAddOptions)), refused)
+    assert.equal((await peer.pins.allocation(cidA, 'local')).pin.cid, cidA)
     assert.deepEqual(logged, [])
   })
 })
@@ -344,18 +345,18 @@ describe('a read of one pin', () => {
           hang(call?.signal).catch(() => Promise.reject(new ConsensusUnavailableError('no quorum')))
       }
     })
-    assert.equal((await peer.allocation(cidA, 'default')).stale, true)
-    assert.equal((await peer.allocation(cidA, 'local')).stale, false)
-    await assert.rejects(peer.allocation(cidA, 'linearizable'), { name: 'ConsensusUnavailableError' })
-    await assert.rejects(peer.allocation(cidA, 'default', { signal: AbortSignal.abort(new Error('enough')) }), {
+    assert.equal((await peer.pins.allocation(cidA, 'default')).stale, true)
+    assert.equal((await peer.pins.allocation(cidA, 'local')).stale, false)
+    await assert.rejects(peer.pins.allocation(cidA, 'linearizable'), { name: 'ConsensusUnavailableError' })
+    await assert.rejects(peer.pins.allocation(cidA, 'default', { signal: AbortSignal.abort(new Error('enough')) }), {
       message: 'enough'
     })
   })
 
   it('is fresh with a quorum, and fails with not found if there is no pin', async () => {
     const { peer } = setUp({ pins: [pinOf(cidA)] })
-    assert.deepEqual(await peer.allocation(cidA, 'default'), { pin: pinOf(cidA), stale: false })
-    await assert.rejects(peer.allocation(cidB, 'default'), { name: 'PinNotFoundError' })
+    assert.deepEqual(await peer.pins.allocation(cidA, 'default'), { pin: pinOf(cidA), stale: false })
+    await assert.rejects(peer.pins.allocation(cidB, 'default'), { name: 'PinNotFoundError' })
   })
 })
 
@@ -363,21 +364,21 @@ describe('the status of one CID', () => {
   it('comes from the peers that hold it, and is remote for the others', async () => {
     const { peer, rpc } = setUp({ pins: [pinOf(cidA, { allocations: ['a', 'b'] })] })
     rpc.onCall = async (id) => infoOf(cidA, id, { status: 'pinning' })
-    assert.equal(statuses((await peer.status(cidA, { local: false })).peerMap), 'a pinned, b pinning, c remote')
+    assert.equal(statuses((await peer.pins.status(cidA, { local: false })).peerMap), 'a pinned, b pinning, c remote')
     assert.deepEqual(rpc.calls, ['b Tracker.status'])
   })
 
   it('includes the error of a peer that does not answer', async () => {
     const { peer, rpc } = setUp({ pins: [pinOf(cidA)] })
     rpc.onCall = async (id) => (id === 'b' ? infoOf(cidA, id) : Promise.reject(new Error('no route')))
-    const { peerMap } = await peer.status(cidA, { local: false })
+    const { peerMap } = await peer.pins.status(cidA, { local: false })
     assert.equal(statuses(peerMap), 'a pinned, b pinned, c cluster_error')
     assert.deepEqual([peerMap.c?.error, peerMap.c?.peername], ['no route', 'c-name'])
   })
 
   it('comes only from this peer if it is local', async () => {
     const { peer, rpc } = setUp()
-    assert.equal(statuses((await peer.status(cidA, { local: true })).peerMap), 'a pinned')
+    assert.equal(statuses((await peer.pins.status(cidA, { local: true })).peerMap), 'a pinned')
     assert.deepEqual(rpc.calls, [])
   })
 
@@ -386,8 +387,11 @@ describe('the status of one CID', () => {
     const { peer, rpc } = setUp({ tracker: { recover } })
     rpc.onCall = () =>
       Promise.reject(named('RpcRemoteError', { remoteName: 'PinNotFoundError', code: 'pin-not-found' }))
-    assert.equal(statuses((await peer.recover(cidA, { local: false })).peerMap), 'a unpinned, b unpinned, c unpinned')
-    await assert.rejects(peer.recover(cidA, { local: true }), { name: 'PinNotFoundError' })
+    assert.equal(
+      statuses((await peer.pins.recover(cidA, { local: false })).peerMap),
+      'a unpinned, b unpinned, c unpinned'
+    )
+    await assert.rejects(peer.pins.recover(cidA, { local: true }), { name: 'PinNotFoundError' })
   })
 })
 
@@ -404,7 +408,7 @@ describe('the status of all', () => {
               yield await Promise.reject(new Error('no route'))
             })()
     })
-    const items = (await collect(peer.statusAll({ local: false, filter: new Set(['pinned']) }))).flat()
+    const items = (await collect(peer.pins.statusAll({ local: false, filter: new Set(['pinned']) }))).flat()
     assert.deepEqual(
       items.map(({ cid, peerMap }) => [cid, Object.keys(peerMap).sort().join(), peerMap.c?.error]),
       [
@@ -412,7 +416,7 @@ describe('the status of all', () => {
         [cidB, 'a,c', 'no route']
       ]
     )
-    assert.equal((await collect(peer.statusAll({ local: true, filter: undefined }))).flat().length, 2)
+    assert.equal((await collect(peer.pins.statusAll({ local: true, filter: undefined }))).flat().length, 2)
   })
 
   it('lets other work go on while sixty lists are read', async () => {
@@ -434,7 +438,9 @@ describe('the status of all', () => {
       if (!isDone) setImmediate(turn)
     }
     turn()
-    await Promise.all(Array.from({ length: 60 }, () => collect(peer.statusAll({ local: true, filter: undefined }))))
+    await Promise.all(
+      Array.from({ length: 60 }, () => collect(peer.pins.statusAll({ local: true, filter: undefined })))
+    )
     await new Promise((resolve) => setImmediate(resolve))
     isDone = true
     assert.ok(mostPages <= 20, `nothing else could run while ${mostPages} of 300 pages were read`)
@@ -450,7 +456,7 @@ describe('the status of all', () => {
         return listOf()
       }
     })
-    await collect(peer.statusAll({ local: false, filter: undefined }))
+    await collect(peer.pins.statusAll({ local: false, filter: undefined }))
     assert.deepEqual(timeouts, { b: 5000, c: 1000 })
   })
 
@@ -480,7 +486,7 @@ describe('the status of all', () => {
         return listOf(packPage({ copies: [listedCopyOf(infoOf(cidA, 'c', { status: 'pin_error' }))] }))
       }
     })
-    const found = (await collect(peer.statusAll({ local: false, filter: undefined }))).flat()
+    const found = (await collect(peer.pins.statusAll({ local: false, filter: undefined }))).flat()
     assert.deepEqual(Object.fromEntries(found.map(({ cid, peerMap }) => [cid, statuses(peerMap)])), {
       [cidA]: 'a pinned, b pinned, c pin_error',
       [cidB]: 'a pinning, b remote, c remote'
@@ -499,7 +505,7 @@ describe('a search by status', () => {
     const pages: string[][] = []
     for (let after: string | undefined; pages.length === 0 || after !== undefined; ) {
       const search = { ...defaultPinSearch, name: 'wanted', statuses: new Set(['pin_error' as const]), limit: 4, after }
-      const { pins, next } = await peer.searchPins(search)
+      const { pins, next } = await peer.pins.searchPins(search)
       pages.push(pins.map(({ cid }) => cid))
       after = next
     }
@@ -561,7 +567,7 @@ describe('an upload', () => {
       events.push(`b ${status}`)
       return infoOf(cidA, id, { status })
     }
-    const [made] = await collect(peer.add(listOf(file), { ...defaultAddOptions, name: 'n' }))
+    const [made] = await collect(peer.content.add(listOf(file), { ...defaultAddOptions, name: 'n' }))
     const expected = [`put ${made?.cid}`, `pin ${made?.cid}`, 'b unpinned', 'b pinning', 'b pinned', 'release']
     assert.deepEqual(events, expected)
   })
@@ -581,7 +587,7 @@ describe('an upload', () => {
     ] as const) {
       const { peer, logged, rpc } = setUp({ connector })
       rpc.onCall = async (id) => infoOf(cidA, id)
-      const added = await collect(peer.add(entries(), { ...defaultAddOptions, wrapWithDirectory }))
+      const added = await collect(peer.content.add(entries(), { ...defaultAddOptions, wrapWithDirectory }))
       const pinned = new Set(logged.map(({ cid }) => cid))
       assert.deepEqual(
         added.filter(({ cid }) => pinned.has(cid!)).map(({ name }) => name),
@@ -607,7 +613,7 @@ describe('an upload', () => {
     rpc.onCall = async (id) => infoOf(cidA, id)
     const upload = () => listOf({ ...file, content: listOf(Buffer.from('hello')) })
     const options = { ...defaultAddOptions, replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: ['c'] }
-    await collect(peer.add(upload(), { ...options, local: true }))
+    await collect(peer.content.add(upload(), { ...options, local: true }))
     assert.deepEqual(wishes[0], ['a', 'c'])
   })
 
@@ -624,7 +630,7 @@ describe('an upload', () => {
       [{ connector: { id: fail('no IPFS node') } }, 'no IPFS node']
     ]
     for (const [overrides, message] of rows) {
-      const outputs = setUp(overrides).peer.add(listOf(file), defaultAddOptions)[Symbol.asyncIterator]()
+      const outputs = setUp(overrides).peer.content.add(listOf(file), defaultAddOptions)[Symbol.asyncIterator]()
       await assert.rejects(outputs.next(), { message })
     }
   })
@@ -639,7 +645,7 @@ describe('an upload', () => {
         if (failures-- > 0) throw new ConsensusUnavailableError('no quorum')
       }
       const { peer } = setUp({ connector: { putBlocks }, consensus: { readBarrier }, init: { waitForLeaderMs } })
-      return collect(peer.add(listOf({ ...file, content: listOf(Buffer.from('hello')) }), defaultAddOptions))
+      return collect(peer.content.add(listOf({ ...file, content: listOf(Buffer.from('hello')) }), defaultAddOptions))
     }
     assert.equal((await upload(2, 60_000)).length, 1)
     await assert.rejects(upload(Number.POSITIVE_INFINITY, 150), { message: 'no quorum' })
@@ -657,17 +663,21 @@ describe('an upload', () => {
       consensus: { logPin: () => Promise.reject(new Error('no leader')) }
     })
     const fileAgain = () => listOf({ ...file, content: listOf(Buffer.from('hello')) })
-    await assert.rejects(collect(failing.peer.add(fileAgain(), defaultAddOptions)), { message: 'no leader' })
+    await assert.rejects(collect(failing.peer.content.add(fileAgain(), defaultAddOptions)), { message: 'no leader' })
     assert.equal(held, 0)
-    for await (const _output of failing.peer.add(fileAgain(), { ...defaultAddOptions, wrapWithDirectory: true })) break
+    for await (const _output of failing.peer.content.add(fileAgain(), {
+      ...defaultAddOptions,
+      wrapWithDirectory: true
+    }))
+      break
     assert.equal(held, 0)
-    await collect(failing.peer.add(fileAgain(), { ...defaultAddOptions, noPin: true }))
+    await collect(failing.peer.content.add(fileAgain(), { ...defaultAddOptions, noPin: true }))
     assert.equal(held, 0)
   })
 
   it('that must not be copied is rejected', async () => {
     const { peer } = setUp()
-    await assert.rejects(collect(peer.add(listOf(), { ...defaultAddOptions, nocopy: true })), {
+    await assert.rejects(collect(peer.content.add(listOf(), { ...defaultAddOptions, nocopy: true })), {
       name: 'InvalidPinError'
     })
   })
@@ -679,7 +689,7 @@ describe('a member', () => {
     rpc.onCall = async () => {
       throw named('RpcUnreachableError')
     }
-    assert.deepEqual(await collect(peer.peerDrain('b')), [{ allocated: 0, kept: 0, stuck: 0 }])
+    assert.deepEqual(await collect(peer.peers.drain('b')), [{ allocated: 0, kept: 0, stuck: 0 }])
   })
 
   it('may hold pins again when its removal is cancelled', async () => {
@@ -690,7 +700,7 @@ describe('a member', () => {
       request.abort(new Error('the client has left'))
       return { count: 1 }
     }
-    await assert.rejects(peer.peerRemove('b', request))
+    await assert.rejects(peer.peers.remove('b', request))
     assert.deepEqual(draining, [true, false])
   })
 
@@ -703,7 +713,7 @@ describe('a member', () => {
       setImmediate(() => failed.push('b'))
       throw named('RpcUnreachableError')
     }
-    await peer.peerRemove('b')
+    await peer.peers.remove('b')
     assert.deepEqual(removed, ['b'])
   })
 })
@@ -723,13 +733,13 @@ describe('garbage collection', () => {
     async function* hangingUp(): AsyncGenerator<never> {
       yield await Promise.reject(new Error('no route'))
     }
-    assert.deepEqual(await collect(peer.repoGc({ local: false })), [
+    assert.deepEqual(await collect(peer.content.repoGc({ local: false })), [
       { peer: 'a', peername: 'a-name', keys: [cidA], error: '' },
       { peer: 'b', peername: 'b-name', keys: [cidB], error: '' },
       { peer: 'c', peername: 'c-name', keys: [], error: 'no route' }
     ])
     assert.deepEqual(timeouts, [true, true])
     assert.equal(reports, 1, 'this peer reports its free space anew')
-    assert.equal((await collect(peer.repoGc({ local: true }))).length, 1)
+    assert.equal((await collect(peer.content.repoGc({ local: true }))).length, 1)
   })
 })

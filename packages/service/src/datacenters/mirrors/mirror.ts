@@ -36,6 +36,8 @@ export interface MirrorComponents {
   /** Removes a pin of this datacenter, unless it has changed or is protected. @returns whether it was removed */
   readonly unpinUnchanged: (pin: Pin, options: AbortOptions) => Promise<boolean>
   readonly logger: Logger
+  /** Called with the reason each time the mirror fails. */
+  readonly onError?: (reason: string) => void
 }
 
 /** Where the next leader continues. */
@@ -121,6 +123,7 @@ export class Mirror {
         const reason = errorMessage(error)
         if (reason !== this.#error) logger.warn({ from: this.#from, reason }, 'the mirror waits')
         this.#error = reason
+        this.#parts.onError?.(reason)
         this.#state = 'waiting'
       }
       const wasLong = performance.now() - beganMs > PAUSE_LONGEST_MS
@@ -287,6 +290,7 @@ export class Mirror {
       logger.warn({ from: this.#from, ...refused[0] }, 'cannot copy a change, will try again')
     for (const cid of changes.keys()) this.#refused.delete(cid)
     for (const { cid } of refused) if (this.#refused.size < MAX_WAITING) this.#refused.add(cid)
+    if (refused[0] !== undefined) this.#parts.onError?.(`cannot copy ${refused[0].cid}: ${refused[0].reason}`)
   }
 
   /** @returns why this datacenter keeps the copy */

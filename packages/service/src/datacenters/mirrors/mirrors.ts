@@ -3,7 +3,7 @@
  * the next leader continues there, and every server can tell. Called by `agent/start-peer.ts`.
  */
 
-import type { Logger } from '@quorate/base'
+import { Activity, type BackgroundWorker, type Logger, type WorkerStatus } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import type { Datacenters, Informer, Members, PeerMonitor, Pins } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -23,10 +23,11 @@ export interface MirrorsComponents {
   readonly logger: Logger
 }
 
-export class Mirrors {
+export class Mirrors implements BackgroundWorker {
   readonly #parts: MirrorsComponents
   /** By the datacenter that they are about. */
   readonly #rules: ReadonlyMap<string, readonly MirrorRule[]>
+  readonly #activity = new Activity('mirrors')
   readonly #stopping = new AbortController()
   #mirrors: readonly Mirror[] = []
   #running: Promise<void> = Promise.resolve()
@@ -50,6 +51,23 @@ export class Mirrors {
     await this.#running
   }
 
+  /** All mirrors together. They follow without an end, so there is no run that finishes. */
+  status(): WorkerStatus {
+    const status = this.#activity.status()
+    if (this.#rules.size === 0) return { ...status, state: 'off', detail: 'cluster.mirrors is empty' }
+    if (this.#leading === undefined) return { ...status, state: 'standby', detail: 'the leader does this' }
+    const all = this.#mirrors.map((mirror) => mirror.status())
+    const isBehind = all.some(({ state, lagMs }) => state !== 'following' || lagMs > 0)
+    return {
+      ...status,
+      state: all.some(({ error, refused }) => error !== '' || refused > 0) ? 'failing' : isBehind ? 'working' : 'idle',
+      detail: all
+        .map(({ from, state, refused }) => `${from}: ${state}${refused > 0 ? `, ${refused} refused` : ''}`)
+        .join('; '),
+      progress: { done: all.reduce((sum, { copied }) => sum + copied, 0), unit: 'pins copied' }
+    }
+  }
+
   #onRole(): void {
     const isLeader = this.#parts.raft.status().role === 'leader'
     if (isLeader === (this.#leading !== undefined) || this.#stopping.signal.aborted) return
@@ -66,7 +84,13 @@ export class Mirrors {
     this.#mirrors = [...this.#rules].map(
       ([from, rules]) =>
         new Mirror(
-          { theirs: datacenters.client(from), ours: pins, unpinUnchanged, logger },
+          {
+            theirs: datacenters.client(from),
+            ours: pins,
+            unpinUnchanged,
+            logger,
+            onError: (reason) => this.#activity.noteError(`${from}: ${reason}`)
+          },
           rules,
           this.#lastPosition(rules)
         )

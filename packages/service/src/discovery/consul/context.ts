@@ -2,7 +2,7 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import type { AccessTokens, Agent, ClusterPeer, OwnRaftState, Pins } from '../../ports.ts'
+import type { AccessTokens, Agent, OwnRaftState, PeersApi, Pins } from '../../ports.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ServiceRegistry } from '../catalog/registry.ts'
 
@@ -11,7 +11,7 @@ export interface ConsulApiComponents {
   readonly agent: Agent
   readonly registry: ServiceRegistry
   readonly pins: Pick<Pins, 'refresh'>
-  readonly peer: Pick<ClusterPeer, 'peersRaft' | 'peerRemove'>
+  readonly peer: { readonly peers: Pick<PeersApi, 'raft' | 'remove'> }
   /** Undefined on a client, and on a server whose consensus does not run. */
   readonly ownRaft: () => OwnRaftState | undefined
   readonly leader: () => PeerIdString | undefined

@@ -46,7 +46,7 @@ export async function readRaftServers(parts: ConsulApiComponents, signal: AbortS
   const own = parts.ownRaft()
   if (own !== undefined) return raftServers(parts, own)
   const answers: RaftPeer[] = []
-  for await (const answer of parts.peer.peersRaft({ signal })) if (answer.error === '') answers.push(answer)
+  for await (const answer of parts.peer.peers.raft({ signal })) if (answer.error === '') answers.push(answer)
   const state = answers.find(({ role }) => role === 'leader') ?? answers[0]
   return state === undefined ? [] : raftServers(parts, state)
 }

@@ -45,7 +45,8 @@ export function clusterCommands({ peer, connector }: CommandParts): Commands {
     },
     'pin/rm': async ({ args, signal }) => {
       const pins: CidString[] = []
-      for (const path of needed(args, 'ipfs-path')) pins.push((await peer.unpinPath(ipfsPath(path), { signal })).cid)
+      for (const path of needed(args, 'ipfs-path'))
+        pins.push((await peer.pins.unpinPath(ipfsPath(path), { signal })).cid)
       return { Pins: pins }
     },
     'pin/update': async ({ args: [from, to], query, signal }) => {
@@ -53,17 +54,17 @@ export function clusterCommands({ peer, connector }: CommandParts): Commands {
       if (to === undefined) throw new BadRequestError('argument "to-path" is required')
       const old = await cidAt(from, signal)
       const cid = await cidAt(to, signal)
-      const { pin } = await peer.allocation(old, 'default', { signal })
+      const { pin } = await peer.pins.allocation(old, 'default', { signal })
       const replaces = query.get('unpin') !== 'false' && cid !== old
       if (replaces) refuseProtected(pin)
       await pinPath(peer, cid, { ...defaultPinOptions, name: pin.name, pinUpdate: old }, signal)
-      if (replaces) await peer.unpin(old, { signal })
+      if (replaces) await peer.pins.unpin(old, { signal })
       return { Pins: [old, cid] }
     },
     'pin/ls': (call) => listPins(peer, cidAt, call),
     add: async (call) => add(peer, call),
     'repo/stat': async ({ signal }) => {
-      const { repoSizeBytes, storageMaxBytes } = await peer.repoStat({ signal })
+      const { repoSizeBytes, storageMaxBytes } = await peer.content.repoStat({ signal })
       // kubo-rpc-client fails without the other three, which a cluster does not have.
       return { RepoSize: repoSizeBytes, StorageMax: storageMaxBytes, NumObjects: 0, RepoPath: '', Version: '' }
     },
@@ -87,7 +88,7 @@ function ipfsPath(path: string): string {
 }
 
 const pinPath = (peer: ClusterPeer, path: string, options: PinOptions, signal: AbortSignal) =>
-  peer.pinPath(ipfsPath(path), options, { signal })
+  peer.pins.pinPath(ipfsPath(path), options, { signal })
 
 /** `recursive=false` is the older form of `type=direct`. */
 const modeOf = (query: URLSearchParams): PinMode =>
@@ -110,14 +111,14 @@ async function listPins(
       const cid = await cidAt(path, signal)
       // Programs look for these words of Kubo.
       const missing = (cause?: unknown) => new IpfsRequestError(`path '${path}' is not pinned`, 'not-found', { cause })
-      const { pin } = await peer.allocation(cid, 'default', { signal }).catch((cause) => {
+      const { pin } = await peer.pins.allocation(cid, 'default', { signal }).catch((cause) => {
         throw cause instanceof PinNotFoundError ? missing(cause) : cause
       })
       if (type !== 'all' && type !== pin.mode) throw missing()
       yield pin
     }
     if (args.length > 0) return
-    for await (const pin of peer.allocations('default', { signal })) {
+    for await (const pin of peer.pins.allocations('default', { signal })) {
       // The shards of large content are an inner matter of the cluster, but not its root.
       const isWhole = pin.type === 'pin' || pin.type === 'meta-pin'
       if (isWhole && (type === 'all' || type === pin.mode) && pin.name.includes(part)) yield pin
@@ -148,7 +149,7 @@ async function* add(peer: ClusterPeer, { query, request, signal }: ProxyCall): A
   // Kubo then also stores file content in raw blocks, as for every CID of version 1.
   if (!['', 'sha2-256'].includes((query.get('hash') ?? '').toLowerCase()) && !query.has('cid-version'))
     parameters.set('cid-version', '1')
-  const outputs = peer.add(readUpload(request, signal), readAddOptions(parameters), { signal })
+  const outputs = peer.content.add(readUpload(request, signal), readAddOptions(parameters), { signal })
   // Kubo names a file without a name by its CID, but not the directory around it.
   const isWrapped = query.get('wrap-with-directory') === 'true'
   for await (const { name, cid, bytes, size } of outputs) {
@@ -158,7 +159,7 @@ async function* add(peer: ClusterPeer, { query, request, signal }: ProxyCall): A
 }
 
 async function* collectGarbage(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<object> {
-  for await (const { keys, error, peername } of peer.repoGc({ local: false }, { signal })) {
+  for await (const { keys, error, peername } of peer.content.repoGc({ local: false }, { signal })) {
     for (const key of keys) yield { Key: { '/': key } }
     if (error !== '') yield { Error: `${peername}: ${error}` }
   }

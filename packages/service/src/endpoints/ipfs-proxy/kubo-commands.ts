@@ -28,7 +28,7 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
           for (const text of lines.filter((some) => some.trim() !== '')) {
             const line = JSON.parse(text) as StoredLine
             const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
-            if (cid !== undefined && isPinned(query)) await peer.pin(cid, defaultPinOptions, { signal })
+            if (cid !== undefined && isPinned(query)) await peer.pins.pin(cid, defaultPinOptions, { signal })
             yield line
           }
         }

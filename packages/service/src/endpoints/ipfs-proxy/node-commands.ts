@@ -132,7 +132,8 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
         const cid = cidOf(bytes, call.query)
         const stored = await connector.putBlocks(only({ cid, bytes }), call)
         try {
-          if (call.query.get('pin') === 'true') await peer.pin(cid, { ...defaultAddOptions, mode: 'recursive' }, call)
+          if (call.query.get('pin') === 'true')
+            await peer.pins.pin(cid, { ...defaultAddOptions, mode: 'recursive' }, call)
         } finally {
           stored.release()
         }
@@ -151,7 +152,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
       const noPin = call.query.get('pin-roots') === 'false'
       const options = { ...defaultAddOptions, format: 'car' as const, noPin }
       for await (const file of readUpload(call.request, call.signal)) {
-        for await (const { cid } of peer.add(only(file), options, call))
+        for await (const { cid } of peer.content.add(only(file), options, call))
           if (!noPin) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
       }
     }

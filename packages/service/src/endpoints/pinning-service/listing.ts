@@ -69,8 +69,8 @@ async function* pinsOf(
 ): AsyncGenerator<Candidate> {
   for (const cid of cids) {
     try {
-      const { pin } = await peer.allocation(cid, 'default', { signal })
-      yield { pin, status: requestStatusOf(await peer.status(cid, { local: false }, { signal })) }
+      const { pin } = await peer.pins.allocation(cid, 'default', { signal })
+      yield { pin, status: requestStatusOf(await peer.pins.status(cid, { local: false }, { signal })) }
     } catch (error) {
       if (!(error instanceof PinNotFoundError)) throw error
     }
@@ -79,9 +79,9 @@ async function* pinsOf(
 
 async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
   const unfinished = new Map<CidString, RequestStatus>()
-  for await (const page of peer.statusAll({ local: false, filter: unfinishedStates }, { signal }))
+  for await (const page of peer.pins.statusAll({ local: false, filter: unfinishedStates }, { signal }))
     for (const info of page) unfinished.set(info.cid, requestStatusOf(info))
-  for await (const pin of peer.allocations('default', { signal }))
+  for await (const pin of peer.pins.allocations('default', { signal }))
     yield { pin, status: unfinished.get(pin.cid) ?? 'pinned' }
 }
 

@@ -142,12 +142,12 @@ class PinRoutes {
 
   async add({ request, signal }: Call): Promise<Answer> {
     const { cid, options } = readPin(bodyOf(request))
-    const pin = await this.#peer.pin(cid, options, { signal })
+    const pin = await this.#peer.pins.pin(cid, options, { signal })
     return { status: 202, body: await this.#describe(pin, signal) }
   }
 
   async get({ request, signal }: Call): Promise<Answer> {
-    const { pin } = await this.#peer.allocation(requestIdOf(request), 'default', { signal })
+    const { pin } = await this.#peer.pins.allocation(requestIdOf(request), 'default', { signal })
     return { status: 200, body: await this.#describe(pin, signal) }
   }
 
@@ -155,20 +155,20 @@ class PinRoutes {
   async replace({ request, signal }: Call): Promise<Answer> {
     const old = requestIdOf(request)
     const { cid, options } = readPin(bodyOf(request))
-    const { pin: replaced } = await this.#peer.allocation(old, 'default', { signal })
+    const { pin: replaced } = await this.#peer.pins.allocation(old, 'default', { signal })
     if (cid !== old) refuseProtected(replaced)
-    const pin = await this.#peer.pin(cid, cid === old ? options : { ...options, pinUpdate: old }, { signal })
-    if (cid !== old) await this.#peer.unpin(old, { signal })
+    const pin = await this.#peer.pins.pin(cid, cid === old ? options : { ...options, pinUpdate: old }, { signal })
+    if (cid !== old) await this.#peer.pins.unpin(old, { signal })
     return { status: 202, body: await this.#describe(pin, signal) }
   }
 
   async remove({ request, signal }: Call): Promise<Answer> {
-    await this.#peer.unpin(requestIdOf(request), { signal })
+    await this.#peer.pins.unpin(requestIdOf(request), { signal })
     return { status: 202 }
   }
 
   async #describe(pin: Pin, signal: AbortSignal): Promise<object> {
-    const info = await this.#peer.status(pin.cid, { local: false }, { signal })
+    const info = await this.#peer.pins.status(pin.cid, { local: false }, { signal })
     const state = { created: createdOf(pin), status: requestStatusOf(info), details: detailsOf(info) }
     return pinStatus(pin, state, delegatesOf(pin.allocations, addressesIn(info)))
   }
@@ -176,7 +176,7 @@ class PinRoutes {
   /** The addresses of the IPFS nodes, by peer. */
   async #ipfsAddresses(signal: AbortSignal): Promise<ReadonlyMap<string, readonly MultiaddrString[]>> {
     const addresses = new Map<string, readonly MultiaddrString[]>()
-    for await (const { id, ipfs } of this.#peer.peers({ signal })) addresses.set(id, ipfs.addresses)
+    for await (const { id, ipfs } of this.#peer.peers.list({ signal })) addresses.set(id, ipfs.addresses)
     return addresses
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Reports the progress while a peer is drained. The leader moves the pins (`repair.ts`), and the peer removes its copies once the other peers have
- * theirs. This file only counts what remains, so it can be interrupted and repeated. Called by `cluster-peer.ts`.
+ * theirs. This file only counts what remains, so it can be interrupted and repeated. Called by `api/peers.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

@@ -3,8 +3,8 @@
  * no particular peer has to be running. The unpin is a normal operation in the log.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import { Activity, errorMessage } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
@@ -31,11 +31,12 @@ export interface ExpiryComponents {
   readonly now?: () => number
 }
 
-export class Expiry {
+export class Expiry implements BackgroundWorker {
   readonly #parts: ExpiryComponents
   readonly #intervalMs: number
   readonly #stopping = new AbortController()
-  readonly #off: () => void
+  readonly #activity = new Activity('expiry')
+  #off = (): void => undefined
   #timer: NodeJS.Timeout | undefined
   #sweeping: Promise<void> | undefined
   /** No pin expires before this time. A sweep reads every pin, which takes long in a large pinset, so most sweeps are left out. */
@@ -45,6 +46,10 @@ export class Expiry {
   constructor(components: ExpiryComponents, intervalMs: number) {
     this.#parts = components
     this.#intervalMs = intervalMs
+  }
+
+  start(): void {
+    const components = this.#parts
     const offRole = components.raft.on('role', ({ role }) => {
       if (role === 'leader') this.#sweep()
     })
@@ -57,11 +62,15 @@ export class Expiry {
       offRole()
       unfollow()
     }
-  }
-
-  start(): void {
     this.#timer = setInterval(() => this.#sweep(), this.#intervalMs)
     this.#timer.unref()
+    this.#sweep()
+  }
+
+  status(): WorkerStatus {
+    const status = this.#activity.status()
+    const isLeader = this.#parts.raft.status().role === 'leader'
+    return isLeader ? status : { ...status, state: 'standby', detail: 'the leader does this' }
   }
 
   async stop(): Promise<void> {
@@ -78,6 +87,7 @@ export class Expiry {
     this.#sweeping = this.#unpinExpired()
       .catch((error: unknown) => {
         this.#earliestMs = 0
+        this.#activity.fail(error)
         if (!this.#stopping.signal.aborted)
           this.#parts.logger.warn({ error: errorMessage(error) }, 'cannot unpin all expired pins, will try again')
       })
@@ -93,17 +103,23 @@ export class Expiry {
   async #unpinExpired(): Promise<void> {
     const { pinset, consensus, commonTime, logger } = this.#parts
     const { signal } = this.#stopping
+    this.#activity.begin('pins checked', pinset.count())
+    let unpinned = 0
     const sweptAtMs = await commonTime({ signal })
     // Raised before the list is opened: later changes lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
     for await (const listed of pinset.list({ signal })) {
+      this.#activity.advance()
       if ((await this.#reasonToUnpin(listed, sweptAtMs)) === undefined) continue
       // It may have been pinned again while the list was read.
       const pin = await pinset.get(listed.cid)
       const reason = pin && (await this.#reasonToUnpin(pin, sweptAtMs))
-      if (reason !== undefined && (await consensus.logUnpinUnchanged(pin!, { signal })))
+      if (reason !== undefined && (await consensus.logUnpinUnchanged(pin!, { signal }))) {
+        unpinned++
         logger.info({ cid: listed.cid }, `unpinned ${reason}`)
+      }
     }
+    this.#activity.finish(`${unpinned} unpinned`)
   }
 
   async #reasonToUnpin(pin: Pin, nowMs: number): Promise<string | undefined> {

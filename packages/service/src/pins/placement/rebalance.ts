@@ -1,5 +1,5 @@
 /**
- * Evens out the disks: moves pins from peers whose IPFS storage is fuller than the average to emptier ones. Called by `cluster-peer.ts`.
+ * Evens out the disks: moves pins from peers whose IPFS storage is fuller than the average to emptier ones. Called by `api/peers.ts`.
  *
  * Each move is a conditional operation in the log, and the previous holder keeps its copy until the new one is confirmed
  * (`copies-confirmed.ts`). So a rebalance can be interrupted at any time, and a repeated one continues with what the disks hold then.

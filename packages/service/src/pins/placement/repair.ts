@@ -9,8 +9,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import { Activity, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '../../ports.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
@@ -73,9 +73,10 @@ export function planMove(
 const lacksAllocations = (pin: Pin): boolean =>
   pin.allocations.length === 0 && !isEverywhere(pin) && pin.type !== 'meta-pin'
 
-export class Repair {
+export class Repair implements BackgroundWorker {
   readonly #parts: RepairComponents
   readonly #graceMs: number | undefined
+  readonly #activity = new Activity('repair')
   readonly #stopping = new AbortController()
   /** The time since which each unreachable member has been down. */
   readonly #downSince = new Map<PeerIdString, number>()
@@ -97,6 +98,10 @@ export class Repair {
 
   start(): void {
     this.#running = this.#run()
+  }
+
+  status(): WorkerStatus {
+    return this.#activity.status()
   }
 
   /** The number of pins with too few copies at the last check; undefined if this peer is not the leader. */
@@ -137,13 +142,16 @@ export class Repair {
       const lost = this.#lost()
       this.#lostPeers = lost
       this.#members = new Set(members.ids())
-      if (!isLeader()) settled = undefined
-      else {
+      if (!isLeader()) {
+        settled = undefined
+        this.#activity.wait('standby', 'the leader does this')
+      } else {
         const situation = `${members.ids().join()}|${[...lost].sort().join()}`
         const changed = this.#changed
         const all = situation !== settled || this.#now() >= retryAtMs || changed === undefined
         if (all || changed.size > 0) {
           this.#changed = new Set()
+          this.#activity.begin('pins checked', all ? this.#parts.pinset.count() : changed.size)
           try {
             const { moved, incomplete } = await this.#pass(
               lost,
@@ -160,8 +168,11 @@ export class Repair {
             if (all || incomplete > 0)
               retryAtMs = incomplete > 0 ? this.#now() + RETRY_INTERVAL_MS : Number.POSITIVE_INFINITY
             settled = situation
+            if (this.#incomplete === 0) this.#activity.finish(`${moved} moved`)
+            else this.#activity.fail(`not enough peers are available. Pins with too few copies: ${this.#incomplete}`)
           } catch (error) {
             settled = undefined
+            this.#activity.fail(error)
             if (!signal.aborted)
               logger.warn({ error: errorMessage(error) }, 'cannot move all pins of lost peers, will retry')
           }
@@ -213,6 +224,7 @@ export class Repair {
       group = []
     }
     for await (const pin of pins) {
+      this.#activity.advance()
       // Without allocations, every peer holds the pin.
       const isUnallocated = lacksAllocations(pin)
       if (pin.allocations.length === 0 && !isUnallocated) continue

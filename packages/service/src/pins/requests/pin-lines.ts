@@ -1,7 +1,7 @@
 /**
  * Pins many CIDs while their lines arrive (`POST /pins`). The lines that arrive together are committed together, and a few of these batches are
  * in progress at a time, of each request and of all together. No further lines are read meanwhile, so fast senders cannot fill the memory. Called by
- * `cluster-peer.ts`.
+ * `api/pins.ts`.
  */
 
 import type { Semaphore } from '@quorate/base'

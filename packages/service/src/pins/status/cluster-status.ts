@@ -1,5 +1,5 @@
 /**
- * The status of the copies at all peers: asks each of them, and combines the answers. Also answers the other peers. Used by `cluster-peer.ts`.
+ * The status of the copies at all peers: asks each of them, and combines the answers. Also answers the other peers. Used by `api/`.
  */
 
 import type { AbortOptions } from '@quorate/base'

@@ -1,5 +1,5 @@
 /**
- * Adds content that is larger than one peer (`add` with `shard=true`), and removes it again. Called by `cluster-peer.ts`.
+ * Adds content that is larger than one peer (`add` with `shard=true`), and removes it again. Called by `api/`.
  *
  * The blocks are grouped into shards, in the order in which the importer makes them. A shard is a list of blocks and a pin of its own (`shard-pin`), so each
  * shard can be on other peers. The list links to its blocks as raw bytes. With their own codecs, a pin of the list would also need all blocks

@@ -46,6 +46,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
       ...(connector.findNear === undefined ? {} : { findNear: connector.findNear.bind(connector) }),
       ...(connector.run === undefined ? {} : { run: connector.run.bind(connector) }),
       ...(connector.setOwner === undefined ? {} : { setOwner: connector.setOwner.bind(connector) }),
+      ...(connector.workers === undefined ? {} : { workers: connector.workers.bind(connector) }),
       resolve: (path, options) => connector.resolve(path, options),
       async putBlocks(blocks, options) {
         counts.puts++

@@ -9,7 +9,7 @@ import { defaultPinOptions, type GlobalPinInfo, type PeerInfo, type Pin, type Ra
 import type { RestApiSection } from '../../../src/config/sections/api.ts'
 import { createRestApi } from '../../../src/endpoints/rest/rest-api.ts'
 import type { HttpListener } from '../../../src/http/http-listener.ts'
-import type { AccessTokens, ClusterEvents, ClusterPeer } from '../../../src/ports.ts'
+import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, PeersApi, PinsApi } from '../../../src/ports.ts'
 
 export const cidV0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 export const cidV1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -92,12 +92,25 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   return all
 }
 
+/** All parts of a peer in one object. The operations on peers have the names of their routes. */
+interface FlatPeer extends Omit<ClusterPeer, 'pins' | 'peers' | 'content'>, PinsApi, ContentApi {
+  info: PeersApi['info']
+  peers: PeersApi['list']
+  peerAdd: PeersApi['add']
+  peerRemove: PeersApi['remove']
+  peerDrain: PeersApi['drain']
+  peerUndrain: PeersApi['undrain']
+  peersRebalance: PeersApi['rebalance']
+  peersRaft: PeersApi['raft']
+  peersTransfer: PeersApi['transfer']
+}
+
 /** Methods that replace those of the fake peer in a test. */
-export type PeerOverrides = { [K in keyof ClusterPeer]?: ClusterPeer[K] }
+export type PeerOverrides = Partial<FlatPeer>
 
 /** A fake peer that returns the examples above. `calls` records the name and arguments of each call, without the signal. */
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
-  const usual: ClusterPeer = {
+  const usual: FlatPeer = {
     id: peerA,
     version: '1.2.3',
     health: {
@@ -152,9 +165,10 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     repoGc: () => listOf({ peer: peerA, peername: 'alpha', keys: [cidV0], error: '' }),
     repoStat: async () => ({ repoSizeBytes: 10, storageMaxBytes: 100 }),
     cat: () => listOf(Buffer.from('con'), Buffer.from('tent')),
+    workers: async () => [],
     ...overrides
   }
-  return new Proxy(usual, {
+  const flat = new Proxy(usual, {
     get(target, name, receiver) {
       const value = Reflect.get(target, name, receiver)
       if (typeof value !== 'function') return value
@@ -164,6 +178,19 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       }
     }
   })
+  const peers = {
+    info: flat.info,
+    list: flat.peers,
+    add: flat.peerAdd,
+    remove: flat.peerRemove,
+    drain: flat.peerDrain,
+    undrain: flat.peerUndrain,
+    rebalance: flat.peersRebalance,
+    raft: flat.peersRaft,
+    transfer: flat.peersTransfer
+  }
+  const { id, version, health, workers } = flat
+  return { id, version, health, workers, pins: flat, content: flat, peers }
 }
 
 const isCallOptions = (argument: unknown): boolean =>

@@ -28,7 +28,7 @@ export function addRoute(server: RouteServer, peer: ClusterPeer): void {
     const response = reply.raw
     const { codec, arrayCodec } = routes.add.answer
     reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
-    const outputs = peer.add(readUpload(request.raw, signal), query, { signal })
+    const outputs = peer.content.add(readUpload(request.raw, signal), query, { signal })
     try {
       if (query.streamChannels && mustHoldBack(request.raw)) {
         await answerLines(

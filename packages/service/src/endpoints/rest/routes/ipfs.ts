@@ -8,7 +8,7 @@ import { answerBytes } from '../stream-answer.ts'
 export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.object(routes.repoGc, async ({ query, signal }) => {
     const peerMap: Record<PeerIdString, RepoGc> = {}
-    for await (const result of peer.repoGc(query, { signal })) {
+    for await (const result of peer.content.repoGc(query, { signal })) {
       peerMap[result.peer] = {
         peer: result.peer,
         peername: result.peername,
@@ -29,6 +29,6 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
     }
-    await answerBytes(response, start, peer.cat(params.path, { signal }), signal)
+    await answerBytes(response, start, peer.content.cat(params.path, { signal }), signal)
   })
 }

@@ -5,19 +5,19 @@ import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
 export function peerRoutes(server: RouteServer, peer: ClusterPeer): void {
-  server.object(routes.id, ({ signal }) => peer.info({ signal }))
+  server.object(routes.id, ({ signal }) => peer.peers.info({ signal }))
   server.object(routes.version, async () => ({ version: peer.version }))
   server.none(routes.health, async () => undefined)
   // Loaded when it is asked for, because hardly any client does.
   server.object(routes.openapi, async () => (await import('@quorate/client/openapi')).openApiDocument(peer.version))
-  server.stream(routes.peers, ({ signal }) => peer.peers({ signal }))
-  server.object(routes.peerAdd, ({ body, signal }) => peer.peerAdd(body.peerId, { signal }))
-  server.stream(routes.peerDrain, ({ params, signal }) => peer.peerDrain(params.peer, { signal }))
-  server.none(routes.peerUndrain, ({ params, signal }) => peer.peerUndrain(params.peer, { signal }))
-  server.stream(routes.peersRebalance, ({ signal }) => peer.peersRebalance({ signal }))
-  server.stream(routes.peersRaft, ({ signal }) => peer.peersRaft({ signal }))
+  server.stream(routes.peers, ({ signal }) => peer.peers.list({ signal }))
+  server.object(routes.peerAdd, ({ body, signal }) => peer.peers.add(body.peerId, { signal }))
+  server.stream(routes.peerDrain, ({ params, signal }) => peer.peers.drain(params.peer, { signal }))
+  server.none(routes.peerUndrain, ({ params, signal }) => peer.peers.undrain(params.peer, { signal }))
+  server.stream(routes.peersRebalance, ({ signal }) => peer.peers.rebalance({ signal }))
+  server.stream(routes.peersRaft, ({ signal }) => peer.peers.raft({ signal }))
   server.object(routes.peersTransfer, async ({ query, signal }) => ({
-    leader: await peer.peersTransfer(query.to, { signal })
+    leader: await peer.peers.transfer(query.to, { signal })
   }))
-  server.none(routes.peerRemove, ({ params, signal }) => peer.peerRemove(params.peer, { signal }))
+  server.none(routes.peerRemove, ({ params, signal }) => peer.peers.remove(params.peer, { signal }))
 }

@@ -34,7 +34,9 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
     }
     try {
       // The client may send lines for days.
-      const answers = peer.pinMany(whileAdmitted(sender, readPinLines(request.raw, query.merge === true)), { signal })
+      const answers = peer.pins.pinMany(whileAdmitted(sender, readPinLines(request.raw, query.merge === true)), {
+        signal
+      })
       const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
       if (failed !== undefined) server.report(request, failed.error)
     } finally {
@@ -73,6 +75,6 @@ function readPinLine(text: string, merge: boolean): PinLine['request'] {
   }
 }
 
-async function* textOf(answers: ReturnType<ClusterPeer['pinMany']>): AsyncGenerator<string> {
+async function* textOf(answers: ReturnType<ClusterPeer['pins']['pinMany']>): AsyncGenerator<string> {
   for await (const some of answers) yield some.map((answer) => encodeLine(pinAnswerCodec, answer)).join('')
 }

@@ -1,0 +1,172 @@
+/** The operations of the API on content: upload it, read it, and measure and collect the repositories of all peers. */
+
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage, retry, threadTurns } from '@quorate/base'
+import {
+  type AddedOutput,
+  type AddOptions,
+  type CidString,
+  InvalidPinError,
+  type PeerIdString,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
+import type { AddEntry, IpfsConnector, RepoStat } from '@quorate/ipfs'
+import { type AddedFiles, addFiles } from '@quorate/ipfs/import/add-files'
+import type { ClusterStatus } from '../pins/status/cluster-status.ts'
+import { type Copies, worse } from '../pins/upload/copies.ts'
+import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
+import type { ContentApi, Pins, RepoGcResult } from '../ports.ts'
+import type { Holders } from './holders.ts'
+import { resolvePath } from './resolve-path.ts'
+
+/** An IPFS node that has answered is not asked again for this time before an upload. */
+const IPFS_TRUST_MS = 1_000
+/** For how many pins of one upload the copies are awaited at the same time. */
+const CONCURRENT_WAITS = 32
+
+export interface ContentOperationsComponents {
+  readonly pins: Pins
+  readonly connector: IpfsConnector
+  readonly copies: Copies
+  readonly sharded: ShardedUploads
+  readonly status: Pick<ClusterStatus, 'holders'>
+  readonly holders: Holders
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+}
+
+export interface ContentOperationsInit {
+  readonly id: PeerIdString
+  /** How long an upload waits for a leader before it begins. @default as long as a read */
+  readonly waitForLeaderMs?: number
+}
+
+export class ContentOperations implements ContentApi {
+  readonly #parts: ContentOperationsComponents
+  readonly #init: ContentOperationsInit
+  /** Until when this peer's IPFS node counts as available, by `performance.now()`. */
+  #ipfsTrustedUntilMs = 0
+
+  constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
+    this.#parts = components
+    this.#init = init
+  }
+
+  /**
+   * Imports files into this peer's IPFS node, which copies the blocks to other peers at the same time, and then pins the root. The root is the last
+   * item. It is sent only when the minimum number of copies is on disk, because clients then treat the upload as complete. The call fails
+   * before the first item if the IPFS node or the leader is unavailable.
+   */
+  async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions = {}): AsyncIterable<AddedOutput> {
+    this.#parts.refuseFollower()
+    // `local`: this peer is the first choice for a copy.
+    const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
+    if (options.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
+    const { connector, copies } = this.#parts
+    const files = inTurns(entries)
+    await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
+    if (options.shard && !options.noPin) {
+      yield* this.#parts.sharded.add(files, options, call)
+      return
+    }
+    const plan = options.noPin ? undefined : await copies.plan(options, call)
+    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, ...call })
+    const allocations = plan?.holders ?? [this.#init.id]
+    let last: AddedOutput | undefined
+    try {
+      for (;;) {
+        const step = await added.next()
+        if (step.done === true) {
+          let shortfall: Shortfall | undefined
+          try {
+            if (plan !== undefined) shortfall = await this.#pinAdded(step.value, plan.pinOptions, call)
+          } finally {
+            step.value.release()
+          }
+          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
+          return
+        }
+        if (last !== undefined) yield last
+        last = step.value.cid === undefined ? step.value : { ...step.value, allocations }
+      }
+    } finally {
+      await added.return?.(undefined as never)
+    }
+  }
+
+  /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */
+  async #askIpfs(call: AbortOptions): Promise<void> {
+    if (performance.now() < this.#ipfsTrustedUntilMs) return
+    await this.#parts.connector.id(call)
+    this.#ipfsTrustedUntilMs = performance.now() + IPFS_TRUST_MS
+  }
+
+  /** Pins everything at the top of an upload, and waits for the copies. */
+  async #pinAdded(
+    { root, others }: AddedFiles,
+    options: PinOptions,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    const { pins, copies } = this.#parts
+    if (others.length > 0) {
+      const refusals = await pins.pinMany(
+        others.map((cid) => ({ cid, options })),
+        call
+      )
+      const refusal = refusals.find((error) => error !== undefined)
+      if (refusal !== undefined) throw refusal
+    }
+    let shortfall = await copies.wait(await pins.pin(root, options, call), call)
+    for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
+      const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
+        const pin = await pins.get(cid)
+        return pin && (await copies.wait(pin, call))
+      })
+      shortfall = (await Promise.all(some)).reduce(worse, shortfall)
+    }
+    return shortfall
+  }
+
+  async *repoGc({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<RepoGcResult> {
+    for (const { id, peername } of this.#parts.status.holders(local)) {
+      const keys: CidString[] = []
+      let error = ''
+      try {
+        for await (const { cid } of this.#parts.holders.collectGarbage(id, call)) keys.push(cid)
+      } catch (reason) {
+        error = errorMessage(reason)
+      }
+      yield { peer: id, peername, keys, error }
+    }
+  }
+
+  async repoStat(call: AbortOptions = {}): Promise<RepoStat> {
+    const { status, holders } = this.#parts
+    const stats = await Promise.allSettled(status.holders(false).map(({ id }) => holders.repoStat(id, call)))
+    const found = stats.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
+    return {
+      repoSizeBytes: found.reduce((sum, { repoSizeBytes }) => sum + repoSizeBytes, 0),
+      storageMaxBytes: found.reduce((sum, { storageMaxBytes }) => sum + storageMaxBytes, 0)
+    }
+  }
+
+  async *cat(path: string, call: AbortOptions = {}): AsyncIterable<Uint8Array> {
+    yield* this.#parts.connector.cat(await resolvePath(this.#parts.connector, path, call), call)
+  }
+
+  /** An upload is a write, so it waits for an election as other writes do. */
+  async #awaitLeader(call: AbortOptions): Promise<void> {
+    await retry(() => this.#parts.pins.refresh('linearizable', call), {
+      ...call,
+      firstPauseMs: 100,
+      timeoutMs: this.#init.waitForLeaderMs ?? 0,
+      isTemporary: (error) => (error as Error).name === 'ConsensusUnavailableError'
+    })
+  }
+}
+
+/** The same entries. Their content arrives when it is the turn of the upload. */
+async function* inTurns(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+  for await (const entry of entries) yield { ...entry, content: threadTurns.pace(entry.content) }
+}
