@@ -46,7 +46,7 @@ export const shownBy = {
     'sends other commands on, with their bodies, and the answers back'
   ],
   metrics: [
-    'packages/service/test/telemetry/metrics/server.test.ts',
+    'packages/service/test/endpoints/metrics/metrics-server.test.ts',
     'serves the values of all components, and counts the pins regularly'
   ],
   npm: ['test/e2e/clients.e2e.ts', 'works with every method'],

@@ -8,9 +8,9 @@
 import { runDaemon as run } from './agent/run.ts'
 import { withAllOptions } from './deprecated.ts'
 
-export { initFolder } from './config/init.ts'
 export { loadConfig } from './config/load.ts'
 export type { ServiceConfig } from './config/schema.ts'
+export { initFolder } from './data-folder/init.ts'
 export type { RunDaemonOptions } from './deprecated.ts'
 
 /** Runs a peer until it is stopped. @returns the exit code */

@@ -19,8 +19,8 @@ import { readDocument } from '../../../packages/service/src/config/load.ts'
 import { objectAt } from '../../../packages/service/src/config/schema.ts'
 import { createIdentity } from '../../../packages/service/src/data-folder/identity.ts'
 import { Pool } from '../../../packages/service/src/members/pool.ts'
-import { SwarmKeeper } from '../../../packages/service/src/monitor/swarm/swarm-keeper.ts'
 import { openNetwork } from '../../../packages/service/src/network/network.ts'
+import { SwarmKeeper } from '../../../packages/service/src/swarm/swarm-keeper.ts'
 import { FakeIpfs } from '../../../packages/service/test/tracker/fakes.ts'
 
 const [folder, count, address, secret] = process.argv.slice(2) as [string, string, string, string]

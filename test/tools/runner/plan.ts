@@ -58,7 +58,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/raft/test/transport/libp2p-transport.test.ts': ['long'],
   'packages/service/test/cli/consul-options.test.ts': ['long'],
   'packages/service/test/cli/main.test.ts': ['long'],
-  'packages/service/test/data-folder/migrate-repository.test.ts': ['long'],
+  'packages/service/test/migrations/migrate-repository.test.ts': ['long'],
   'packages/service/test/endpoints/rest/upload.test.ts': ['long'],
   'packages/ipfs/test/embedded/thread/embedded-connector.test.ts': ['long'],
   'packages/ipfs/test/embedded/routing/announcer.test.ts': ['long'],

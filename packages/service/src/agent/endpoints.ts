@@ -5,7 +5,7 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { listenOptions } from '../config/listen-options.ts'
+import { listenOptions } from '../config/addresses/listen-options.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { registerBuiltIn } from '../discovery/catalog/register-built-in.ts'

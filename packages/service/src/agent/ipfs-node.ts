@@ -3,11 +3,11 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { tcpAddress } from '../config/bind-address.ts'
+import { tcpAddress } from '../config/addresses/bind-address.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { folderLayout } from '../data-folder/paths.ts'
-import { SwarmKeeper } from '../monitor/swarm/swarm-keeper.ts'
 import { offeredForIpfs } from '../network/ipfs-addresses.ts'
+import { SwarmKeeper } from '../swarm/swarm-keeper.ts'
 import { type IpfsCounts, meterConnector } from '../telemetry/metrics/metered-connector.ts'
 
 export interface IpfsNode extends AsyncDisposable {

@@ -1,14 +1,14 @@
 /** Reads the configuration of a daemon, and applies the options that choose its addresses. Called by `run.ts` at the start and at each reload. */
 
 import type { RunDaemonOptions } from '../cli/daemon-options.ts'
-import { chooseAddresses, listenForClients } from '../config/bind-address.ts'
-import { withConsulAddresses } from '../config/consul-addresses.ts'
-import { readConsulKeys } from '../config/consul-files.ts'
-import { checkConsulKeys } from '../config/consul-settings.ts'
+import { chooseAddresses, listenForClients } from '../config/addresses/bind-address.ts'
+import { withConsulAddresses } from '../config/consul/consul-addresses.ts'
+import { readConsulKeys } from '../config/consul/consul-files.ts'
 import { loadAndObserve } from '../config/load.ts'
 import { withOwnHostNames } from '../config/own-host-names.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { StartError } from '../errors.ts'
+import { checkConsulKeys } from './consul-settings.ts'
 
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
   const { folder, configFiles, flags } = options

@@ -20,7 +20,6 @@ import type { ServiceConfig } from '../config/schema.ts'
 import { WriteSession } from '../consensus/write-session.ts'
 import type { Pool } from '../members/pool.ts'
 import { createMetricStore } from '../monitor/metric-store.ts'
-import { noteMembers } from '../monitor/swarm/swarm-news.ts'
 import type { Network } from '../network/network.ts'
 import type { Agent, Member, PinRecordReader, StoredToken } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -30,6 +29,7 @@ import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
 import { serveMetrics } from './metrics.ts'
 import { createNode } from './start-peer.ts'
+import { noteMembers } from './swarm-news.ts'
 
 /** A write waits for a leader, and is then committed. */
 const WRITE_MARGIN_MS = 5_000

@@ -31,7 +31,6 @@ import { createPinProblemsInformer } from '../monitor/informers/pins.ts'
 import { createServicesInformer, SERVICES_METRIC } from '../monitor/informers/services.ts'
 import { createTagsInformer } from '../monitor/informers/tags.ts'
 import { createMetricStore, type MetricStore } from '../monitor/metric-store.ts'
-import { noteMetric } from '../monitor/swarm/swarm-news.ts'
 import type { Network } from '../network/network.ts'
 import { knowNames } from '../peer-names.ts'
 import { Candidates } from '../pins/allocation/candidates.ts'
@@ -58,6 +57,7 @@ import type { Endpoints } from './endpoints.ts'
 import { type IpfsNode, startIpfsNode } from './ipfs-node.ts'
 import { serveMetrics } from './metrics.ts'
 import { type PeerEnd, type Server, type ServerInit, startServer } from './server.ts'
+import { noteMetric } from './swarm-news.ts'
 
 /** Before the members are known. */
 const NOBODY: readonly PeerIdString[] = []

@@ -6,7 +6,7 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
-import { peerIdOf } from '../config/peer-address.ts'
+import { peerIdOf } from '../config/addresses/peer-address.ts'
 import { StartError } from '../errors.ts'
 import { CLOSED_AT_ONCE, dialFailure } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'

@@ -9,7 +9,7 @@
  * - Existing data stays unchanged until a join is confirmed.
  */
 
-import { peerIdOf } from '../config/peer-address.ts'
+import { peerIdOf } from '../config/addresses/peer-address.ts'
 import { clusterIdOfPeerset, type Group, type MembershipRecord, nameIn } from '../data-folder/group-file.ts'
 
 export interface Found {

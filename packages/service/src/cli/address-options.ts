@@ -1,7 +1,7 @@
 /** Reads the options of a node that take addresses and ports, and fills in their templates. Called by `daemon-command.ts` and `config-flags.ts`. */
 
-import { fillTemplate } from '../config/address-template.ts'
-import { clientHosts, tcpAddress, toAdvertise } from '../config/bind-address.ts'
+import { fillTemplate } from '../config/addresses/address-template.ts'
+import { clientHosts, tcpAddress, toAdvertise } from '../config/addresses/bind-address.ts'
 import { errorMessage } from '../config/errors.ts'
 import type { GivenOptions } from './given-options.ts'
 

@@ -3,9 +3,9 @@
  * `main.ts` loads this file only for these commands.
  */
 
+import { peerIdOf } from '../config/addresses/peer-address.ts'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigFlag } from '../config/load.ts'
-import { peerIdOf } from '../config/peer-address.ts'
 import { configFolder } from '../data-folder/paths.ts'
 import { parseLogLevels } from '../telemetry/levels.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
@@ -39,7 +39,7 @@ export async function readDaemonOptions(
   const files =
     configFiles.length === 0
       ? { options: {}, origins: {}, warnings: [] }
-      : await (await import('../config/consul-settings.ts')).readConsulSettings(configFiles, {
+      : await (await import('../agent/consul-settings.ts')).readConsulSettings(configFiles, {
           env,
           given: parsed,
           isAgent

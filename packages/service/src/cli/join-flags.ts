@@ -1,6 +1,6 @@
 /** Reads the options for joining whose values are not plain texts. Called by `daemon-command.ts`. */
 
-import { joinListText } from '../config/join-lookup.ts'
+import { joinListText } from '../config/addresses/join-lookup.ts'
 import type { ConfigFlag } from '../config/load.ts'
 
 /** The value of the variable for a repeated `--join` or `--retry-join`. Empty if the option has no value. */

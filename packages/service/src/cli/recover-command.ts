@@ -20,7 +20,7 @@ export interface RecoverArguments {
 /** @returns the exit code: 0 after a recovery or a dry run, 1 if the user declined */
 export async function runRecover(init: RecoverArguments, io: CommandIo): Promise<number> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
+  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { loadIdentity } = await import('../data-folder/identity.ts')
   const { examine, finish, isCutShort, recover } = await import('../bootstrap/recover.ts')

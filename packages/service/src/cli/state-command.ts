@@ -75,7 +75,7 @@ async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: Write
 
 async function exportStopped(config: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {
   const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
-  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
+  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   await refuseNewerStores(config)
   const { dataFolder, backupsRotate } = config.consensus.raft
   const { imports } = folderLayout(config.folder)
@@ -192,7 +192,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
   const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
+  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { refuseForeignRaft } = await import('../data-folder/raft-folder.ts')
   const { readClientFile } = await import('../data-folder/client-file.ts')
@@ -247,7 +247,7 @@ async function* changed(
     ...(allocations.length > 0 || replicationMin === -1 ? { allocations } : {})
   }
   if (Object.keys(changes).length === 0) return yield* lists
-  const { checkFactors } = await import('../pins/requests/pin-request.ts')
+  const { checkFactors } = await import('../state/replication-factors.ts')
   for await (const pins of lists) {
     yield pins.map((pin) => {
       const { replicationFactorMin: min, replicationFactorMax: max } = { ...pin, ...changes }
@@ -266,7 +266,7 @@ export interface CleanupArguments {
 /** @returns the exit code: always 0, also if the user declined */
 export async function runStateCleanup({ folder, force }: CleanupArguments, io: CommandIo): Promise<number> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../data-folder/stored-versions.ts')
+  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
   const { moveAside } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')

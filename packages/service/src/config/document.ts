@@ -1,12 +1,9 @@
 /**
- * Creates and writes the `service.json` of a new peer. It contains the default of every key that has an effect in this version, except for
+ * Creates the content of the `service.json` of a new peer. It contains the default of every key that has an effect in this version, except for
  * keys that are rarely set, which IPFS Cluster leaves out as well.
  */
 
-import { join } from 'node:path'
-import { replaceFile } from '@quorate/base/disk'
 import { fallbackOf, type JsonObject, type JsonValue, jsonKey, type Shape } from './field.ts'
-import { configFileName } from './load.ts'
 import { type SectionSpec, sections } from './schema.ts'
 
 /** The IPFS node of a new peer: the embedded one, or a Kubo daemon whose RPC API has this address. */
@@ -50,13 +47,4 @@ function defaultsOf(shape: Shape): JsonObject {
 /** Writes a list with a single address as a string, as IPFS Cluster does. */
 function bare(value: JsonValue, allowed: string): JsonValue {
   return Array.isArray(value) && value.length === 1 && allowed.startsWith('a multiaddress') ? value[0]! : value
-}
-
-/**
- * Writes a document as the `service.json` of a folder, atomically, and readable only by its owner.
- *
- * @param folder must exist
- */
-export async function saveConfig(folder: string, document: JsonObject): Promise<void> {
-  await replaceFile(join(folder, configFileName), `${JSON.stringify(document, null, 2)}\n`, { mode: 0o600 })
 }

@@ -7,16 +7,16 @@
 
 import { join, resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
-import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './config-files.ts'
-import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul-files.ts'
+import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul/consul-files.ts'
 import { applyEnvironment, type Environment } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem } from './errors.ts'
 import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
-import { fileFault } from './file-fault.ts'
-import { mergeDocuments } from './merge.ts'
+import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './files/config-files.ts'
+import { fileFault } from './files/file-fault.ts'
+import { mergeDocuments } from './files/merge.ts'
+import { fetchSource, refuseFetchedLookups } from './files/remote-source.ts'
+import { readTextFile } from './files/text-file.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
-import { takeRegistrations } from './registrations.ts'
-import { fetchSource, refuseFetchedLookups } from './remote-source.ts'
 import {
   type IpfsConnectorSection,
   ignoredPlaces,
@@ -28,7 +28,7 @@ import {
   type ServiceConfig,
   sections
 } from './schema.ts'
-import { readTextFile } from './text-file.ts'
+import { takeRegistrations } from './services/registrations.ts'
 
 export const configFileName = 'service.json'
 

@@ -4,6 +4,7 @@
  * An absent key always has its documented default. In IPFS Cluster, an absent boolean is false and an absent number is often 0.
  */
 
+import { lookupLabel } from './addresses/join-lookup.ts'
 import type { ConfigProblem } from './errors.ts'
 import {
   type Field,
@@ -16,7 +17,6 @@ import {
   type Shape,
   type Values
 } from './field.ts'
-import { lookupLabel } from './join-lookup.ts'
 import { isObject } from './schema.ts'
 
 /** The problems and warnings found while a document is read. */

@@ -5,10 +5,9 @@
  * As in IPFS Cluster, each kind of component has a top-level key, which contains one key for each component.
  */
 
-import type { Definitions } from '../discovery/catalog/types.ts'
-import type { ConsulFiles } from './consul-files.ts'
+import { tcpRule } from './addresses/listen-options.ts'
+import type { ConsulFiles } from './consul/consul-files.ts'
 import type { JsonObject, Shape } from './field.ts'
-import { tcpRule } from './listen-options.ts'
 import {
   consulShape,
   type DnsSection,
@@ -44,6 +43,7 @@ import {
 } from './sections/components.ts'
 import { type RaftSection, raftRules, raftShape } from './sections/consensus.ts'
 import { type EmbeddedSection, embeddedShape, type IpfsHttpSection, ipfshttpShape } from './sections/ipfs-connector.ts'
+import type { Definitions } from './services/types.ts'
 
 /** The configuration of a peer, checked and complete. Times are milliseconds (`…Ms`), sizes bytes, paths absolute. Never changed. */
 export interface ServiceConfig extends Definitions {

@@ -15,10 +15,10 @@ import { retry } from '@quorate/base'
 import { ApiError, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../errors.ts'
-import type { Grants } from '../members/grants.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { encodeOperation, type OpResult, type PeerRecord } from '../state/ops.ts'
+import type { Grants } from './grants.ts'
 import { namesIn, namesOf, peersOf } from './member-names.ts'
 import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'
 
@@ -60,7 +60,7 @@ export interface JoinAnswer {
   readonly peers: { id: string; peername: string; addresses: string[] }[]
   /** The index of the committed configuration that contains the joining peer and `peers`. */
   readonly index: number
-  /** Proves to other members that the joining peer was admitted (`members/grants.ts`). */
+  /** Proves to other members that the joining peer was admitted (`consensus/grants.ts`). */
   readonly proof: Uint8Array
 }
 

@@ -12,9 +12,9 @@ import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
 import { replaceFile } from '@quorate/base/disk'
 import type { Environment } from '../config/environment.ts'
 import { ConfigFolderError } from '../config/errors.ts'
-import { fileFault } from '../config/file-fault.ts'
+import { fileFault } from '../config/files/file-fault.ts'
+import { jsonFault, readTextFile } from '../config/files/text-file.ts'
 import { isObject } from '../config/schema.ts'
-import { jsonFault, readTextFile } from '../config/text-file.ts'
 import { folderLayout } from './paths.ts'
 
 export interface Identity {

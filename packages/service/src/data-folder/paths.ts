@@ -7,7 +7,7 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Environment } from '../config/environment.ts'
 import { ConfigFolderError } from '../config/errors.ts'
-import { fileFault } from '../config/file-fault.ts'
+import { fileFault } from '../config/files/file-fault.ts'
 
 /**
  * The configuration folder, absolute: `--config`, else `$QUORATE_PATH`, else `$IPFS_CLUSTER_PATH`, else `~/.quorate`.

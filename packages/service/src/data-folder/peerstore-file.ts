@@ -7,9 +7,9 @@
  */
 
 import { replaceFile } from '@quorate/base/disk'
+import { peerAddressFault } from '../config/addresses/peer-address.ts'
 import { errorMessage } from '../config/errors.ts'
-import { peerAddressFault } from '../config/peer-address.ts'
-import { readTextFile } from '../config/text-file.ts'
+import { readTextFile } from '../config/files/text-file.ts'
 
 /** The first words of the marker. The daemon finds the marker by them, so that a later version can change the rest. */
 const markerStart = '# Learned by quorate-service'

@@ -1,5 +1,5 @@
 /**
- * Finds the IPFS nodes of the other datacenters, while this server leads. All servers learn them through two metrics (`monitor/swarm/swarm-keeper.ts`):
+ * Finds the IPFS nodes of the other datacenters, while this server leads. All servers learn them through two metrics (`swarm/swarm-keeper.ts`):
  *
  * - The nodes of the datacenters in which this one may read. The own nodes connect with them, so a pin finds content that only another datacenter has.
  * - The nodes of the datacenters that may read here. A private node gives blocks only to them and to the members.
@@ -8,8 +8,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import { nodeIn } from '../monitor/swarm/swarm-keeper.ts'
 import type { Datacenters, Informer } from '../ports.ts'
+import { nodeIn } from '../swarm/swarm-keeper.ts'
 
 export const FAR_NODES_METRIC = 'far_nodes'
 export const FAR_READERS_METRIC = 'far_readers'

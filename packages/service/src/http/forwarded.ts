@@ -7,7 +7,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { BlockList, isIP, SocketAddress } from 'node:net'
-import { parseRange } from '../config/address-range.ts'
+import { parseRange } from '../config/addresses/address-range.ts'
 
 /** Where a request comes from, and under which address its client knows the endpoint. */
 export interface Client {

@@ -21,7 +21,7 @@ import {
   UnauthorizedError
 } from '@quorate/client/api'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
-import { listenOptions } from '../config/listen-options.ts'
+import { listenOptions } from '../config/addresses/listen-options.ts'
 import type { HttpApiSection } from '../config/sections/api.ts'
 import { decodeIdentity } from '../data-folder/identity.ts'
 import type { AccessTokens } from '../ports.ts'

@@ -1,7 +1,7 @@
 /** Remembers why the addresses of `retry_join` did not answer, so that `doctor` can name a port that was blocked from the start. */
 
 import type { JoinOutcome } from '@quorate/client/api'
-import { lookupLabel } from '../config/join-lookup.ts'
+import { lookupLabel } from '../config/addresses/join-lookup.ts'
 
 /** An attempt whose packets are dropped ends only after its timeout. It is reported after this time already. */
 const PATIENCE_MS = 3_000

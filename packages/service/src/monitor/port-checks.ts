@@ -9,7 +9,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { type Endpoint, endpointsOf, formatEndpoint, isLocal, type PortProbe } from '../network/port-probe.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Member, Members } from '../ports.ts'
-import type { SwarmKeeper } from './swarm/swarm-keeper.ts'
+import type { SwarmKeeper } from '../swarm/swarm-keeper.ts'
 
 /** How long two IPFS nodes may take to connect, once the port is known to be open. */
 const CONNECT_MS = 3_000

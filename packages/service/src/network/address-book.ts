@@ -15,7 +15,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { errorMessage, machineAddresses } from '@quorate/base'
 import { isLoopbackAddress } from '@quorate/wire/hosts'
-import { peerIdOf } from '../config/peer-address.ts'
+import { peerIdOf } from '../config/addresses/peer-address.ts'
 import type { ClusterHost } from './host.ts'
 
 const KEEPER_FIRST_MS = 500

@@ -3,7 +3,7 @@
 import { isPrivateIp } from '@libp2p/utils'
 import type { MachineAddress } from '@quorate/base'
 import { hostOf, isLoopbackAddress, offered, withoutPeerId } from '@quorate/wire/hosts'
-import { tcpAddress } from '../config/bind-address.ts'
+import { tcpAddress } from '../config/addresses/bind-address.ts'
 import type { Advertised } from '../config/schema.ts'
 
 /**

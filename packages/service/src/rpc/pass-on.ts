@@ -5,6 +5,7 @@
  * @see docs/decisions/0044-servers-pass-on.md
  */
 
+import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import {
   type RpcEndpoint,
@@ -14,7 +15,6 @@ import {
   RpcTimeoutError,
   RpcUnreachableError
 } from '@quorate/wire'
-import type { ClusterHost } from '../network/host.ts'
 import { rpcMethods } from './methods.ts'
 import { readPayload, writePayload } from './payloads.ts'
 import type { CallOptions } from './peer-rpc.ts'
@@ -37,7 +37,7 @@ const DIAL_INTERVAL_MS = 30_000
 const NOT_PASSED_ON = 'not-passed-on'
 
 export interface PassOnComponents {
-  readonly libp2p: ClusterHost
+  readonly libp2p: Libp2p
   readonly endpoint: RpcEndpoint
   readonly isMember: (peer: string) => boolean
   readonly isServer: (peer: string) => boolean

@@ -3,10 +3,10 @@
  * `members/`, `consensus/`, `pins/` and `monitor/`.
  */
 
+import type { Libp2p } from '@libp2p/interface'
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
-import type { ClusterHost } from '../network/host.ts'
 import { withPeerName } from '../peer-names.ts'
 import {
   methodsByName,
@@ -39,7 +39,7 @@ export interface CallOptions extends AbortOptions {
 }
 
 export interface PeerRpcInit {
-  readonly libp2p: ClusterHost
+  readonly libp2p: Libp2p
   /** Whether the caller is a server or a client of the cluster. */
   readonly isMember: (peer: string) => boolean
   /** Whether the caller is a member of the Raft configuration in force. @default isMember */

@@ -4,7 +4,7 @@
  */
 
 import { checkPin, checkPinDepth, DecodeError, type Pin, pinCodec, pinMembers } from '@quorate/client/api'
-import { checkFactors } from '../pins/requests/pin-request.ts'
+import { checkFactors } from './replication-factors.ts'
 
 type Members = Readonly<Record<string, unknown>>
 

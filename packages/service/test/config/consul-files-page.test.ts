@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { it } from 'node:test'
-import { ignoredKeys, type KeyRule, movedKeys, optionKeys, refusedKeys } from '../../src/config/consul-keys.ts'
+import { ignoredKeys, type KeyRule, movedKeys, optionKeys, refusedKeys } from '../../src/config/consul/consul-keys.ts'
 
 const page = new URL('../../../../docs/consul-files.md', import.meta.url)
 

@@ -280,8 +280,8 @@ const membership: readonly Rule[] = [
   ),
   rule(
     'A node accepts messages only from members. After an absence, it also accepts peers that members have admitted in the meantime',
-    ['transport/admission.ts isAdmitted', 'packages/service/src/members/grants.ts'],
-    ['transport/admission.test.ts', 'packages/service/test/members/grants.test.ts', 'test/attacks/consensus.e2e.ts'],
+    ['transport/admission.ts isAdmitted', 'packages/service/src/consensus/grants.ts'],
+    ['transport/admission.test.ts', 'packages/service/test/consensus/grants.test.ts', 'test/attacks/consensus.e2e.ts'],
     ['newcomers-refused']
   ),
   rule(

@@ -2,7 +2,7 @@
 
 import { accessRoles } from '@quorate/client/api'
 import * as z from 'zod'
-import { parseRange } from '../address-range.ts'
+import { parseRange } from '../addresses/address-range.ts'
 import type { Field, Shape, Values } from '../field.ts'
 import {
   address,

@@ -1,6 +1,7 @@
 /** The `cluster` section of `service.json`: general settings of a peer. Read by `schema.ts`. Most keys are those of IPFS Cluster. */
 
 import { hostname } from 'node:os'
+import { tcpRule } from '../addresses/listen-options.ts'
 import { group, type Values } from '../field.ts'
 import {
   addresses,
@@ -17,9 +18,8 @@ import {
   text,
   texts
 } from '../field-types.ts'
-import { tcpRule } from '../listen-options.ts'
-import { mirrorRules } from '../mirror-rules.ts'
-import { nodeMeta } from '../node-meta.ts'
+import { mirrorRules } from './mirror-rules.ts'
+import { nodeMeta } from './node-meta.ts'
 
 /** Peers reject longer names from each other. */
 export const MAX_PEERNAME_BYTES = 120

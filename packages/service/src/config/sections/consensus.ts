@@ -3,9 +3,9 @@
  * `priority` and `bootstrap_expect`.
  */
 
-import { deprecatedRaftKeys } from '../../deprecated.ts'
 import type { Values } from '../field.ts'
 import { duration, integer, peerIds, requiredPath, text } from '../field-types.ts'
+import { deprecatedRaftKeys } from './deprecated.ts'
 
 /**
  * `heartbeat_timeout` and `election_timeout` have shorter defaults than in IPFS Cluster (1s), so that a failed leader is replaced in less than

@@ -3,9 +3,9 @@
  * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
  */
 
-import { orDuration } from '../../deprecated.ts'
 import type { Values } from '../field.ts'
 import { address, addresses, boolean, choice, duration, integer, size } from '../field-types.ts'
+import { orDuration } from './deprecated.ts'
 
 /** The keys that both sections have. */
 const limits = {

@@ -9,9 +9,10 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
-import { copyOf, joinPins, MIRRORED_FROM, type MirrorRule, type MirrorSource, planSteps } from './plan.ts'
+import { copyOf, joinPins, MIRRORED_FROM, type MirrorSource, planSteps } from './plan.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
 const GROUP_PINS = 500

@@ -5,11 +5,11 @@
 
 import { Activity, type BackgroundWorker, type Logger, type WorkerStatus } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
+import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Datacenters, Informer, Members, PeerMonitor, Pins } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { Mirror, type MirrorComponents, type MirrorPosition } from './mirror.ts'
 import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
-import type { MirrorRule } from './plan.ts'
 
 const METRIC_TTL_MS = 10_000
 

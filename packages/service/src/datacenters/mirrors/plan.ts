@@ -7,6 +7,7 @@
  */
 
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
+import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 
 /** The keys in the metadata of a copy: the name of the datacenter that it comes from, and the ID of the cluster there. */
 export const MIRRORED_FROM = 'mirrored-from'
@@ -17,16 +18,6 @@ export interface MirrorSource {
   readonly name: string
   /** Another one if the datacenter was set up again. */
   readonly clusterId: string
-}
-
-/** Pins of a datacenter that are copied. */
-export interface MirrorRule {
-  /** The name of the datacenter. */
-  readonly from: string
-  /** The beginning of the names of the pins. */
-  readonly name: string
-  /** Keys and values that the metadata of the pins contains. */
-  readonly metadata: Readonly<Record<string, string>>
 }
 
 export type Step =

@@ -6,7 +6,7 @@
  */
 
 import { isLinkLocalIp, isLoopbackIp } from '@quorate/base'
-import type { NodeServices, Service } from './types.ts'
+import type { NodeServices, Service } from '../../config/services/types.ts'
 
 /** By default Traefik routes to every service without this tag. */
 const TAGS = ['traefik.enable=false']

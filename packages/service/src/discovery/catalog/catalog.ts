@@ -5,9 +5,15 @@
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
+import {
+  type Check,
+  type CheckStatus,
+  checkStatuses,
+  type NodeServices,
+  type Service
+} from '../../config/services/types.ts'
 import type { Agent } from '../../ports.ts'
 import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
-import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from './types.ts'
 
 /** How old a snapshot may be. */
 const SNAPSHOT_MS = 50

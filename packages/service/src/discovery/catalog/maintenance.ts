@@ -1,6 +1,6 @@
 /** Maintenance of a node or a service is a check that stays critical. It has the ID by which `consul maint` finds it. */
 
-import type { Check, CheckDefinition } from './types.ts'
+import type { Check, CheckDefinition } from '../../config/services/types.ts'
 
 /** @param serviceId - empty for the node */
 export const maintenanceId = (serviceId: string): string =>

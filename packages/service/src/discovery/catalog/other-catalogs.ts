@@ -7,9 +7,9 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
+import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
 import type { Datacenters } from '../../ports.ts'
 import { type CatalogSnapshot, snapshotOf } from './catalog.ts'
-import { checkSchema, metaSchema, serviceSchema } from './schema.ts'
 
 /** The route of Consul's API that answers with the nodes of this catalog. Consul does not have it. */
 export const SNAPSHOT_PATH = '/v1/catalog/snapshot'

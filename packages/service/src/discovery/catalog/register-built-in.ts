@@ -1,7 +1,7 @@
 /** Registers the REST API and the gateway of this node as services, at the address where other machines reach them. Called by `agent/endpoints.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
-import { listenOptions } from '../../config/listen-options.ts'
+import { listenOptions } from '../../config/addresses/listen-options.ts'
 import type { Agent } from '../../ports.ts'
 import { isForOthers, isOnlyLocal, type NodeAddresses } from './built-in.ts'
 import { nodeOf } from './catalog.ts'

@@ -3,7 +3,7 @@
 import { readFile, rename } from 'node:fs/promises'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import type { Definitions } from './types.ts'
+import type { Definitions } from '../../config/services/types.ts'
 
 const NOTHING: Definitions = { services: [], checks: [] }
 

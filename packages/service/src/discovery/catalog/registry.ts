@@ -9,9 +9,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Logger, Startable } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
-import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
-import { readRegistered } from './registered-file.ts'
-import { RunningCheck } from './running-check.ts'
 import type {
   Check,
   CheckDefinition,
@@ -20,7 +17,10 @@ import type {
   NodeServices,
   Service,
   ServiceDefinition
-} from './types.ts'
+} from '../../config/services/types.ts'
+import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
+import { readRegistered } from './registered-file.ts'
+import { RunningCheck } from './running-check.ts'
 
 /** Limit of all definitions, because each node knows the services of all others. */
 const MAX_DEFINED_CHARACTERS = 32 * 1024

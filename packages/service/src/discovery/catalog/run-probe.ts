@@ -3,7 +3,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { errorMessage } from '@quorate/base'
-import type { CheckStatus, Probe } from './types.ts'
+import type { CheckStatus, Probe } from '../../config/services/types.ts'
 
 type HttpProbe = Extract<Probe, { type: 'http' }>
 type TcpProbe = Extract<Probe, { type: 'tcp' }>

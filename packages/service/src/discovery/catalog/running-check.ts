@@ -1,7 +1,7 @@
 /** Keeps the status of one check: runs its probe again and again, or expects the reports of its service. Created by `registry.ts`. */
 
+import type { Check, CheckDefinition, CheckStatus } from '../../config/services/types.ts'
 import { type ProbeResult, runProbe } from './run-probe.ts'
-import type { Check, CheckDefinition, CheckStatus } from './types.ts'
 
 const MAX_OUTPUT_CHARACTERS = 200
 const MAX_TIMER_MS = 2 ** 31 - 1

@@ -9,8 +9,8 @@
  */
 
 import { isIPv6 as isAnyIPv6, isIPv4 } from 'node:net'
+import { DEFAULT_WEIGHTS } from '../../config/services/types.ts'
 import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../catalog/catalog.ts'
-import { DEFAULT_WEIGHTS } from '../catalog/types.ts'
 import { type DnsRecord, type Query, type Response, rcodes } from './message.ts'
 
 export interface ZoneInit {

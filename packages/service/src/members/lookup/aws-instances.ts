@@ -6,7 +6,7 @@
 
 import { isIP, isIPv6 } from 'node:net'
 import { AwsV4Signer } from 'aws4fetch'
-import type { AwsLookup } from '../../config/join-lookup.ts'
+import type { AwsLookup } from '../../config/addresses/join-lookup.ts'
 import { type AwsAnswer, type AwsContext, awsRequest } from './aws-request.ts'
 import { ec2Url, type FoundCredentials, findCredentials, findRegion } from './aws-settings.ts'
 import { xmlTexts } from './xml-texts.ts'

@@ -5,8 +5,8 @@
 
 import { readFile } from 'node:fs/promises'
 import * as z from 'zod'
+import { type AwsCredentials, endpointUrl } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
-import { type AwsCredentials, endpointUrl } from '../../config/join-lookup.ts'
 import { type AwsContext, type AwsRequest, awsRequest } from './aws-request.ts'
 
 /** The services are on the same machine. Outside AWS, nothing answers at their addresses. */

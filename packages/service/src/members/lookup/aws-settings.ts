@@ -6,9 +6,9 @@
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'
+import { type AwsCredentials, type AwsLookup, endpointUrl, isRegion } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
-import { type AwsCredentials, type AwsLookup, endpointUrl, isRegion } from '../../config/join-lookup.ts'
-import { readTextFile } from '../../config/text-file.ts'
+import { readTextFile } from '../../config/files/text-file.ts'
 import { ownRegion, roleCredentials } from './aws-metadata.ts'
 import type { AwsContext } from './aws-request.ts'
 

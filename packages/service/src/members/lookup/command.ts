@@ -6,9 +6,9 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { decodeText, formatDuration } from '@quorate/client/api'
+import { joinAddressFault } from '../../config/addresses/join-address.ts'
+import type { CommandLookup } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
-import { joinAddressFault } from '../../config/join-address.ts'
-import type { CommandLookup } from '../../config/join-lookup.ts'
 
 const TIMEOUT_MS = 30_000
 const MAX_OUTPUT_BYTES = 1 << 20

@@ -2,8 +2,8 @@
 
 import { errorMessage } from '@quorate/base'
 import type { JoinOutcome } from '@quorate/client/api'
+import { lookupLabel, parseLookup } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
-import { lookupLabel, parseLookup } from '../../config/join-lookup.ts'
 import type { Pool } from '../pool.ts'
 import { awsAddresses } from './aws-instances.ts'
 import { commandAddresses } from './command.ts'

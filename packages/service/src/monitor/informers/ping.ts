@@ -64,3 +64,9 @@ export function parsePing(value: string): PingValue | undefined {
 function isText(value: unknown): value is string {
   return typeof value === 'string' && value.length <= MAX_TEXT_LENGTH
 }
+
+/** The addresses in the value of a `ping` metric. A node that does not listen has only an ID, and must be served when it connects. */
+export function ipfsAddressesIn(ping: string): readonly MultiaddrString[] {
+  const { ipfsId, ipfsAddresses = [] } = parsePing(ping) ?? {}
+  return ipfsAddresses.length > 0 || ipfsId === undefined ? ipfsAddresses : [`/p2p/${ipfsId}`]
+}

@@ -5,8 +5,8 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import { checkSchema, metaSchema, serviceSchema } from '../../discovery/catalog/schema.ts'
-import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../discovery/catalog/types.ts'
+import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
+import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../config/services/types.ts'
 import type { Informer } from '../../ports.ts'
 
 export const SERVICES_METRIC = 'services'

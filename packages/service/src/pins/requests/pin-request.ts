@@ -14,6 +14,7 @@ import {
 } from '@quorate/client/api'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../datacenters/mirrors/plan.ts'
 import type { PinPart } from '../../ports.ts'
+import { checkFactors } from '../../state/replication-factors.ts'
 
 export interface ReplicationDefaults {
   /** -1: every peer. */
@@ -110,27 +111,6 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
     ...merged,
     replicationFactorMin: options.replicationFactorMin,
     replicationFactorMax: options.replicationFactorMax
-  }
-}
-
-/** @throws {InvalidPinError} if the factors of a pin contradict each other */
-export function checkFactors(min: number, max: number): void {
-  if (min === 0 || max === 0) throw new InvalidPinError('cluster.replication_factor_min and max must be set')
-  if (min > 0 && max > 0 && min > max) {
-    throw new InvalidPinError(`cluster.replication_factor_min is larger than max: ${min} > ${max}`)
-  }
-  if (min < -1)
-    throw new InvalidPinError(
-      `cluster.replication_factor_min is wrong: ${min}. Allowed are 1 or more, and -1 for all peers`
-    )
-  if (max < -1)
-    throw new InvalidPinError(
-      `cluster.replication_factor_max is wrong: ${max}. Allowed are 1 or more, and -1 for all peers`
-    )
-  if ((min === -1) !== (max === -1)) {
-    throw new InvalidPinError(
-      `cluster.replication_factor_min and max must be -1 when one of them is: min is ${min}, max is ${max}. Set both`
-    )
   }
 }
 

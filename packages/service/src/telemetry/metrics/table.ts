@@ -6,7 +6,7 @@
 
 import type { MirrorStatus } from '@quorate/client/api'
 import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
-import { deprecatedMetrics } from '../../deprecated.ts'
+import { deprecatedMetrics } from './deprecated.ts'
 import type { IpfsCounts } from './metered-connector.ts'
 
 /** The data from which the values of one request are read. */

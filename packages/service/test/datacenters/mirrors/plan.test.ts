@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin, PinOptions } from '@quorate/client/api'
 import fc from 'fast-check'
+import type { MirrorRule } from '../../../src/config/sections/mirror-rules.ts'
 import {
   copyOf,
   joinPins,
   MIRRORED_CLUSTER,
   MIRRORED_FROM,
-  type MirrorRule,
   type MirrorSource,
   planSteps
 } from '../../../src/datacenters/mirrors/plan.ts'

@@ -1,9 +1,9 @@
 /** `/v1/agent/health/service/…`: the health of services of this node as a status code, for load balancers. It needs no leader. */
 
+import type { Check, Service } from '../../../config/services/types.ts'
 import { listed } from '../../catalog/built-in.ts'
 import { worstStatus } from '../../catalog/catalog.ts'
 import { isMaintenance } from '../../catalog/maintenance.ts'
-import type { Check, Service } from '../../catalog/types.ts'
 import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulCall, ConsulRoutes } from '../context.ts'
 import { checkJson, serviceJson } from '../json.ts'

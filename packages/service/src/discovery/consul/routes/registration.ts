@@ -1,10 +1,10 @@
 /** `/v1/agent/service…`, `/v1/agent/check…` and `/v1/agent/maintenance`: the services and checks of this node. */
 
 import { ApiError } from '@quorate/client/api'
+import { DefinitionError, isStatus, readCheck, readService } from '../../../config/services/read-definition.ts'
+import { type CheckStatus, MAX_PUBLISHED_TEXT, type Service } from '../../../config/services/types.ts'
 import { listed } from '../../catalog/built-in.ts'
-import { DefinitionError, isStatus, readCheck, readService } from '../../catalog/read-definition.ts'
 import { RegistryError } from '../../catalog/registry.ts'
-import { type CheckStatus, MAX_PUBLISHED_TEXT, type Service } from '../../catalog/types.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { badRequest } from '../catalog-reads.ts'
 import type { ConsulCall, ConsulRoute, ConsulRoutes } from '../context.ts'

@@ -1,0 +1,28 @@
+/** Tells `swarm/swarm-keeper.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
+
+import type { PeerIdString } from '@quorate/client/api'
+import type { FollowedMember } from '../client-role/client-members.ts'
+import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
+import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
+import type { SwarmKeeper } from '../swarm/swarm-keeper.ts'
+
+export function noteMetric(
+  swarm: SwarmKeeper,
+  peer: PeerIdString,
+  { name, value }: { readonly name: string; readonly value: string }
+): void {
+  if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value))
+  else if (name === FAR_NODES_METRIC) swarm.setFar(readFarNodes(value))
+  else if (name === FAR_READERS_METRIC) swarm.setReaders(readFarNodes(value))
+}
+
+export function noteMembers(swarm: SwarmKeeper, members: readonly FollowedMember[]): void {
+  for (const { id, ipfsAddresses, farAddresses = [], farReaders } of members) {
+    swarm.setPeer(
+      id,
+      ipfsAddresses.filter((address) => !farAddresses.includes(address))
+    )
+    swarm.setFar(farAddresses)
+    if (farReaders !== undefined) swarm.setReaders(farReaders)
+  }
+}

@@ -1,0 +1,207 @@
+/**
+ * Reads the entries of `retry_join` that are not addresses, but say where to look them up: `provider=aws key=value …` in the syntax of Consul's cloud
+ * auto-join, and `exec=COMMAND`. `members/lookup/` carries them out.
+ *
+ * An entry may contain secrets. Messages therefore name it by {@link lookupLabel}, and never quote it.
+ */
+
+import { errorMessage } from '../errors.ts'
+
+const ADDRESS_TYPES = ['private_v4', 'public_v4', 'public_v6'] as const
+/** The keys whose values may be shown. */
+const PUBLIC_KEYS = ['provider', 'tag_key', 'tag_value', 'region', 'addr_type', 'port', 'service']
+const AWS_KEYS = [...PUBLIC_KEYS, 'endpoint', 'access_key_id', 'secret_access_key', 'session_token']
+/** A session token has a few thousand characters. */
+const MAX_CHARACTERS = 16_384
+const USE_EXEC = 'Use exec=COMMAND with a program that prints the addresses'
+
+export interface AwsCredentials {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken: string | undefined
+}
+
+export interface AwsLookup {
+  readonly kind: 'aws'
+  readonly tagKey: string
+  readonly tagValue: string
+  readonly addressType: (typeof ADDRESS_TYPES)[number]
+  readonly port: number | undefined
+  readonly region: string | undefined
+  readonly endpoint: string | undefined
+  readonly credentials: AwsCredentials | undefined
+}
+
+export interface CommandLookup {
+  readonly kind: 'exec'
+  readonly program: string
+  readonly args: readonly string[]
+}
+
+/** Whether the text is meant as a lookup. It may be an invalid one. */
+export const isLookup = (text: string): boolean => text.includes('=') && !/^\s*[/{]/.test(text)
+
+/** Why a lookup is refused in every place but `retry_join` of the local configuration. */
+export const ONLY_LOCAL =
+  'provider= and exec= work only in --retry-join and --retry-join-wan, or their keys and variables, on the machine of the node'
+
+/** @throws {RangeError} with a message that has no secret */
+export function parseLookup(text: string): AwsLookup | CommandLookup {
+  if (text.length > MAX_CHARACTERS) throw new RangeError(`it has more than ${MAX_CHARACTERS} characters`)
+  if (text.includes('\0')) throw new RangeError('it contains a null character')
+  const [, command] = /^\s*exec\s*=(.*)$/s.exec(text) ?? []
+  if (command === undefined) return awsLookup(parsePairs(text))
+  const [program = '', ...args] = splitCommand(command)
+  if (program === '') throw new RangeError('exec= names no command')
+  if (program.includes('='))
+    throw new RangeError('the name of the program has a "=". No shell is started, so use `env` to set a variable')
+  return { kind: 'exec', program, args }
+}
+
+/** Why a text is not a lookup; undefined if it is one. */
+export function lookupFault(text: string): string | undefined {
+  try {
+    parseLookup(text)
+    return undefined
+  } catch (error) {
+    return errorMessage(error)
+  }
+}
+
+/** The entry without credentials, endpoint and the arguments of a command. An address stays as it is. */
+export function lookupLabel(text: string): string {
+  if (!isLookup(text)) return text
+  try {
+    if (/^\s*exec\s*=/.test(text)) {
+      const lookup = parseLookup(text)
+      if (lookup.kind === 'exec') return `exec=${lookup.program}${lookup.args.length > 0 ? ' …' : ''}`
+    }
+    const pairs = [...parsePairs(text.slice(0, MAX_CHARACTERS))]
+    const shown = pairs.filter(([key, value]) => PUBLIC_KEYS.includes(key) && !value.includes('='))
+    const words = shown.map(([key, value]) => `${key}=${/^[^\s"\\]+$/.test(value) ? value : JSON.stringify(value)}`)
+    return [...words, ...(shown.length < pairs.length ? ['…'] : [])].join(' ')
+  } catch {
+    return `${/^\s*(exec|provider)\s*=/.exec(text)?.[0].trim() ?? ''}…`
+  }
+}
+
+/** Reads the list in an environment variable. Commas and line breaks separate addresses. A lookup may contain commas, so it ends with its line. */
+export function splitJoinList(text: string): string[] {
+  return text.split('\n').flatMap((line) => {
+    const pieces = line.split(',')
+    const at = pieces.findIndex(isLookup)
+    const items = at < 0 ? pieces : [...pieces.slice(0, at), pieces.slice(at).join(',')]
+    return items.map((item) => item.trim()).filter((item) => item !== '')
+  })
+}
+
+/** Writes the values of a repeated option as one text for {@link splitJoinList}. */
+export function joinListText(values: readonly string[]): string {
+  const items = values.flatMap((value) => splitJoinList(value.includes('=') ? value.replace(/[\r\n]/g, ' ') : value))
+  return items.join(items.some(isLookup) ? '\n' : ',')
+}
+
+const QUOTED = /"(?:[^"\\]|\\.)*"/.source
+/** A value that follows a space has no `=`. Otherwise a key without a value would take the next pair, which may be a secret. */
+const PAIR = new RegExp(
+  `\\s*(${QUOTED}|[^\\s="]+)\\s*=(?:\\s*(${QUOTED})|([^\\s"]\\S*)|\\s+([^\\s="]+)(?!\\s*=))(?=\\s|$)`,
+  'gy'
+)
+
+/** Reads `key=value key="a \"quoted\" value"`. */
+function parsePairs(text: string): ReadonlyMap<string, string> {
+  const pairs = new Map<string, string>()
+  let end = 0
+  for (const [whole, written = '', quoted, bare, spaced] of text.matchAll(PAIR)) {
+    const key = written.startsWith('"') ? unquote(written) : written
+    if (pairs.has(key)) throw new RangeError(`it has ${keyName(key)} twice`)
+    pairs.set(key, quoted === undefined ? (bare ?? spaced ?? '') : unquote(quoted))
+    end += whole.length
+  }
+  const rest = text.slice(end).trim()
+  if (rest === '') return pairs
+  const [, key] = /^(\w+)\s*=/.exec(rest) ?? []
+  if (key !== undefined) throw new RangeError(`${keyName(key)} has no value, or its quotes do not match`)
+  const last = [...pairs.keys()].at(-1)
+  const place = last === undefined ? 'its start' : `the text after the value of ${keyName(last)}`
+  throw new RangeError(`${place} is not key=value. Put a value with spaces in double quotes`)
+}
+
+function unquote(quoted: string): string {
+  try {
+    return String(JSON.parse(quoted))
+  } catch {
+    throw new RangeError('a quoted value has an unknown escape. Write a backslash as \\\\')
+  }
+}
+
+/** Anything but a plain word may be a part of a secret. */
+const keyName = (key: string): string => (/^[a-z_-]{1,24}$/.test(key) ? `the key ${key}` : 'a key')
+
+function awsLookup(pairs: ReadonlyMap<string, string>): AwsLookup {
+  const get = (key: string): string | undefined => pairs.get(key) || undefined
+  const refuse = (key: string, rule: string): RangeError => {
+    const value = get(key) ?? ''
+    return new RangeError(`${key}=${value.includes('=') ? '…' : value} ${rule}`)
+  }
+  if (get('provider') === undefined) throw new RangeError('it has neither provider= nor a leading exec=')
+  if (get('provider') !== 'aws') throw refuse('provider', `is not built in, only provider=aws is. ${USE_EXEC}`)
+  if ((get('service') ?? 'ec2') !== 'ec2') throw refuse('service', `is not built in, only service=ec2 is. ${USE_EXEC}`)
+  const unknown = [...pairs.keys()].find((key) => !AWS_KEYS.includes(key))
+  if (unknown !== undefined) throw new RangeError(`${keyName(unknown)} is not one of ${AWS_KEYS.join(', ')}`)
+
+  const [tagKey, tagValue] = [get('tag_key'), pairs.get('tag_value')]
+  if (tagKey === undefined || tagValue === undefined) throw new RangeError('provider=aws needs tag_key and tag_value')
+  const addressType = ADDRESS_TYPES.find((type) => type === (get('addr_type') ?? 'private_v4'))
+  if (addressType === undefined) throw refuse('addr_type', `is not one of ${ADDRESS_TYPES.join(', ')}`)
+  const region = get('region')
+  if (region !== undefined && !isRegion(region)) throw refuse('region', 'is not a region such as eu-west-1')
+  const port = get('port')
+  if (port !== undefined && (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535))
+    throw refuse('port', 'is not a port')
+  const endpoint = get('endpoint')
+  const [accessKeyId, secretAccessKey, sessionToken] = ['access_key_id', 'secret_access_key', 'session_token'].map(get)
+  const isComplete = accessKeyId !== undefined && secretAccessKey !== undefined
+  if (!isComplete && (accessKeyId ?? secretAccessKey ?? sessionToken) !== undefined)
+    throw new RangeError('credentials need both access_key_id and secret_access_key')
+  return {
+    kind: 'aws',
+    tagKey,
+    tagValue,
+    addressType,
+    port: port === undefined ? undefined : Number(port),
+    region,
+    endpoint: endpoint === undefined ? undefined : endpointUrl(endpoint, 'endpoint'),
+    credentials: isComplete ? { accessKeyId, secretAccessKey, sessionToken } : undefined
+  }
+}
+
+/** A region becomes a part of a host name. */
+export const isRegion = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,62}$/i.test(text)
+
+/**
+ * @param text - a URL, or a host for HTTPS
+ * @param name - of the key or variable, for the message
+ * @throws {RangeError}
+ */
+export function endpointUrl(text: string, name: string): string {
+  const url = URL.parse(text.includes('://') ? text : `https://${text}`)
+  if (url === null || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '')
+    throw new RangeError(`${name} must be an http or https address without a user and password`)
+  return url.href
+}
+
+const WORD = /\s*((?:[^\s"']|'[^']*'|"(?:[^"\\]|\\.)*")+)/gsy
+
+/** Splits at spaces. Single and double quotes group words. A backslash is special only in double quotes, before `"` and `\`. */
+function splitCommand(command: string): string[] {
+  const matches = [...command.matchAll(WORD)]
+  if (matches.reduce((length, [whole]) => length + whole.length, 0) < command.trimEnd().length)
+    throw new RangeError('the quotes of the command do not match')
+  return matches.map(([, word = '']) =>
+    word.replace(
+      /'([^']*)'|"((?:[^"\\]|\\.)*)"/gs,
+      (_, single: string | undefined, double: string) => single ?? double.replace(/\\(["\\])/g, '$1')
+    )
+  )
+}

@@ -1,0 +1,35 @@
+/**
+ * Checks the addresses of other peers that an operator enters: multiaddresses that end in `/p2p/<peer ID>`, or `/dnsaddr/` addresses that
+ * resolve to such ones. Used for the peerstore file, `init --peers` and `daemon --bootstrap`.
+ */
+
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import { errorMessage } from '../errors.ts'
+
+/** The peer ID at the end of an address; undefined if there is no valid one. */
+export function peerIdOf(address: string): string | undefined {
+  try {
+    const last = multiaddr(address).getComponents().at(-1)
+    return last?.name === 'p2p' && last.value !== undefined ? peerIdFromString(last.value).toString() : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Why a text cannot be the address of a peer; undefined if it can. */
+export function peerAddressFault(address: string): string | undefined {
+  if (!address.startsWith('/')) return 'an address begins with a slash'
+  if (/[\s,]/.test(address)) return 'it contains a space or a comma'
+  try {
+    const components = multiaddr(address).getComponents()
+    // A dnsaddr needs no ID, because each address that it resolves to has one.
+    const id = components.findLast(({ name }) => name === 'p2p')
+    if (id === undefined) return components[0]?.name === 'dnsaddr' ? undefined : 'it does not end in /p2p/<peer ID>'
+    if (components.at(-1) !== id) return 'something follows its /p2p/<peer ID>'
+    if (components.length === 1) return 'it has a peer ID but no network address'
+    return peerIdOf(address) === undefined ? `${JSON.stringify(id.value)} is not a peer ID` : undefined
+  } catch (error) {
+    return errorMessage(error)
+  }
+}

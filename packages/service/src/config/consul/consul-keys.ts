@@ -1,0 +1,171 @@
+/**
+ * What each key of Consul's configuration files means here. `consul-files.ts` applies these tables, and `docs/consul-files.md` prints them.
+ * A key inside a block is written with dots.
+ *
+ * @see https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
+ */
+
+import type { JsonValue } from '../field.ts'
+
+export type ValueType = 'text' | 'boolean' | 'count' | 'port' | 'map'
+
+/** Keys that mean the same as an option of the command line, with its long name. */
+export const optionKeys: ReadonlyMap<string, readonly [option: string, type: ValueType]> = new Map([
+  ['server', ['server', 'boolean']],
+  ['bootstrap', ['bootstrap-single', 'boolean']],
+  ['bootstrap_expect', ['bootstrap-expect', 'count']],
+  ['datacenter', ['datacenter', 'text']],
+  ['data_dir', ['data-dir', 'text']],
+  ['node_name', ['node', 'text']],
+  ['node_meta', ['node-meta', 'map']],
+  ['bind_addr', ['bind', 'text']],
+  ['advertise_addr', ['advertise', 'text']],
+  ['advertise_addr_wan', ['advertise-wan', 'text']],
+  ['client_addr', ['client-addr', 'text']],
+  ['ports.http', ['http-port', 'port']],
+  ['ports.dns', ['dns-port', 'port']],
+  ['ports.serf_lan', ['serf-lan-port', 'port']],
+  ['ports.serf_wan', ['serf-wan-port', 'port']],
+  ['encrypt', ['encrypt', 'text']],
+  ['log_level', ['loglevel', 'text']],
+  ['log_json', ['log-json', 'boolean']],
+  ['ui', ['ui', 'boolean']],
+  ['ui_config.enabled', ['ui', 'boolean']],
+  ['domain', ['domain', 'text']],
+  ['alt_domain', ['alt-domain', 'text']],
+  ['pid_file', ['pid-file', 'text']],
+  ['rejoin_after_leave', ['rejoin', 'boolean']]
+])
+
+/** Keys that mean the same as a key of `service.json`. They are merged as that key, so that `reload` sees a change. */
+export const movedKeys: ReadonlyMap<string, string> = new Map([
+  ['start_join', 'cluster.start_join'],
+  ['retry_join', 'cluster.retry_join'],
+  ['retry_interval', 'cluster.retry_interval'],
+  ['retry_max', 'cluster.retry_max'],
+  ['start_join_wan', 'cluster.wan.start_join'],
+  ['retry_join_wan', 'cluster.wan.retry_join'],
+  ['retry_interval_wan', 'cluster.wan.retry_interval'],
+  ['retry_max_wan', 'cluster.wan.retry_max']
+])
+
+/** Keys that replace `client_addr` for some listeners. `agent/read-config.ts` applies them. */
+export const addressKeys: ReadonlySet<string> = new Set(['addresses.http', 'addresses.dns'])
+
+/** Keys that Quorate lacks. A key covers the keys inside it, and `*` stands for any text. */
+export interface KeyRule {
+  readonly keys: readonly string[]
+  /** The reason, and the replacement if there is one. */
+  readonly advice: string
+}
+
+const words = (text: string): readonly string[] => text.trim().split(/\s+/)
+
+/** Ignoring one of these would change the role of the node or weaken its security, unless its value turns it off. */
+export const refusedKeys: readonly KeyRule[] = [
+  {
+    keys: words('acl.enabled acl.default_policy acl_datacenter acl_default_policy acl_master_token'),
+    advice:
+      'Quorate has no ACLs. Protect each HTTP API with `basic_auth_credentials` or access tokens, and set its `anonymous_role`'
+  },
+  {
+    keys: words('ports.https verify_incoming_https tls.https.verify_incoming tls.https.*_file tls.https.ca_path'),
+    advice:
+      'For HTTPS, set `ssl_cert_file` and `ssl_key_file` in `api.consul` and `api.restapi`. Clients prove who they are with `basic_auth_credentials` or access tokens'
+  },
+  {
+    keys: words(`verify_* ca_file ca_path cert_file key_file tls.*verify_* tls.*_file tls.*ca_path
+      auto_encrypt.tls auto_encrypt.allow_tls auto_config.enabled auto_config.authorization.enabled`),
+    advice:
+      'Quorate has no TLS between agents. `encrypt` or `cluster.secret` encrypts all their traffic, and `cluster.trusted_peers` limits who may connect'
+  },
+  {
+    keys: words('http_config.block_endpoints http_config.allow_write_http_from'),
+    advice: 'Limit what clients may do with `anonymous_role` and `basic_auth_credentials` in `api.consul`'
+  },
+  {
+    keys: words('serf_lan_allowed_cidrs serf_wan_allowed_cidrs'),
+    advice: 'Limit who may connect with `cluster.trusted_peers`, or with a firewall'
+  },
+  {
+    keys: words('serf_lan serf_wan'),
+    advice: 'Choose the address to listen on with `bind_addr` or `cluster.wan.listen_multiaddress`'
+  },
+  {
+    keys: words('non_voting_server read_replica'),
+    advice: 'Every server votes. For a node without a vote, set `server = false`'
+  },
+  {
+    keys: words('segment segments partition'),
+    advice: 'Quorate has no segments or partitions. Keep nodes apart with a `datacenter` of their own'
+  }
+]
+
+/** Ignoring these is harmless. `refusedKeys` goes first. */
+export const ignoredKeys: readonly KeyRule[] = [
+  { keys: words('acl acl_* enable_acl_replication'), advice: 'Quorate has no ACLs' },
+  {
+    keys: words(`tls tls_* auto_encrypt auto_config server_name encrypt_verify_* disable_keyring_file
+      enable_agent_tls_for_checks`),
+    advice: 'All traffic between agents is encrypted with the secret of the cluster'
+  },
+  { keys: words('ports.server'), advice: 'Servers use the port of `ports.serf_lan` for everything' },
+  {
+    keys: words(`connect config_entries enable_central_service_config peering primary_gateways* xds
+      ports.grpc* ports.sidecar_* ports.expose_* ports.proxy_* addresses.grpc*`),
+    advice: 'Quorate has no service mesh'
+  },
+  {
+    keys: words('leave_on_terminate skip_leave_on_interrupt'),
+    advice:
+      'A node that is stopped always shows as left, and a server keeps its vote. `cluster.leave_on_shutdown` removes it from the cluster'
+  },
+  {
+    keys: words('enable_script_checks enable_local_script_checks disable_remote_exec watches'),
+    advice: 'Quorate runs no scripts for checks, watches or remote commands'
+  },
+  {
+    keys: words('log_file log_rotate_* enable_syslog syslog_facility'),
+    advice: 'The log goes to standard error'
+  },
+  { keys: words('telemetry'), advice: '`observations.metrics` serves metrics for Prometheus' },
+  {
+    keys: words('dns_config recursors'),
+    advice: 'DNS answers only for its own domains, with the lifetime of `api.dns.ttl`'
+  },
+  { keys: words('performance raft_* autopilot'), advice: '`consensus.raft` has the settings of the consensus' },
+  { keys: words('node_id disable_host_node_id'), advice: 'The ID of a node is its peer ID, from `identity.json`' },
+  {
+    keys: words('http_config limits unix_sockets addresses.https'),
+    advice: '`api.consul` has the settings of the HTTP API'
+  },
+  {
+    keys: words(`advertise_addr_* advertise_reconnect_timeout audit auto_reload_config cache check_output_max_size
+      check_update_interval cloud default_intention_policy default_query_time disable_anonymous_signature
+      disable_coordinates disable_http_unprintable_char_filter disable_update_check discard_check_output
+      discovery_max_stale enable_debug experiments gossip_lan gossip_wan license_path locality max_query_time
+      primary_datacenter protocol reconnect_timeout* reporting rpc server_rejoin_age_max session_ttl_min
+      tagged_addresses translate_wan_addrs ui_config ui_content_path ui_dir use_streaming_backend`),
+    advice: 'Quorate has no such setting'
+  }
+]
+
+/** @returns the first rule that covers the key, and the part of the key that it names */
+export function ruleFor(
+  rules: readonly KeyRule[],
+  key: string
+): { readonly key: string; readonly advice: string } | undefined {
+  for (const { keys, advice } of rules) {
+    const pattern = keys.map((each) => each.replaceAll('.', '\\.').replaceAll('*', '.*')).join('|')
+    const [covered] = new RegExp(`^(?:${pattern})(?=\\.|$)`).exec(key) ?? []
+    if (covered !== undefined) return { key: covered, advice }
+  }
+  return undefined
+}
+
+/** Whether this value of a refused key asks for nothing that Quorate lacks. */
+export function isTurnedOff(key: string, value: JsonValue): boolean {
+  const text = (typeof value === 'string' ? value : JSON.stringify(value)).toLowerCase()
+  if (key.endsWith('default_policy')) return text !== 'deny'
+  return /^(?:|null|false|0|-\d+|\[\]|\{\})$/.test(text) || (key === 'partition' && text === 'default')
+}

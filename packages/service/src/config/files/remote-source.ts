@@ -1,0 +1,66 @@
+/**
+ * Fetches the configuration from the URL in the key `source` of `service.json`, so that many peers can share one. Called by `load.ts` at each
+ * start. If this fails, the start fails, because an older copy could contain an outdated secret.
+ */
+
+import { decodeText } from '@quorate/client/api'
+import { isLookup, lookupLabel, ONLY_LOCAL } from '../addresses/join-lookup.ts'
+import { ConfigError, ConfigFolderError } from '../errors.ts'
+import type { JsonObject, JsonValue } from '../field.ts'
+
+const timeoutMs = 30_000
+/** A configuration has a few kilobytes. A larger response is something else. */
+const maxBytes = 1 << 20
+
+/**
+ * @param address http or https
+ * @throws {ConfigFolderError} `CONFIG_UNREADABLE`
+ */
+export async function fetchSource(address: string, options: { readonly signal?: AbortSignal } = {}): Promise<string> {
+  const refuse = (why: string, cause?: unknown) =>
+    new ConfigFolderError('CONFIG_UNREADABLE', `cannot fetch the configuration from ${address}: ${why}`, { cause })
+  if (!URL.canParse(address) || !/^https?:$/.test(new URL(address).protocol)) {
+    throw refuse('it is not an http or https address')
+  }
+  const timeout = AbortSignal.timeout(timeoutMs)
+  const signal = options.signal === undefined ? timeout : AbortSignal.any([options.signal, timeout])
+  try {
+    const response = await fetch(address, { signal })
+    if (!response.ok) {
+      await response.body?.cancel()
+      throw refuse(`the answer was ${response.status} ${response.statusText}`)
+    }
+    const chunks: Uint8Array[] = []
+    let length = 0
+    for await (const chunk of response.body ?? []) {
+      length += chunk.byteLength
+      if (length > maxBytes) throw refuse(`the answer is longer than ${maxBytes} bytes`)
+      chunks.push(chunk)
+    }
+    return decodeText(Buffer.concat(chunks))
+  } catch (error) {
+    if (error instanceof ConfigFolderError) throw error
+    options.signal?.throwIfAborted()
+    const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : String(error)
+    throw refuse(timeout.aborted ? `no answer within ${timeoutMs / 1000} s` : cause, error)
+  }
+}
+
+/**
+ * The server of a source must not run commands on this machine, or choose where its credentials are sent. This looks below every key that names
+ * `retry_join`, because a document can spell and place that key in several ways.
+ *
+ * @throws {ConfigError} if the fetched document has `provider=` or `exec=`
+ */
+export function refuseFetchedLookups(document: JsonObject, address: string): void {
+  const open: { key: string | undefined; value: JsonValue }[] = [{ key: undefined, value: document }]
+  for (const { key, value } of open) {
+    if (key !== undefined && typeof value === 'string' && isLookup(value)) {
+      const reason = `${ONLY_LOCAL}, and not in a configuration that was fetched`
+      throw new ConfigError(address, [{ path: key, value: JSON.stringify(lookupLabel(value)), reason }])
+    }
+    if (typeof value !== 'object' || value === null) continue
+    for (const [name, inner] of Object.entries(value))
+      open.push({ key: key ?? (/retry.?join/i.test(name) ? name : undefined), value: inner })
+  }
+}

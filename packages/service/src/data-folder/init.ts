@@ -1,0 +1,177 @@
+/**
+ * Creates a configuration folder for `quorate-service init`: `service.json`, `peerstore`, and `identity.json` if it does not exist. Called by
+ * the command line, the demo and tests.
+ *
+ * There are two differences from IPFS Cluster. The new configuration is checked as the daemon would check it before anything is written. An
+ * existing peerstore file keeps its lines, whereas `init --force` of IPFS Cluster empties it.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { createServer } from 'node:net'
+import { resolve } from 'node:path'
+import { exists } from '@quorate/base/disk'
+import { peerAddressFault, peerIdOf } from '../config/addresses/peer-address.ts'
+import { defaultDocument, type IpfsChoice } from '../config/document.ts'
+import { applyEnvironment, type Environment } from '../config/environment.ts'
+import { ConfigError, ConfigFolderError } from '../config/errors.ts'
+import type { JsonObject, JsonValue } from '../config/field.ts'
+import { multiaddrFault } from '../config/field-types.ts'
+import { readDocument } from '../config/load.ts'
+import { objectAt } from '../config/schema.ts'
+import { saveConfig } from './config-file.ts'
+import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
+import { folderLayout, makePrivateFolder } from './paths.ts'
+import { PeerstoreFile } from './peerstore-file.ts'
+
+export interface InitOptions {
+  /** Created if it does not exist. */
+  readonly folder: string
+  /** The values of the `CLUSTER_*` variables are written into the file. */
+  readonly env: Environment
+  /** The IPFS node. @default the embedded one */
+  readonly ipfs?: IpfsChoice
+  /** Addresses of the other first members, each ending in `/p2p/<peer ID>`. @default none */
+  readonly peers?: readonly string[]
+  /** The secret of the cluster, in hexadecimal. Called only if `CLUSTER_SECRET` is not set. @default a random one */
+  readonly secret?: () => Promise<string>
+  /** Use free ports instead of the default ones. @default false */
+  readonly randomPorts?: boolean
+  /** Write a `service.json` that contains only this URL. The daemon fetches the configuration from it at each start. */
+  readonly source?: string | undefined
+  /** Called before a configuration is overwritten. If it resolves to false, nothing is changed. */
+  readonly confirmOverwrite: (file: string) => Promise<boolean>
+  /** Called with a message after each step. */
+  readonly say: (message: string) => void
+}
+
+/**
+ * @returns false if `confirmOverwrite` declined
+ * @throws {ConfigError} if an option or an environment variable is invalid. Nothing has been written then
+ * @throws {ConfigFolderError} if the folder is in use, or its identity cannot be read
+ */
+export async function initFolder(options: InitOptions): Promise<boolean> {
+  const folder = resolve(options.folder)
+  const layout = folderLayout(folder)
+  const peers = options.peers ?? []
+  checkPeers(peers)
+  await makePrivateFolder(folder)
+  const present = await exists(layout.config)
+  // No other process can use a new folder, so it needs no lock.
+  const isUsed = present || (await exists(layout.identity))
+  const lock = isUsed ? await (await import('./markers.ts')).lockDataFolder(folder) : undefined
+  try {
+    if (present && !(await options.confirmOverwrite(layout.config))) return false
+    const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
+    const config = options.source === undefined ? readDocument(document, folder, options.env, layout.config) : undefined
+    const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
+
+    await saveConfig(folder, document)
+    options.say(`configuration written to ${layout.config}.`)
+    if (!(await exists(layout.identity))) {
+      await saveIdentity(folder, identity)
+      options.say(`new identity written to ${layout.identity}`)
+    }
+    const peerstore = new PeerstoreFile(config?.cluster.peerstoreFile ?? resolve(folder, 'peerstore'))
+    const count = await peerstore.add(peers)
+    options.say(
+      count === 0
+        ? `new empty peerstore written to ${peerstore.path}.`
+        : `peerstore written to ${peerstore.path} with ${count} entries.`
+    )
+    for (const warning of config?.warnings ?? []) options.say(`warning: ${warning}`)
+    return true
+  } finally {
+    lock?.release()
+  }
+}
+
+function checkPeers(peers: readonly string[]): void {
+  const problems = peers.flatMap((address) => {
+    const reason = peerAddressFault(address) ?? (peerIdOf(address) === undefined ? 'it has no peer ID' : undefined)
+    return reason === undefined ? [] : [{ path: '--peers', value: JSON.stringify(address), reason }]
+  })
+  if (problems.length > 0) throw new ConfigError('the command line', problems)
+}
+
+async function makeDocument(options: InitOptions, peers: readonly string[]): Promise<JsonObject> {
+  const ipfs = options.ipfs ?? { kind: 'embedded' }
+  if (ipfs.kind === 'ipfshttp') {
+    const fault = multiaddrFault(ipfs.nodeMultiaddress)
+    if (fault !== undefined) {
+      const reason = `it must be embedded, or the multiaddress of the RPC API of a Kubo daemon, such as /ip4/127.0.0.1/tcp/5001 (${fault})`
+      throw new ConfigError('the command line', [
+        { path: '--ipfs', value: JSON.stringify(ipfs.nodeMultiaddress), reason }
+      ])
+    }
+  }
+  const document = defaultDocument(ipfs)
+  if (options.randomPorts === true) await replacePorts(document)
+  const cluster = objectAt(document, ['cluster'])!
+  cluster.secret = randomBytes(32).toString('hex')
+  // Set before the environment is applied, so that a variable can override it.
+  const raft = objectAt(document, ['consensus', 'raft'])!
+  const ids = new Set(peers.flatMap((address) => peerIdOf(address) ?? []))
+  if (ids.size > 0) raft.init_peerset = [...ids]
+  applyEnvironment(document, options.env)
+  // The variable comes first, so that scripts that set it are not asked for input.
+  if (options.secret !== undefined && options.env.CLUSTER_SECRET === undefined) {
+    const secret = (await options.secret()).trim()
+    if (!/^[\da-fA-F]{64}$/.test(secret)) {
+      const reason = 'it must be 32 bytes in hexadecimal (64 digits)'
+      throw new ConfigError('the answer', [{ path: 'cluster.secret', value: 'the value (not shown)', reason }])
+    }
+    cluster.secret = secret.toLowerCase()
+  }
+  return document
+}
+
+async function existingIdentity(folder: string, env: Environment) {
+  try {
+    return await loadIdentity(folder, env)
+  } catch (error) {
+    if (error instanceof ConfigFolderError && error.code === 'NO_IDENTITY') return undefined
+    throw error
+  }
+}
+
+/** The addresses whose ports `--randomports` replaces, so that several peers can run on one machine. */
+const listeners: readonly (readonly [path: readonly string[], key: string])[] = [
+  [['cluster'], 'listen_multiaddress'],
+  [['api', 'restapi'], 'http_listen_multiaddress'],
+  [['api', 'ipfsproxy'], 'listen_multiaddress'],
+  [['api', 'pinsvcapi'], 'http_listen_multiaddress'],
+  [['api', 'gateway'], 'http_listen_multiaddress'],
+  [['api', 'consul'], 'http_listen_multiaddress'],
+  [['api', 'dns'], 'listen_multiaddress'],
+  [['ipfs_connector', 'embedded'], 'listen_multiaddress']
+]
+
+async function replacePorts(document: JsonObject): Promise<void> {
+  const ports = await freePorts(listeners.length)
+  for (const [at, [path, key]] of listeners.entries()) {
+    const section = objectAt(document, path)
+    const value: JsonValue = section?.[key] ?? null
+    if (section === undefined || typeof value !== 'string') continue
+    section[key] = value.replace(/\d+$/, String(ports[at]))
+  }
+}
+
+/** Finds different free ports, by listening on all of them at the same time. Another process may take one of them afterwards. */
+async function freePorts(count: number): Promise<readonly number[]> {
+  const servers = await Promise.all(
+    Array.from({ length: count }, async () => {
+      const server = createServer()
+      await new Promise<void>((done, fail) => {
+        server.once('error', fail)
+        server.listen(0, '0.0.0.0', done)
+      })
+      return server
+    })
+  )
+  const ports = servers.map((server) => {
+    const address = server.address()
+    return typeof address === 'object' && address !== null ? address.port : 0
+  })
+  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))))
+  return ports
+}

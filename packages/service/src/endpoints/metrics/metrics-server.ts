@@ -1,0 +1,190 @@
+/**
+ * Serves the metrics of a peer to Prometheus, as configured in `observations.metrics`. It uses plain HTTP without authentication, and
+ * therefore listens on loopback by default. Created by `agent/start-peer.ts`.
+ *
+ * Most values are read at each request. Only the pins by status are counted every `reporting_interval`, because that takes longer.
+ *
+ * @see https://prometheus.io/docs/instrumenting/exposition_formats/
+ */
+
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Logger, Startable } from '@quorate/base'
+import type { TrackerStatus } from '@quorate/client/api'
+import type { Raft, RaftMetrics } from '@quorate/raft'
+import type { Registry } from 'prom-client'
+import { listenOptions } from '../../config/addresses/listen-options.ts'
+import type { MetricsSection } from '../../config/sections/components.ts'
+import { MIRRORS_METRIC, mirrorsIn } from '../../datacenters/mirrors/mirrors-metric.ts'
+import { StartError } from '../../errors.ts'
+import { retryAfter } from '../../http/error-response.ts'
+import { TrustedProxies } from '../../http/forwarded.ts'
+import { RateLimit } from '../../http/rate-limit.ts'
+import type { PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
+import type { OpResult } from '../../state/ops.ts'
+import type { IpfsCounts } from '../../telemetry/metrics/metered-connector.ts'
+import { addProcessMetrics, createRegistry } from '../../telemetry/metrics/registry.ts'
+import type { Observed, PinStates } from '../../telemetry/metrics/table.ts'
+
+/** Enough for several Prometheus servers. */
+const MAX_CONNECTIONS = 32
+/** Requests are small and have no body. */
+const REQUEST_TIMEOUT_MS = 10_000
+
+export interface MetricsServerComponents {
+  /** Undefined on a client. */
+  readonly raft: Pick<Raft<OpResult>, 'metrics'> | undefined
+  readonly pinset: Pick<PinsetReader, 'count'>
+  readonly tracker: Pick<PinTracker, 'statusAll'>
+  readonly monitor: Pick<PeerMonitor, 'lastOf' | 'latest'>
+  readonly ipfsCounts: () => IpfsCounts
+  /** The IDs of all members. */
+  readonly members: () => readonly string[]
+  /** The IDs of all connected peers. */
+  readonly connected: () => ReadonlySet<string>
+  readonly logger: Logger
+}
+
+export interface MetricsServerInit {
+  /** The ID of this peer. */
+  readonly id: string
+  readonly section: Pick<MetricsSection, 'prometheusEndpoint' | 'reportingIntervalMs'> & Partial<MetricsSection>
+  /** The name of the disk informer's metric, if there is one. */
+  readonly diskMetric: string | undefined
+  /** Include metrics of the process. @default true */
+  readonly process?: boolean
+}
+
+const counted: ReadonlySet<TrackerStatus> = new Set(['pin_queued', 'pinning', 'pin_error'])
+
+export class MetricsServer implements Startable {
+  readonly #parts: MetricsServerComponents
+  readonly #init: MetricsServerInit
+  readonly #registry: Registry
+  readonly #server: Server
+  readonly #proxies: TrustedProxies
+  readonly #rateLimit: RateLimit
+  readonly #stopping = new AbortController()
+  #pinStates: PinStates = { queued: 0, pinning: 0, error: 0 }
+  #timer: NodeJS.Timeout | undefined
+  #counting: Promise<void> | undefined
+  /** The values for the current request. */
+  #observed: Observed | undefined
+
+  constructor(components: MetricsServerComponents, init: MetricsServerInit) {
+    this.#parts = components
+    this.#init = init
+    this.#proxies = new TrustedProxies(init.section.trustedProxies ?? [])
+    this.#rateLimit = new RateLimit({ rateLimit: 0, rateLimitBurst: 0, ...init.section })
+    this.#registry = createRegistry(() => (this.#observed ??= this.#observe()), components.raft !== undefined)
+    this.#server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS })
+    this.#server.maxConnections = MAX_CONNECTIONS
+    this.#server.on('request', (request, response) => void this.#answer(request, response))
+  }
+
+  /** The URL of the metrics, with the real port. */
+  get url(): string {
+    const address = this.#server.address()
+    if (address === null || typeof address === 'string') throw new Error('the metrics are not served')
+    const host = address.family === 'IPv6' ? `[${address.address}]` : address.address
+    return `http://${host}:${address.port}/metrics`
+  }
+
+  /** @throws {StartError} when the address cannot be listened on */
+  async start(): Promise<void> {
+    const { prometheusEndpoint, reportingIntervalMs } = this.#init.section
+    const { host, port } = listenOptions(prometheusEndpoint)
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', (error) =>
+        reject(
+          new StartError(
+            `Cannot serve metrics on ${prometheusEndpoint}: ${error.message}. Change observations.metrics.prometheus_endpoint, or turn enable_stats off.`,
+            { cause: error }
+          )
+        )
+      )
+      this.#server.listen({ host, port }, resolve)
+    })
+    this.#server.removeAllListeners('error')
+    this.#server.on('error', (error) => this.#parts.logger.warn({ error: error.message }, 'the metrics server failed'))
+    if (this.#init.process ?? true) addProcessMetrics(this.#registry)
+    this.#timer = setInterval(() => this.#count(), reportingIntervalMs)
+    this.#timer.unref()
+    this.#count()
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer)
+    this.#stopping.abort()
+    await this.#counting
+    if (!this.#server.listening) return
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
+    this.#server.closeAllConnections()
+    await closed
+  }
+
+  /** Counts the pins by status, unless a count is already running. */
+  #count(): void {
+    this.#counting ??= this.#countPins().finally(() => {
+      this.#counting = undefined
+    })
+  }
+
+  async #countPins(): Promise<void> {
+    const counts = { pin_queued: 0, pinning: 0, pin_error: 0 }
+    try {
+      for await (const { status } of this.#parts.tracker.statusAll(counted, { signal: this.#stopping.signal })) {
+        if (status === 'pin_queued' || status === 'pinning' || status === 'pin_error') counts[status]++
+      }
+      this.#pinStates = { queued: counts.pin_queued, pinning: counts.pinning, error: counts.pin_error }
+    } catch (error) {
+      // The tracker has not started yet, or the peer is stopping. The next count may succeed.
+      this.#parts.logger.debug({ error: String(error) }, 'cannot count the pins by status')
+    }
+  }
+
+  #observe(): Observed {
+    const { raft, pinset, monitor, members, connected, ipfsCounts } = this.#parts
+    const peers = members()
+    const there = connected()
+    const { id, diskMetric } = this.#init
+    return {
+      // Without consensus, the registry has no metrics that read this.
+      raft: raft?.metrics() as RaftMetrics,
+      ipfs: ipfsCounts(),
+      pins: pinset.count(),
+      pinStates: this.#pinStates,
+      peers: peers.length,
+      connectedPeers: peers.filter((peer) => there.has(peer)).length,
+      diskWeight: diskMetric === undefined ? undefined : monitor.lastOf(diskMetric, id)?.weight,
+      mirrors: mirrorsIn(monitor.latest(MIRRORS_METRIC).filter(({ peer }) => peer === id))
+    }
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    request.resume()
+    const refusal = this.#rateLimit.take(this.#proxies.clientOf(request).address)
+    if (refusal !== undefined) {
+      response.setHeaders(new Map(Object.entries(retryAfter(refusal, refusal.status))))
+      return plain(response, refusal.status, `${refusal.message}\n`)
+    }
+    const path = request.url?.split('?', 1)[0]
+    if (path !== '/metrics') return plain(response, 404, 'The metrics are at /metrics.\n')
+    if (request.method !== 'GET' && request.method !== 'HEAD') {
+      response.setHeader('Allow', 'GET, HEAD')
+      return plain(response, 405, 'Use GET to read the metrics.\n')
+    }
+    try {
+      this.#observed = this.#observe()
+      const text = await this.#registry.metrics()
+      response.writeHead(200, { 'Content-Type': this.#registry.contentType })
+      response.end(request.method === 'HEAD' ? undefined : text)
+    } catch (error) {
+      this.#parts.logger.error({ error: String(error) }, 'cannot read the metrics')
+      plain(response, 500, 'The metrics cannot be read.\n')
+    }
+  }
+}
+
+function plain(response: ServerResponse, status: number, text: string): void {
+  response.writeHead(status, { 'Content-Type': 'text/plain; charset=utf-8' }).end(text)
+}

@@ -1,0 +1,30 @@
+/** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
+
+import { join } from 'node:path'
+import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import { exists } from '@quorate/base/disk'
+import type { ServiceConfig } from '../config/schema.ts'
+import { writeMarker } from '../data-folder/markers.ts'
+import { folderLayout } from '../data-folder/paths.ts'
+import { OLD_FOLDERS } from './old-repository.ts'
+import { refuseNewerStores } from './stored-versions.ts'
+
+/**
+ * @throws {NewerFormatError} before anything is changed
+ * @throws {StartError} if a migration cannot finish. The next start continues it
+ */
+export async function prepareDataFolder(config: ServiceConfig, logger: Logger, signal: AbortSignal): Promise<void> {
+  const { folder, ipfsConnector } = config
+  await refuseNewerStores(config)
+  // A peer must also start on a full disk. The next start writes the marker then.
+  const warn = (error: unknown): void => logger.warn({ error: errorMessage(error) }, 'cannot write formats.json')
+  await writeMarker(folder, 'peer').catch(warn)
+  if (ipfsConnector.kind !== 'embedded') return
+  await writeMarker(folder, 'ipfs').catch(warn)
+  const { ipfs } = folderLayout(folder)
+  const found = await Promise.all(Object.values(OLD_FOLDERS).map((name) => exists(join(ipfs, name))))
+  if (!found.includes(true)) return
+  const { migrateRepository } = await import('./migrate-repository.ts')
+  await migrateRepository({ folder: ipfs, storageMaxBytes: ipfsConnector.storageMaxBytes, logger, signal })
+}
