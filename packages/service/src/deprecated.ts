@@ -1,6 +1,6 @@
 /** Options of earlier releases that programs may still use. */
 
-import type { RunDaemonOptions as PresentOptions } from './cli/daemon-options.ts'
+import type { RunDaemonOptions as PresentOptions } from './config/daemon-options.ts'
 
 const laterOptions = {
   configFiles: [],

@@ -13,7 +13,7 @@ import {
   type PeerIdString,
   type ReloadOutcome
 } from '@quorate/client/api'
-import type { StartMode } from '../bootstrap/starting.ts'
+import type { StartMode } from '../bootstrap/start-mode.ts'
 import type { Pool } from '../members/pool.ts'
 import type { Agent, Datacenters } from '../ports.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'

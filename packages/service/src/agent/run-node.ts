@@ -4,9 +4,10 @@ import type { PrivateKey } from '@libp2p/interface'
 import type { AbortOptions } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, type PeerInfo, type ReloadOutcome } from '@quorate/client/api'
-import { Founding } from '../bootstrap/bootstrap-expect.ts'
+import { BootstrapExpect } from '../bootstrap/bootstrap-expect.ts'
 import { wasMember } from '../bootstrap/own-cluster.ts'
-import { type Context, type Outcome, startMode } from '../bootstrap/starting.ts'
+import { serverCountWarning } from '../bootstrap/server-count.ts'
+import { isClient, startMode } from '../bootstrap/start-mode.ts'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
 import { changedKeys } from '../config/compare.ts'
 import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
@@ -18,12 +19,12 @@ import { withPeerId } from '../network/address-book.ts'
 import { type Network, openNetwork } from '../network/network.ts'
 import { RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'
+import type { Context, Outcome } from './context.ts'
 import { WideAreaLink } from './datacenters.ts'
 import { LocalAgent } from './local-agent.ts'
 import { readConfig } from './read-config.ts'
-import { isClient, runClient } from './run-client.ts'
+import { runClient } from './run-client.ts'
 import { runServer } from './run-server.ts'
-import { serverCountWarning } from './server-count.ts'
 import type { Hangups } from './signals.ts'
 
 /** Keys of which `reload` uses the new value at once. */
@@ -45,7 +46,10 @@ interface Process {
 }
 
 export async function runNode(
-  base: Omit<Context, 'network' | 'peerstore' | 'peerstorePeers' | 'pool' | 'founding'>,
+  base: Omit<
+    Context,
+    'network' | 'peerstore' | 'peerstorePeers' | 'pool' | 'bootstrapExpect' | 'setStep' | 'announceWaiting'
+  >,
   { privateKey, version, followers, stopping, hangups }: Process
 ): Promise<Outcome> {
   const { config, options, endpoints, logger } = base
@@ -69,8 +73,11 @@ export async function runNode(
 
   const mode = startMode(config, options)
   const { id, rpc } = network
-  const founding = await Founding.open({ id, rpc, logger: logger('cluster') }, config.consensus.raft.dataFolder)
-  const role = (await isClient(base)) ? 'client' : 'server'
+  const bootstrapExpect = await BootstrapExpect.open(
+    { id, rpc, logger: logger('cluster') },
+    config.consensus.raft.dataFolder
+  )
+  const role = (await isClient(config, options)) ? 'client' : 'server'
   const { peername } = config.cluster
   const isChosen = mode !== 'auto' || options.flags.some((flag) => flag.variable === 'CLUSTER_PEERNAME')
   // Several peers of IPFS Cluster may have the same name. The other nodes need different ones.
@@ -95,10 +102,9 @@ export async function runNode(
   })
   parts.defer(() => pool.close())
   const isMember = await wasMember(config)
-  const { bootstrapExpect, initPeerset } = config.consensus.raft
+  const { bootstrapExpect: expect, initPeerset } = config.consensus.raft
   // A member may have more servers than its options say. A peer without any of these options may get them by `--bootstrap`.
-  const first =
-    mode === 'single' ? 1 : bootstrapExpect || (initPeerset.length > 0 ? new Set([...initPeerset, id]).size : 0)
+  const first = mode === 'single' ? 1 : expect || (initPeerset.length > 0 ? new Set([...initPeerset, id]).size : 0)
   const tooFew = role === 'server' && !isMember ? serverCountWarning(first) : undefined
   if (tooFew !== undefined) log.warn(tooFew)
   const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, parts)
@@ -140,7 +146,17 @@ export async function runNode(
   if (config.cluster.autoJoin) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
   const failed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const stop = AbortSignal.any([base.stop, failed])
-  const context = { ...base, stop, network, peerstore, peerstorePeers, pool, founding }
+  const context = {
+    ...base,
+    stop,
+    network,
+    peerstore,
+    peerstorePeers,
+    pool,
+    bootstrapExpect,
+    setStep: (step: string) => endpoints.setStep(step),
+    announceWaiting: () => logger('cluster').info({ api: endpoints.apiAddresses }, 'listening, but not ready yet')
+  }
   let outcome: Outcome | undefined
   try {
     outcome = await (role === 'client' ? runClient : runServer)(context, agent, version)

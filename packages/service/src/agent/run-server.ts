@@ -3,14 +3,14 @@
 import { flushCompileCache } from 'node:module'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { countBoot } from '@quorate/raft'
-import { moveAside } from '../bootstrap/back-up-data.ts'
-import { announceWaiting, type Context, carryOut, EMPTY_DISK, makePlan, type Outcome } from '../bootstrap/starting.ts'
+import { backUpData } from '../bootstrap/back-up-data.ts'
+import { bootstrapServer } from '../bootstrap/server.ts'
 import { removeClientFile } from '../data-folder/client-file.ts'
 import { type Group, writeGroup, writeMembership } from '../data-folder/group-file.ts'
 import { IdentityInUseError, StartError } from '../errors.ts'
 import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
 import { keepMeeting } from '../members/keep-joined.ts'
+import type { Context, Outcome } from './context.ts'
 import { RESTORE_ADVICE } from './damaged-state.ts'
 import type { LocalAgent } from './local-agent.ts'
 import { LEAVE_TIMEOUT_MS } from './run-client.ts'
@@ -21,48 +21,19 @@ import { type Peer, type PeerInit, startPeer } from './start-peer.ts'
 /** The codes of a `RaftStartError` after which `quorate-service recover` helps. */
 const LOG_DAMAGES: ReadonlySet<unknown> = new Set(['log-damaged', 'state-ahead-of-log'])
 
-/** What a peer with a damaged log waits for. */
-const REPAIRING =
-  'the log of this peer is damaged, and it waits for the missing part from the other peers. If it cannot reach any, start it with ' +
-  '`--bootstrap <address of a member>`. If all others are lost for good, stop it and run `quorate-service recover`, which keeps its pins'
-
-const STEPS = {
-  restart: 'it is starting',
-  join: 'it is joining a cluster',
-  rejoin: 'it is rejoining its cluster',
-  form: 'it is forming a cluster',
-  wait: 'it has no cluster'
-} as const
-
 /** @throws {StartError} when the server cannot start or go on */
 export async function runServer(context: Context, agent: LocalAgent, version: string): Promise<Outcome> {
   const { config, pool, endpoints } = context
   const raft = config.consensus.raft
-  const { plan, position, namedMembers } = await makePlan(context)
-  if (plan.type === 'refuse') throw new StartError(plan.reason)
-  const isDamaged = plan.type === 'restart' && position.lastIndex === undefined
-  endpoints.setStep(STEPS[plan.type])
-  if (isDamaged || plan.type === 'wait' || plan.type === 'rejoin') announceWaiting(context)
-  const start = await carryOut(plan, context)
-  if (start === 'removed') {
-    return await conclude({ type: 'removed' }, context, plan.type === 'rejoin' ? plan.clusterId : undefined)
-  }
-  const { group, bootstrap, knownPeers, forming } = start
-  endpoints.setStep('it is starting')
-  context.founding.setCluster(group.clusterId)
-  await pool.setCluster(group.clusterId)
-  if (isDamaged) {
-    context.logger('cluster').warn(REPAIRING)
-    pool.setWaitingFor(REPAIRING)
-  }
-  const nodeStart = await countBoot(raft.dataFolder, start.fresh ? EMPTY_DISK : position)
-  if (typeof nodeStart === 'string') return { lost: nodeStart }
-
+  const found = await bootstrapServer(context)
+  if (found.type === 'removed') return await conclude({ type: 'removed' }, context, found.clusterId)
+  if (found.type === 'lost') return { lost: found.reason }
+  const { group, nodeStart, bootstrap, knownPeers, forming } = found
   return await runPeer(context, agent, {
     group,
     nodeStart,
     bootstrap,
-    knownPeers: plan.type === 'restart' ? namedMembers : knownPeers,
+    knownPeers,
     readyTimeoutMs: forming ? raft.waitForLeaderTimeoutMs : undefined,
     version,
     endpoints: {
@@ -229,7 +200,7 @@ async function conclude(
   switch (end?.type) {
     case 'removed':
       if (clusterId !== undefined) await writeMembership(config.folder, { clusterId, state: 'removed' })
-      await moveAside(config, log)
+      await backUpData(config, log)
       await pool.leave({ permanent: true })
       log.info('this peer is no longer a member of the cluster and stops')
       return { exitCode: 0 }

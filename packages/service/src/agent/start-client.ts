@@ -221,7 +221,7 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
 
   // Gossip knows new servers, and those that have moved, before the client has reached any.
   const servers = (): readonly PeerIdString[] => [
-    ...new Set([...members.servers(), ...serversIn(pool, init.clusterId).map((server) => server.id)])
+    ...new Set([...members.servers(), ...pool.serversIn(init.clusterId).map((server) => server.id)])
   ]
   const link = new ServerLink({ servers, logger: logger('cluster') })
   const onGossip = pool.gossip.follow((peer, member) => {
@@ -326,13 +326,6 @@ const noPins: PinRecordReader = {
   async *pages() {},
   count: () => 0
 }
-
-/** The servers of a cluster that are alive, from gossip. */
-export const serversIn = (pool: Pool, clusterId: string): readonly KnownServer[] =>
-  pool
-    .otherServers()
-    .filter((server) => server.clusterId === clusterId)
-    .map(({ id }) => ({ id, addresses: pool.addressesOf(id) }))
 
 /** A server that has not answered in this run. */
 const unseenServer = ({ id, addresses }: KnownServer): FollowedMember => ({

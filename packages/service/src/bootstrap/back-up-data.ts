@@ -1,7 +1,6 @@
 /**
  * Moves old data to a backup before a peer starts with new data. Consensus data, state and tracker belong to one cluster and move together.
- * Backups are named `raft.old.N` (`data-folder/raft-folder.ts`); only the oldest ones beyond `backups_rotate` are deleted. Called by `starting.ts`
- * and `run.ts`.
+ * Backups are named `raft.old.N` (`data-folder/raft-folder.ts`); only the oldest ones beyond `backups_rotate` are deleted.
  */
 
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
@@ -15,7 +14,7 @@ import { folderLayout } from '../data-folder/paths.ts'
 import { backupFolder, moveAsideRaft } from '../data-folder/raft-folder.ts'
 
 /** @returns the folder of the backup; undefined if there was no data */
-export async function moveAside(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
+export async function backUpData(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
   const raft = config.consensus.raft
   const backup = await moveAsideRaft(raft.dataFolder, raft.backupsRotate)
   if (backup === undefined) return await moveStrayData(config, log)
@@ -52,7 +51,7 @@ export async function takeTrackerBack({ folder, consensus }: ServiceConfig, clus
 }
 
 /** Moves pins of `state import` to a backup when this peer joins a cluster, because they would replace the pins of that cluster. */
-export async function setImportAside(config: ServiceConfig, log: Logger): Promise<void> {
+export async function backUpImport(config: ServiceConfig, log: Logger): Promise<void> {
   const { imports } = folderLayout(config.folder)
   if (!(await exists(imports))) return
   const backup = `${imports}.old`

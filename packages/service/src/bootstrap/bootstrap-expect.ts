@@ -11,14 +11,14 @@
  * So a proposal that all members have accepted is never refused or dropped, and two clusters that are formed this way have no first member in common.
  * Two clusters would need twice the expected number of servers.
  *
- * The server finds out whom to propose in `first-servers.ts`. `bootstrap/wait-for-cluster.ts` calls both.
+ * The server finds out whom to propose in `bootstrap-expect-plan.ts`. `bootstrap/wait-for-cluster.ts` calls both.
  */
 
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { type FoundingPromise, type Proposal, readPromise, writePromise } from '../data-folder/group-file.ts'
+import { type BootstrapPromise, type Proposal, readPromise, writePromise } from '../data-folder/group-file.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { Opinion } from './bootstrap-expect-plan.ts'
@@ -29,7 +29,7 @@ const MAX_ROUNDS_AHEAD = 1_000
 
 export type Answer = 'accepted' | 'refused' | 'undecided'
 
-export interface FoundingComponents {
+export interface BootstrapExpectComponents {
   readonly id: string
   readonly rpc: Pick<PeerRpc, 'handle' | 'call'>
   readonly logger: Logger
@@ -37,10 +37,10 @@ export interface FoundingComponents {
 
 /** Decides about one proposal. Pure. `promise` is undefined if nothing has to be written. */
 export function decide(
-  { round, accepted }: FoundingPromise,
+  { round, accepted }: BootstrapPromise,
   proposal: Proposal,
   opinion: Opinion
-): { readonly answer: Answer; readonly promise?: FoundingPromise } {
+): { readonly answer: Answer; readonly promise?: BootstrapPromise } {
   if (accepted !== undefined && isDeepStrictEqual(accepted, proposal)) return { answer: 'accepted' }
   if (proposal.round <= round) return { answer: 'refused' }
   if (proposal.round > round + MAX_ROUNDS_AHEAD) return { answer: 'undecided' }
@@ -55,35 +55,35 @@ export function decide(
  *
  * @param rounds - as the others have answered
  */
-export const drop = ({ round }: FoundingPromise, rounds: readonly number[]): FoundingPromise => ({
+export const drop = ({ round }: BootstrapPromise, rounds: readonly number[]): BootstrapPromise => ({
   round: Math.min(Math.max(round, ...rounds), round + MAX_ROUNDS_AHEAD)
 })
 
-export class Founding {
-  readonly #parts: FoundingComponents
+export class BootstrapExpect {
+  readonly #parts: BootstrapExpectComponents
   readonly #folder: string
-  #promise: FoundingPromise
+  #promise: BootstrapPromise
   /** Of the cluster that this server is in. */
   #clusterId: string | undefined
   #opinion: (voters: readonly string[]) => Opinion = () => 'later'
   /** One decision at a time, because each is written before the next. */
   #queue: Promise<unknown> = Promise.resolve()
 
-  private constructor(parts: FoundingComponents, folder: string, promise: FoundingPromise) {
+  private constructor(parts: BootstrapExpectComponents, folder: string, promise: BootstrapPromise) {
     this.#parts = parts
     this.#folder = folder
     this.#promise = promise
   }
 
   /** Answers other servers from now on. @param raftFolder - where the promise is kept */
-  static async open(parts: FoundingComponents, raftFolder: string): Promise<Founding> {
-    const founding = new Founding(parts, raftFolder, (await readPromise(raftFolder)) ?? { round: 0 })
+  static async open(parts: BootstrapExpectComponents, raftFolder: string): Promise<BootstrapExpect> {
+    const bootstrapExpect = new BootstrapExpect(parts, raftFolder, (await readPromise(raftFolder)) ?? { round: 0 })
     parts.rpc.handle(rpcMethods.cluster.found, async (proposal, { peer }) => {
       const isMember = proposal.voters.includes(peer) && proposal.voters.includes(parts.id)
-      const answer = isMember ? await founding.#consider(proposal) : 'undecided'
-      return { answer, round: founding.#promise.round }
+      const answer = isMember ? await bootstrapExpect.#consider(proposal) : 'undecided'
+      return { answer, round: bootstrapExpect.#promise.round }
     })
-    return founding
+    return bootstrapExpect
   }
 
   /** The cluster that this server has promised to form. */
@@ -143,7 +143,7 @@ export class Founding {
     })
   }
 
-  async #write(promise: FoundingPromise): Promise<void> {
+  async #write(promise: BootstrapPromise): Promise<void> {
     await writePromise(this.#folder, promise)
     this.#promise = promise
   }

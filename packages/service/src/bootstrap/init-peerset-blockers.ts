@@ -1,5 +1,5 @@
 /**
- * Whether the answers of other peers allow this one to start a new cluster. `first-members.ts` asks for the answers.
+ * Whether the answers of other peers allow this one to start a new cluster. `init-peerset.ts` asks for the answers.
  *
  * A majority of the listed peers may start a cluster if all of that majority have the same list. The answers of a minority do not matter,
  * because the result must not depend on which peer answers first. The minority gets an error that shows the difference, and cannot start a
@@ -32,7 +32,7 @@ export type Verdict =
   | { readonly type: 'differs'; readonly started: boolean; readonly voters: readonly string[] }
 
 /** What keeps this peer from starting a cluster. */
-export interface Obstacle {
+export interface Blocker {
   readonly peer: string
   readonly verdict: Exclude<Verdict, { type: 'agrees' }>
 }
@@ -66,14 +66,14 @@ export function judge(answer: Answer, { voters, hasData }: Candidate): Verdict {
  * @param agreeing - this peer and those that have the same list
  * @returns undefined when this peer may start, or may once more peers have answered
  */
-export function findObstacle(
+export function findBlocker(
   verdicts: ReadonlyMap<string, Verdict>,
   voters: readonly string[],
   agreeing: ReadonlySet<string>
-): Obstacle | undefined {
-  const obstacles = [...verdicts].flatMap(([peer, verdict]) => (verdict.type === 'agrees' ? [] : [{ peer, verdict }]))
-  const find = (test: (verdict: Verdict) => boolean) => obstacles.find(({ verdict }) => test(verdict))
-  const differing = obstacles.filter(({ verdict }) => verdict.type === 'differs').map(({ peer }) => peer)
+): Blocker | undefined {
+  const blockers = [...verdicts].flatMap(([peer, verdict]) => (verdict.type === 'agrees' ? [] : [{ peer, verdict }]))
+  const find = (test: (verdict: Verdict) => boolean) => blockers.find(({ verdict }) => test(verdict))
+  const differing = blockers.filter(({ verdict }) => verdict.type === 'differs').map(({ peer }) => peer)
   const isHopeless =
     voters.length === 1 || !hasMajority(voters, new Set(voters.filter((id) => !differing.includes(id))))
   return (
@@ -96,8 +96,8 @@ export const configOf = (voters: readonly string[]): ClusterConfig => ({ voters,
 export const hasMajority = (voters: readonly string[], present: ReadonlySet<string>): boolean =>
   hasQuorum(configOf(voters), present)
 
-/** For the operator of this peer. @param address - of the peer that is the obstacle */
-export function describeObstacle({ peer, verdict }: Obstacle, voters: readonly string[], address: string): string {
+/** For the operator of this peer. @param address - of the peer that is the blocker */
+export function describeBlocker({ peer, verdict }: Blocker, voters: readonly string[], address: string): string {
   switch (verdict.type) {
     case 'returns':
       return `according to peer ${nameOfPeer(peer)}, this peer is a member of cluster ${verdict.clusterId}, but its consensus data is missing`

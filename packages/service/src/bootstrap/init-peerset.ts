@@ -1,6 +1,6 @@
 /**
  * Prevents two clusters when `init_peerset` is missing on one peer or differs between peers. Before a peer starts a new cluster, it asks
- * every peer in `init_peerset` and in the peerstore for its list of first members. `starting.ts` calls this before anything is written.
+ * every peer in `init_peerset` and in the peerstore for its list of first members. `form.ts` calls this before anything is written.
  *
  * - Peers that are also starting answer with their list. One exchange tells both sides of a difference.
  * - A peer that is already in a cluster says so. This peer rejoins that cluster if it was a member, and otherwise refuses to start.
@@ -17,14 +17,14 @@ import type { Network } from '../network/network.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import {
   type Answer,
+  type Blocker,
   type Candidate,
   configOf,
+  describeBlocker,
   describeDifference,
-  describeObstacle,
-  findObstacle,
+  findBlocker,
   hasMajority,
   judge,
-  type Obstacle,
   type Verdict
 } from './init-peerset-blockers.ts'
 
@@ -37,7 +37,7 @@ const LOOK_INTERVAL_MS = 20
 /** Pause between two log lines while waiting. */
 const REPORT_INTERVAL_MS = 10_000
 
-export interface FirstMembersInit extends Candidate {
+export interface InitPeersetInit extends Candidate {
   /** Other peers whose addresses the operator wrote down. */
   readonly peerstorePeers: readonly string[]
   /** How long to wait for a majority of `init_peerset`. */
@@ -58,9 +58,9 @@ export interface Membership {
  *
  * @throws {StartError} when the answer of a peer forbids a new cluster, or when no majority of `init_peerset` answers in time
  */
-export async function agreeOnFirstMembers(
+export async function agreeOnPeerset(
   network: Network,
-  init: FirstMembersInit
+  init: InitPeersetInit
 ): Promise<{ readonly type: 'agreed' } | Membership> {
   const { voters, signal } = init
   const others = new Set([...voters, ...init.peerstorePeers].filter((id) => id !== network.id))
@@ -95,8 +95,8 @@ export async function agreeOnFirstMembers(
         ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')
       ])
       if (verdicts.size === others.size || nowMs - startedMs > GRACE_MS) {
-        const obstacle = findObstacle(verdicts, voters, agreeing)
-        if (obstacle !== undefined) return await giveWay(network, obstacle, voters)
+        const blocker = findBlocker(verdicts, voters, agreeing)
+        if (blocker !== undefined) return await giveWay(network, blocker, voters)
         if (!isAlone && hasMajority(voters, agreeing)) {
           for (const line of differences(verdicts, voters))
             init.logger.warn(`${line} The cluster starts without that peer until its list is the same`)
@@ -126,11 +126,11 @@ export async function agreeOnFirstMembers(
   }
 }
 
-/** @throws {StartError} unless the obstacle is a cluster that this peer belongs to */
-async function giveWay(network: Network, obstacle: Obstacle, voters: readonly string[]): Promise<Membership> {
-  const address = (await network.addressBook.addressesOf(obstacle.peer)).join() || `<address of ${obstacle.peer}>`
-  const why = describeObstacle(obstacle, voters, address)
-  if (obstacle.verdict.type === 'returns') return { ...obstacle.verdict, why }
+/** @throws {StartError} unless the blocker is a cluster that this peer belongs to */
+async function giveWay(network: Network, blocker: Blocker, voters: readonly string[]): Promise<Membership> {
+  const address = (await network.addressBook.addressesOf(blocker.peer)).join() || `<address of ${blocker.peer}>`
+  const why = describeBlocker(blocker, voters, address)
+  if (blocker.verdict.type === 'returns') return { ...blocker.verdict, why }
   throw new StartError(why)
 }
 

@@ -1,6 +1,6 @@
 /**
  * The pins of a peer that joins another cluster with `--bootstrap`. They are not in the new cluster, so the operator is told how many there are,
- * and gets a file that pins them again. Called by `starting.ts` once the old data is set aside.
+ * and gets a file that pins them again. Called by `join.ts` once the old data is in a backup.
  */
 
 import { createWriteStream } from 'node:fs'

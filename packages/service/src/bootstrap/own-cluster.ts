@@ -9,7 +9,7 @@ import type { ServiceConfig } from '../config/schema.ts'
 import { readClientFile } from '../data-folder/client-file.ts'
 import { readMembership } from '../data-folder/group-file.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
-import type { Context } from './starting.ts'
+import type { BootstrapContext } from './context.ts'
 
 /** For the connection and the answer, which a server first confirms with the other servers. */
 const ASK_TIMEOUT_MS = 5_000
@@ -26,7 +26,12 @@ export async function wasMember({ folder }: ServiceConfig): Promise<boolean> {
 }
 
 /** Asks the peers of `--bootstrap` for their cluster. @returns the answers that came in time */
-export async function askNamedPeers({ options, network, logger, stop }: Context): Promise<readonly MembershipAnswer[]> {
+export async function askNamedPeers({
+  options,
+  network,
+  logger,
+  stop
+}: BootstrapContext): Promise<readonly MembershipAnswer[]> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   const asked = options.bootstrap.map(async (address) => {
     try {
@@ -47,7 +52,7 @@ export async function askNamedPeers({ options, network, logger, stop }: Context)
 /** Lets a member that needs no join use `--bootstrap` to find the others, which may have new addresses. @param answers - those of its own cluster */
 export async function useNamedPeers(
   answers: readonly MembershipAnswer[],
-  { options, network, logger }: Context
+  { options, network, logger }: BootstrapContext
 ): Promise<void> {
   if (options.bootstrap.length === 0) return
   const silent =

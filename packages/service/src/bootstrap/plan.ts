@@ -1,5 +1,5 @@
 /**
- * Decides how a daemon starts, from its options and the data in its folder. Pure: each case is a row in a test. `starting.ts` carries out the
+ * Decides how a daemon starts, from its options and the data in its folder. Pure: each case is a row in a test. `server.ts` carries out the
  * decision.
  *
  * - Only a peer that was never in a cluster forms a new one.
@@ -54,7 +54,7 @@ export type Plan =
   | { readonly type: 'join'; readonly addresses: readonly string[]; readonly current: Group | undefined }
   /** Rejoin this cluster under a new name, through any member that can be reached. There is no time limit. */
   | { readonly type: 'rejoin'; readonly clusterId: string; readonly why: string }
-  /** Form a new cluster of these voters. `asks`: only after asking the other known peers (`first-members.ts`). */
+  /** Form a new cluster of these voters. `asks`: only after asking the other known peers (`init-peerset.ts`). */
   | { readonly type: 'form'; readonly voters: readonly string[]; readonly asks: boolean }
   /** Wait for a cluster to join, or for other new servers. `isFormer`: it was in a cluster and lost its data, or has left it (`hasLeft`), so it does not form a new one. */
   | { readonly type: 'wait'; readonly isFormer: boolean; readonly hasLeft?: true }

@@ -1,5 +1,5 @@
 /**
- * Recovers a cluster that has lost its majority for good. This peer's data becomes a new cluster with this peer as the only voter, and the
+ * Recovers a cluster that has lost its majority permanently. This peer's data becomes a new cluster with this peer as the only voter, and the
  * other peers join it. `cli/recover-command.ts` calls this with the folder locked.
  *
  * The new data is prepared from copies in `recovery.tmp`, which is then renamed to `recovery`. After that the old data moves to `raft.old.0`
@@ -137,7 +137,7 @@ async function prepare(at: RecoverFolder, awaited: readonly string[], work: stri
     await state.close()
   }
   await rm(join(work, 'old'), { recursive: true })
-  // Of the state most files are copies that nobody has synced.
+  // Of the state most files are copies that are not synced yet.
   await syncAll(work)
 }
 

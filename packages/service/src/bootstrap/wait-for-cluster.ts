@@ -1,45 +1,74 @@
 /**
  * A server that starts no cluster by itself waits here: until it knows a cluster that it can join, or until it has formed one with the other new
- * servers (`--bootstrap-expect`). `starting.ts` calls this. Nothing on this server has changed before it resolves, except for a promise on disk.
+ * servers (`--bootstrap-expect`). Nothing on this server changes while it waits, except for a promise on disk.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from '@quorate/base'
-import type { Proposal } from '../data-folder/group-file.ts'
-import type { Pool } from '../members/pool.ts'
-import type { Founding } from './bootstrap-expect.ts'
+import { bootstrapGroup, type Proposal, writeGroup } from '../data-folder/group-file.ts'
+import { StartError } from '../errors.ts'
+import { moveStrayData } from './back-up-data.ts'
 import { type NextStep, nextStep, opinionOf } from './bootstrap-expect-plan.ts'
+import { type BootstrapContext, firstConfig, type ServerData } from './context.ts'
+import { joinCluster } from './join.ts'
+import type { Plan } from './plan.ts'
 
+/** Before a server asks again to join a cluster that it knows by gossip. */
+const JOIN_PAUSE_MS = 2_000
 /** Pause between two looks. A change of the members ends it. */
 const LOOK_INTERVAL_MS = 1_000
 const ASK_INTERVAL_MS = 100
 /** Pause between two log lines with the same reason. */
 const REPORT_INTERVAL_MS = 10_000
 
-export interface WaitInit {
-  readonly pool: Pool
-  readonly founding: Founding
-  /** This server has left a cluster, or was removed from it. */
-  readonly hasLeft: boolean
-  readonly logger: Logger
-  readonly signal: AbortSignal
-}
-
-export type Found =
+type Found =
   /** There is a cluster, and these servers are in it. */
   | { readonly type: 'join'; readonly through: readonly string[] }
   /** This server and the others form it. */
   | { readonly type: 'form'; readonly proposal: Proposal }
 
-export async function waitForCluster({ pool, founding, hasLeft, logger, signal }: WaitInit): Promise<Found> {
+/** Joins the first cluster that is found, or forms one with other new servers. There is no time limit. */
+export async function formOrJoin(
+  { isFormer, hasLeft }: Extract<Plan, { type: 'wait' }>,
+  context: BootstrapContext
+): Promise<ServerData> {
+  const { config, pool, logger, stop } = context
+  const log = logger('cluster')
+  await pool.setCluster(undefined, { isFormer })
+  for (;;) {
+    const found = await waitForCluster(context, hasLeft === true)
+    if (found.type === 'form') {
+      const { clusterId, voters } = found.proposal
+      const group = { ...bootstrapGroup(clusterId), founders: voters }
+      await moveStrayData(config, log)
+      await writeGroup(config.consensus.raft.dataFolder, group)
+      return { group, fresh: true, bootstrap: firstConfig(voters), knownPeers: [], forming: false }
+    }
+    pool.setWaitingFor(`joining the cluster of ${found.through.map(pool.nameOf).join(', ')}`)
+    const addresses = found.through.flatMap((peer) => pool.addressesOf(peer))
+    try {
+      return await joinCluster({ addresses, current: undefined }, context)
+    } catch (error) {
+      if (stop.aborted || !(error instanceof StartError)) throw error
+      pool.setWaitingFor(error.message)
+      log.warn(`${error.message}. Trying again in ${JOIN_PAUSE_MS / 1_000} s`)
+      await delay(JOIN_PAUSE_MS, undefined, { signal: stop })
+    }
+  }
+}
+
+/** @param hasLeft - this server has left a cluster, or was removed from it */
+async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Promise<Found> {
+  const { pool, bootstrapExpect, stop: signal } = context
+  const logger = context.logger('raft')
   const look = (): NextStep => nextStep({ ...pool.ownServer(), hasLeft }, pool.otherServers())
   const report = reporter(logger)
-  founding.setOpinion((voters) => opinionOf(look(), voters))
+  bootstrapExpect.setOpinion((voters) => opinionOf(look(), voters))
   for (;;) {
     signal.throwIfAborted()
-    const proposal = founding.accepted()
+    const proposal = bootstrapExpect.accepted()
     if (proposal !== undefined) {
-      const missing = await founding.settle(proposal, signal)
+      const missing = await bootstrapExpect.settle(proposal, signal)
       if (missing?.length === 0) {
         logger.info(`attempting bootstrap with nodes: [${proposal.voters.map(pool.nameOf).join(' ')}]`)
         return { type: 'form', proposal }
@@ -60,7 +89,7 @@ export async function waitForCluster({ pool, founding, hasLeft, logger, signal }
       pool.setWaitingFor(`forming a cluster of ${next.voters.map(pool.nameOf).join(', ')}`)
       if (coordinator === pool.id) {
         logger.info(`all ${next.voters.length} servers are present: proposing a cluster to them`)
-        await founding.propose(next.voters)
+        await bootstrapExpect.propose(next.voters)
         continue
       }
     } else {

@@ -4,13 +4,13 @@
  */
 
 import { peerIdOf } from '../config/addresses/peer-address.ts'
+import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigFlag } from '../config/load.ts'
 import { configFolder } from '../data-folder/paths.ts'
 import { parseLogLevels } from '../telemetry/levels.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
 import { configFlags } from './config-flags.ts'
-import type { RunDaemonOptions } from './daemon-options.ts'
 import type { CommandLine } from './daemon-words.ts'
 import { GivenOptions } from './given-options.ts'
 import { last, list, UsageError } from './values.ts'

@@ -7,9 +7,9 @@
  */
 
 import yargs, { type Argv } from 'yargs'
+import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import { configFolder } from '../data-folder/paths.ts'
 import { packageVersion } from '../version.ts'
-import type { RunDaemonOptions } from './daemon-options.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import type { CommandIo } from './io.ts'

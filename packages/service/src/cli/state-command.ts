@@ -268,7 +268,7 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   const { loadConfig, requireConfig } = await import('../config/load.ts')
-  const { moveAside } = await import('../bootstrap/back-up-data.ts')
+  const { backUpData } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')
   await requireConfig(folder)
   const lock = await lockDataFolder(folder)
@@ -278,7 +278,7 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
     await refuseNewerStores(config)
     const what = 'This peer will forget the pins and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0
-    const backup = await moveAside(config)
+    const backup = await backUpData(config)
     await rm(folderLayout(folder).imports, { recursive: true, force: true })
     // Deleted last. If this is interrupted before, the peer can still return to its cluster.
     await removeMembership(folder)

@@ -49,7 +49,7 @@ const promiseSchema = z.object({ round: z.number().int().nonnegative(), accepted
 /** A new cluster that these servers may form together. A later proposal has a higher round. */
 export type Proposal = z.infer<typeof proposalSchema>
 /** The highest round that this server knows, and the proposal that it has accepted. */
-export type FoundingPromise = z.infer<typeof promiseSchema>
+export type BootstrapPromise = z.infer<typeof promiseSchema>
 export { proposalSchema }
 
 /** Which cluster the consensus data is of, and the random incarnation ID of that data. */
@@ -81,7 +81,7 @@ export function clusterIdOfPeerset(peers: readonly string[]): string {
 export const newIncarnation = (): string => randomBytes(16).toString('hex')
 
 /** For a first member by `init_peerset`. Its name is its peer ID, because that is all the other peers know of it. */
-export const foundingGroup = (clusterId: string): Group => ({ clusterId, incarnation: newIncarnation() })
+export const bootstrapGroup = (clusterId: string): Group => ({ clusterId, incarnation: newIncarnation() })
 
 /** For any other new data folder: a name that was never used before. */
 export const newGroup = (clusterId: string, peer: string, incarnation = newIncarnation()): Group => ({
@@ -126,10 +126,10 @@ export const writeMembership = (folder: string, record: MembershipRecord): Promi
   writeChecked(folder, MEMBERSHIP_FILE, record)
 
 /** @returns undefined if this server has not been asked to form a cluster yet. @throws {DamagedFileError} */
-export const readPromise = (raftFolder: string): Promise<FoundingPromise | undefined> =>
+export const readPromise = (raftFolder: string): Promise<BootstrapPromise | undefined> =>
   readChecked(join(raftFolder, PROMISE_FILE), promiseSchema)
 
-export const writePromise = (raftFolder: string, promise: FoundingPromise): Promise<void> =>
+export const writePromise = (raftFolder: string, promise: BootstrapPromise): Promise<void> =>
   writeChecked(raftFolder, PROMISE_FILE, promise)
 
 /** The peer was never a member of a cluster, as far as it knows from now on. */

@@ -5,7 +5,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { Member as GossipMember } from '@quorate/gossip'
 import { wrongDatacenter } from './introductions.ts'
 
-export class Fence {
+export class ClusterFilter {
   clusterId: string | undefined
   members: () => readonly GossipMember[] = () => []
   readonly #datacenter: string

@@ -16,7 +16,7 @@ const MEET_INTERVAL_MS = 2_000
 /** Pause before a member that could not be joined is tried again. */
 const MEET_PAUSE_MS = 60_000
 
-/** How a node refuses one of another cluster (`fence.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
+/** How a node refuses one of another cluster (`cluster-filter.ts`, `dialFailure`). The option is wrong then, and waiting does not help. */
 const REFUSAL = /Two clusters cannot be merged|part of wrong datacenter|cluster\.secret differs/
 
 type JoinPool = Pick<Pool, 'join' | 'isAlone' | 'clusterId'> & {

@@ -10,7 +10,6 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
-import { type KnownServer, knownServer, serverTags } from '../bootstrap/bootstrap-expect-plan.ts'
 import { resolveJoinAddress } from '../config/addresses/join-address.ts'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/addresses/join-lookup.ts'
 import type { ServiceConfig } from '../config/schema.ts'
@@ -18,8 +17,9 @@ import { withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
 import { knowNames } from '../peer-names.ts'
 import { hostAndPort, withBestAddressFirst } from './best-address.ts'
-import { Fence } from './cluster-filter.ts'
+import { ClusterFilter } from './cluster-filter.ts'
 import { JoinErrors } from './join-errors.ts'
+import { type KnownServer, knownServer, serverTags } from './server-tags.ts'
 
 /** Version of the gossip protocol, shown by `members`. */
 const PROTOCOL_VERSION = '1'
@@ -42,22 +42,27 @@ export interface PoolInit {
   readonly logger: (component: string) => Logger
 }
 
+export interface ServerAddresses {
+  readonly id: PeerIdString
+  readonly addresses: readonly string[]
+}
+
 export class Pool {
   readonly id: PeerIdString
   readonly gossip: Gossip
   #init: PoolInit
-  readonly #fence: Fence
+  readonly #filter: ClusterFilter
   readonly #joinErrors: JoinErrors
   readonly #forgetNames: () => void
   #isFormer = false
   #hasLeft = false
   #waitingFor = ''
 
-  private constructor(init: PoolInit, gossip: Gossip, fence: Fence) {
+  private constructor(init: PoolInit, gossip: Gossip, filter: ClusterFilter) {
     this.id = init.network.id
     this.gossip = gossip
     this.#init = init
-    this.#fence = fence
+    this.#filter = filter
     this.#joinErrors = new JoinErrors(init.config.cluster.retryJoin)
     this.#forgetNames = knowNames(() => gossip.members().map(({ peerId, name }) => ({ id: peerId, name })))
   }
@@ -65,7 +70,7 @@ export class Pool {
   static async open(init: PoolInit): Promise<Pool> {
     const { config, network, logger } = init
     const log = logger('gossip')
-    const fence = new Fence(config.cluster.datacenter, logger('cluster'))
+    const filter = new ClusterFilter(config.cluster.datacenter, logger('cluster'))
     const addresses = (): string[] => network.libp2p.getMultiaddrs().map(String).slice(0, 16)
     const gossip = await openGossip({
       // The package knows nothing of the services of this host.
@@ -83,17 +88,17 @@ export class Pool {
       ...(init.alternativeName === undefined ? {} : { alternativeName: init.alternativeName }),
       folder: join(config.folder, 'gossip'),
       log,
-      refuse: (member) => fence.refusal(member)
+      refuse: (member) => filter.refusal(member)
     })
-    fence.members = () => gossip.members().filter(({ peerId }) => peerId !== network.id)
-    const pool = new Pool(init, gossip, fence)
+    filter.members = () => gossip.members().filter(({ peerId }) => peerId !== network.id)
+    const pool = new Pool(init, gossip, filter)
     pool.#logChanges(logger('cluster'))
     return pool
   }
 
   /** Tells the others which cluster this node is in, and whether it was in one whose data it has lost. */
   async setCluster(clusterId: string | undefined, { isFormer = false } = {}): Promise<void> {
-    this.#fence.clusterId = clusterId
+    this.#filter.clusterId = clusterId
     this.#isFormer = isFormer
     if (clusterId !== undefined) this.#waitingFor = ''
     await this.gossip.setTags(tagsOf(this.#init, clusterId, isFormer))
@@ -102,11 +107,11 @@ export class Pool {
   /** Tells the others where this server has begun to listen for other datacenters. */
   async setWideAreaAddresses(wideAreaAddresses: readonly string[]): Promise<void> {
     this.#init = { ...this.#init, wideAreaAddresses }
-    await this.gossip.setTags(tagsOf(this.#init, this.#fence.clusterId, this.#isFormer))
+    await this.gossip.setTags(tagsOf(this.#init, this.#filter.clusterId, this.#isFormer))
   }
 
   clusterId(): string | undefined {
-    return this.#fence.clusterId
+    return this.#filter.clusterId
   }
 
   /** What this node waits for before it has a cluster; empty if for nothing. */
@@ -137,7 +142,7 @@ export class Pool {
 
   ownServer(): KnownServer {
     const { network, name, expect } = this.#init
-    return { id: network.id, name, expect, clusterId: this.#fence.clusterId, isFormer: this.#isFormer }
+    return { id: network.id, name, expect, clusterId: this.#filter.clusterId, isFormer: this.#isFormer }
   }
 
   /** The other servers that are alive. */
@@ -146,6 +151,13 @@ export class Pool {
       .members()
       .filter(({ peerId, role, status }) => peerId !== this.id && role === 'server' && status === 'alive')
       .map(knownServer)
+  }
+
+  /** The other servers of a cluster that are alive. */
+  serversIn(clusterId: string): readonly ServerAddresses[] {
+    return this.otherServers()
+      .filter((server) => server.clusterId === clusterId)
+      .map(({ id }) => ({ id, addresses: this.addressesOf(id) }))
   }
 
   /** Addresses of a member, each with its peer ID at the end. */

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type KnownServer, nextStep } from '../../src/bootstrap/bootstrap-expect-plan.ts'
+import { nextStep } from '../../src/bootstrap/bootstrap-expect-plan.ts'
+import type { KnownServer } from '../../src/members/server-tags.ts'
 
 const server = (id: string, change: Partial<KnownServer> = {}): KnownServer => ({
   id,

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { decide, Founding } from '../../src/bootstrap/bootstrap-expect.ts'
+import { BootstrapExpect, decide } from '../../src/bootstrap/bootstrap-expect.ts'
 import type { Opinion } from '../../src/bootstrap/bootstrap-expect-plan.ts'
-import type { FoundingPromise, Proposal } from '../../src/data-folder/group-file.ts'
+import type { BootstrapPromise, Proposal } from '../../src/data-folder/group-file.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
 import { FakeRpc, silent } from '../consensus/fakes.ts'
 
@@ -12,7 +12,7 @@ const proposal: Proposal = { clusterId: 'a'.repeat(32), round: 3, voters: ['a', 
 const other: Proposal = { ...proposal, clusterId: 'b'.repeat(32), round: 2 }
 
 describe('a server that is asked to form a cluster', () => {
-  const rows: [fact: string, FoundingPromise, Opinion, ReturnType<typeof decide>][] = [
+  const rows: [fact: string, BootstrapPromise, Opinion, ReturnType<typeof decide>][] = [
     ['accepts', { round: 2 }, 'agrees', { answer: 'accepted', promise: { round: 3, accepted: proposal } }],
     ['says so again', { round: 3, accepted: proposal }, 'never', { answer: 'accepted' }],
     [
@@ -37,15 +37,19 @@ describe('a promise', () => {
   const open = async (context: TestContext, folder?: string) => {
     const rpc = new FakeRpc()
     const place = folder ?? (await temporaryFolder(context))
-    return { founding: await Founding.open({ id: 'me', rpc: rpc.asPeerRpc, logger: silent }, place), rpc, place }
+    return {
+      bootstrapExpect: await BootstrapExpect.open({ id: 'me', rpc: rpc.asPeerRpc, logger: silent }, place),
+      rpc,
+      place
+    }
   }
 
   it('outlives a restart, and is answered in the same way', async (context) => {
-    const { founding, rpc, place } = await open(context)
-    founding.setOpinion(() => 'agrees')
+    const { bootstrapExpect, rpc, place } = await open(context)
+    bootstrapExpect.setOpinion(() => 'agrees')
     assert.deepEqual(await rpc.receive('a', 'Cluster.found', proposal), { answer: 'accepted', round: 3 })
     const again = await open(context, place)
-    assert.deepEqual(again.founding.accepted(), proposal)
+    assert.deepEqual(again.bootstrapExpect.accepted(), proposal)
     assert.deepEqual(await again.rpc.receive('b', 'Cluster.found', proposal), { answer: 'accepted', round: 3 })
     assert.deepEqual(await again.rpc.receive('b', 'Cluster.found', { ...other, round: 4 }), {
       answer: 'refused',
@@ -54,10 +58,10 @@ describe('a promise', () => {
   })
 
   it('is given only to servers of the list', async (context) => {
-    const { founding, rpc } = await open(context)
-    founding.setOpinion(() => 'agrees')
+    const { bootstrapExpect, rpc } = await open(context)
+    bootstrapExpect.setOpinion(() => 'agrees')
     assert.equal(((await rpc.receive('x', 'Cluster.found', proposal)) as { answer: string }).answer, 'undecided')
-    assert.equal(founding.accepted(), undefined)
+    assert.equal(bootstrapExpect.accepted(), undefined)
   })
 })
 
@@ -75,7 +79,7 @@ it('two clusters never share a first member, in 1000 schedules of six servers th
   for (let seed = 1; seed <= 1000; seed++) {
     const random = randomOf(seed * 7919)
     const ids = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, 3 + Math.floor(random() * 4))
-    const promises = new Map<string, FoundingPromise>(ids.map((id) => [id, { round: 0 }]))
+    const promises = new Map<string, BootstrapPromise>(ids.map((id) => [id, { round: 0 }]))
     const started = new Map<string, Proposal>()
     /** What each server has heard about its accepted proposal. */
     const heard = new Map<string, Set<string>>()

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Answer, findObstacle, judge, type Verdict } from '../../src/bootstrap/init-peerset-blockers.ts'
+import { type Answer, findBlocker, judge, type Verdict } from '../../src/bootstrap/init-peerset-blockers.ts'
 import { clusterIdOfPeerset } from '../../src/data-folder/group-file.ts'
 
 const ours = clusterIdOfPeerset(['b', 'c', 'me'])
@@ -61,7 +61,7 @@ describe('the answer of a peer to one that is about to start a cluster', () => {
 describe('a new cluster of a, b and c, seen by a', () => {
   const agrees: Verdict = { type: 'agrees' }
   const differs = (...voters: string[]): Verdict => ({ type: 'differs', started: false, voters })
-  const rows: [fact: string, verdicts: Record<string, Verdict>, obstacle: string | undefined][] = [
+  const rows: [fact: string, verdicts: Record<string, Verdict>, blocker: string | undefined][] = [
     ['may start while nobody objects', { b: agrees }, undefined],
     ['may start when init_peerset was forgotten on c', { b: agrees, c: differs('c') }, undefined],
     ['may start when c has a list that needs b', { b: agrees, c: differs('b', 'c') }, undefined],
@@ -74,10 +74,10 @@ describe('a new cluster of a, b and c, seen by a', () => {
       'c'
     ]
   ]
-  for (const [fact, verdicts, obstacle] of rows) {
+  for (const [fact, verdicts, blocker] of rows) {
     it(fact, () => {
       const agreeing = new Set(['a', ...Object.keys(verdicts).filter((peer) => verdicts[peer]?.type === 'agrees')])
-      assert.equal(findObstacle(new Map(Object.entries(verdicts)), ['a', 'b', 'c'], agreeing)?.peer, obstacle)
+      assert.equal(findBlocker(new Map(Object.entries(verdicts)), ['a', 'b', 'c'], agreeing)?.peer, blocker)
     })
   }
 
@@ -100,7 +100,7 @@ describe('a new cluster of a, b and c, seen by a', () => {
             return (
               list.length > 1 &&
               agreeing.length > list.length / 2 &&
-              findObstacle(verdicts, list, new Set(agreeing)) === undefined
+              findBlocker(verdicts, list, new Set(agreeing)) === undefined
             )
           }
           assert.ok(!(starts(one, true) && starts(other, false)), `${one.join()} and ${other.join()}, ${mask}`)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { agreeOnFirstMembers, type FirstMembersInit } from '../../src/bootstrap/init-peerset.ts'
+import { agreeOnPeerset, type InitPeersetInit } from '../../src/bootstrap/init-peerset.ts'
 import type { Answer } from '../../src/bootstrap/init-peerset-blockers.ts'
 import type { Network } from '../../src/network/network.ts'
 import { FakeRpc, hang, named, silent } from '../consensus/fakes.ts'
@@ -14,8 +14,8 @@ const starting = (...voters: string[]): Answer => ({ type: 'starting', voters })
 /** A peer that knows some others; each answers as given, or never. */
 function start(
   answers: Record<string, Answer | undefined>,
-  init: Partial<FirstMembersInit> = {}
-): { rpc: FakeRpc; outcome: ReturnType<typeof agreeOnFirstMembers>; warnings: string[] } {
+  init: Partial<InitPeersetInit> = {}
+): { rpc: FakeRpc; outcome: ReturnType<typeof agreeOnPeerset>; warnings: string[] } {
   const warnings: string[] = []
   const rpc = new FakeRpc(async (peer, method, _request, signal) => {
     const answer = answers[peer]
@@ -25,7 +25,7 @@ function start(
     return answer
   })
   const addressBook = { addressesOf: async (peer: string) => [`/ip4/1.2.3.4/tcp/9096/p2p/${peer}`] }
-  const outcome = agreeOnFirstMembers({ id: 'me', rpc: rpc.asPeerRpc, addressBook } as unknown as Network, {
+  const outcome = agreeOnPeerset({ id: 'me', rpc: rpc.asPeerRpc, addressBook } as unknown as Network, {
     voters: ['b', 'c', 'me'],
     peerstorePeers: [],
     hasData: false,

@@ -7,7 +7,7 @@ import { clusterIdOfPeerset, type Group, type MembershipRecord } from '../../src
 
 const group: Group = { clusterId: 'c', incarnation: '0'.repeat(32) }
 const named: Group = { ...group, name: `me#${'0'.repeat(32)}` }
-const founding: Group = { ...group, clusterId: clusterIdOfPeerset(['a', 'me']) }
+const bootstrapExpect: Group = { ...group, clusterId: clusterIdOfPeerset(['a', 'me']) }
 const member: MembershipRecord = { clusterId: 'c', state: 'member' }
 const removed: MembershipRecord = { clusterId: 'c', state: 'removed' }
 
@@ -48,13 +48,19 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
   ],
   [
     'data goes on without the peerset, and says nothing when that is the one that the cluster began with',
-    { group: founding, logIsEmpty: false, membership: member, initPeerset: ['a'], members: ['a', 'b', 'me'] },
-    { ...restart, group: founding }
+    { group: bootstrapExpect, logIsEmpty: false, membership: member, initPeerset: ['a'], members: ['a', 'b', 'me'] },
+    { ...restart, group: bootstrapExpect }
   ],
   [
     'nor when it names the members of today',
-    { group: founding, logIsEmpty: false, membership: member, initPeerset: ['b', 'a'], members: ['a', 'b', 'me'] },
-    { ...restart, group: founding }
+    {
+      group: bootstrapExpect,
+      logIsEmpty: false,
+      membership: member,
+      initPeerset: ['b', 'a'],
+      members: ['a', 'b', 'me']
+    },
+    { ...restart, group: bootstrapExpect }
   ],
   [
     'a peerset that was forgotten is not formed again by --bootstrap-single',
@@ -87,15 +93,15 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
   ],
   [
     'a peerset that never had a leader forms again',
-    { group: founding, initPeerset: ['a'] },
-    { ...restart, group: founding, forming: true, voters: ['a', 'me'] }
+    { group: bootstrapExpect, initPeerset: ['a'] },
+    { ...restart, group: bootstrapExpect, forming: true, voters: ['a', 'me'] }
   ],
   [
     'a peerset that was corrected before anything was agreed counts',
-    { group: founding, initPeerset: ['b'] },
+    { group: bootstrapExpect, initPeerset: ['b'] },
     { type: 'form', voters: ['b', 'me'], asks: true }
   ],
-  ['so does one that was taken out', { group: founding }, { type: 'form', voters: ['me'], asks: true }],
+  ['so does one that was taken out', { group: bootstrapExpect }, { type: 'form', voters: ['me'], asks: true }],
   ['and one that was added', { group: named, initPeerset: ['a'] }, { type: 'form', voters: ['a', 'me'], asks: true }],
   [
     'a peer that was about to form a cluster of its own goes on with that',
@@ -181,7 +187,7 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
 
 describe('the start of a daemon', () => {
   it('says that a peerset has no effect which names others than the members', () => {
-    const found = { group: founding, logIsEmpty: false, membership: member, members: ['a', 'me'] }
+    const found = { group: bootstrapExpect, logIsEmpty: false, membership: member, members: ['a', 'me'] }
     const noteOf = (more: Partial<Found>): string | undefined => {
       const plan = planStart({ ...empty, ...found, ...more })
       return plan.type === 'restart' ? plan.note : undefined

@@ -1,5 +1,5 @@
 /**
- * Servers that start without a cluster, in virtual time: the real gossip, and the real decisions of `first-servers.ts` and `founding.ts`. What a server writes to disk
+ * Servers that start without a cluster, in virtual time: the real gossip, and the real decisions of `bootstrap-expect-plan.ts` and `bootstrap-expect.ts`. What a server writes to disk
  * outlives its process. Messages between the servers are delayed and lost. `starts.sim.ts` adds faults, and checks what comes of them.
  */
 
@@ -7,15 +7,10 @@ import type { Member } from '../../../gossip/src/index.ts'
 import { GossipGroup, type NodeInit } from '../../../simulator/src/gossip/group.ts'
 import type { Prng } from '../../../simulator/src/prng.ts'
 import { type Answer, decide, drop } from '../../src/bootstrap/bootstrap-expect.ts'
-import {
-  type KnownServer,
-  knownServer,
-  nextStep,
-  opinionOf,
-  serverTags
-} from '../../src/bootstrap/bootstrap-expect-plan.ts'
-import type { FoundingPromise, Proposal } from '../../src/data-folder/group-file.ts'
-import { Fence } from '../../src/members/cluster-filter.ts'
+import { nextStep, opinionOf } from '../../src/bootstrap/bootstrap-expect-plan.ts'
+import type { BootstrapPromise, Proposal } from '../../src/data-folder/group-file.ts'
+import { ClusterFilter } from '../../src/members/cluster-filter.ts'
+import { type KnownServer, knownServer, serverTags } from '../../src/members/server-tags.ts'
 import { silent } from '../consensus/fakes.ts'
 
 const LOOK_MS = 100
@@ -36,10 +31,10 @@ interface Server {
   expect: number
   readonly isSingle: boolean
   /** `raft/promise.json` */
-  promise: FoundingPromise
+  promise: BootstrapPromise
   /** `raft/group.json` */
   clusterId: string | undefined
-  fence: Fence
+  filter: ClusterFilter
 }
 
 type Reply = { readonly answer: Answer; readonly round: number }
@@ -57,7 +52,7 @@ export class StartingServers {
     this.#prng = prng
     this.#loss = loss
     const refusalOf = (observer: number, member: Member): string | undefined =>
-      this.#servers[observer]?.fence.refusal(member)
+      this.#servers[observer]?.filter.refusal(member)
     this.group = new GossipGroup({ seed: prng.u32(), size: 0, loss, refusalOf })
   }
 
@@ -80,7 +75,7 @@ export class StartingServers {
       isSingle: init.isSingle ?? false,
       promise: { round: 0 },
       clusterId: undefined,
-      fence: new Fence('dc1', silent)
+      filter: new ClusterFilter('dc1', silent)
     }
     this.#servers.push(server)
     this.#run(index)
@@ -110,8 +105,8 @@ export class StartingServers {
 
   #run(index: number): void {
     const server = this.#servers[index]!
-    server.fence = new Fence('dc1', silent)
-    server.fence.members = () => this.group.members(index).filter(({ peerId }) => peerId !== server.id)
+    server.filter = new ClusterFilter('dc1', silent)
+    server.filter.members = () => this.group.members(index).filter(({ peerId }) => peerId !== server.id)
     if (server.isSingle) this.#form(index, { clusterId: `of ${server.id}`, round: 1, voters: [server.id] })
     else this.#tell(index)
     this.#retryJoin(index)
@@ -120,7 +115,7 @@ export class StartingServers {
 
   #tell(index: number): void {
     const server = this.#servers[index]!
-    server.fence.clusterId = server.clusterId
+    server.filter.clusterId = server.clusterId
     this.group.setTags(index, serverTags({ ...server, isFormer: false }))
   }
 

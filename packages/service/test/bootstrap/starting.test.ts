@@ -5,14 +5,15 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { openSegmentLog } from '@quorate/raft'
-import type { LocalAgent } from '../../src/agent/local-agent.ts'
-import { runClient } from '../../src/agent/run-client.ts'
-import type { Founding } from '../../src/bootstrap/bootstrap-expect.ts'
-import { type Context, carryOut, makePlan } from '../../src/bootstrap/starting.ts'
+import type { BootstrapExpect } from '../../src/bootstrap/bootstrap-expect.ts'
+import { bootstrapClient } from '../../src/bootstrap/client.ts'
+import type { BootstrapContext } from '../../src/bootstrap/context.ts'
+import { makePlan } from '../../src/bootstrap/read-folder.ts'
+import { carryOut } from '../../src/bootstrap/server.ts'
 import type { ServiceConfig } from '../../src/config/schema.ts'
 import {
+  bootstrapGroup,
   clusterIdOfPeerset,
-  foundingGroup,
   type Group,
   newGroup,
   readGroup,
@@ -27,7 +28,7 @@ import type { Network } from '../../src/network/network.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
 import { FakeRpc, silent } from '../consensus/fakes.ts'
 
-interface World extends Context {
+interface World extends BootstrapContext {
   readonly rpc: FakeRpc
   readonly raftFolder: string
 }
@@ -54,24 +55,7 @@ async function world(
       raft: { dataFolder: raftFolder, initPeerset, bootstrapExpect: 0, backupsRotate: 3, waitForLeaderTimeoutMs: 1_000 }
     }
   } as unknown as ServiceConfig
-  const options = {
-    folder,
-    configFiles: [],
-    flags: [],
-    createFolder: false,
-    reloadOnHangup: false,
-    bind: undefined,
-    advertise: undefined,
-    clientAddress: undefined,
-    needsOneAddress: false,
-    bootstrap,
-    bootstrapSingle: false,
-    server: false,
-    client: false,
-    leave: false,
-    stats: false,
-    loglevel: 'info'
-  }
+  const options = { bootstrap, bootstrapSingle: false, server: false }
   return {
     config,
     options,
@@ -79,8 +63,9 @@ async function world(
     peerstore: new PeerstoreFile(join(folder, 'peerstore')),
     peerstorePeers: connected,
     pool: { setWaitingFor: () => undefined } as unknown as Pool,
-    founding: { accepted: () => undefined } as Founding,
-    endpoints: {} as Context['endpoints'],
+    bootstrapExpect: { accepted: () => undefined } as BootstrapExpect,
+    setStep: () => undefined,
+    announceWaiting: () => undefined,
     logger: () => silent,
     lost: undefined,
     stop: new AbortController().signal,
@@ -115,7 +100,7 @@ describe('a look at the folder', () => {
   it('tells a server that is started as a client how to start it as a server', async (context) => {
     const here = await world(context)
     await writeData(here.raftFolder, newGroup('c', 'me'))
-    const start = runClient(here, {} as LocalAgent, '')
+    const start = bootstrapClient(here)
     await assert.rejects(start, /this peer is a server: .* Start it as a server: with --server/)
   })
 
@@ -187,7 +172,7 @@ describe('a look at a folder whose small files are damaged', () => {
 
   it('takes a damaged membership.json beside the data for that of a member, which may have lost its log', async (context) => {
     const here = await world(context, { initPeerset: ['a', 'b'] })
-    await writeGroup(here.raftFolder, foundingGroup('c'))
+    await writeGroup(here.raftFolder, bootstrapGroup('c'))
     await spoil(here.config.folder, 'membership.json')
     const { plan } = await makePlan(here)
     assert.equal(plan.type, 'rejoin')
@@ -287,7 +272,7 @@ describe('a start', () => {
 
   it('of a peer that comes back keeps its old data aside, and touches nothing before it is let in', async (context) => {
     const here = await world(context, { connected: ['b'] })
-    const old = foundingGroup('c')
+    const old = bootstrapGroup('c')
     await writeData(here.raftFolder, old)
     await mkdir(join(here.config.folder, 'state'))
     await writeMembership(here.config.folder, { clusterId: 'c', state: 'member' })

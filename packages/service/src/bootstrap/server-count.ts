@@ -1,4 +1,4 @@
-/** Warns about a number of servers that tolerates no failure, or no more failures than a smaller number. Called by `run-node.ts`. */
+/** Warns about a number of servers that tolerates no failure, or no more failures than a smaller number. */
 
 export function serverCountWarning(count: number): string | undefined {
   if (count === 1)

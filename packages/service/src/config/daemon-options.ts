@@ -1,6 +1,6 @@
 /** The options that the commands `daemon` and `agent` pass to `agent/run.ts`. */
 
-import type { ConfigFlag } from '../config/load.ts'
+import type { ConfigFlag } from './load.ts'
 
 export interface RunDaemonOptions {
   /** The configuration folder, absolute. */

@@ -1,4 +1,4 @@
-/** Finds the servers of a cluster through any of its nodes, before a client joins. Called by `agent/run-client.ts`. */
+/** Finds the servers of a cluster through any of its nodes, before a client joins. Called by `client.ts`. */
 
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'

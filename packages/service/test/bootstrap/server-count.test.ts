@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { serverCountWarning } from '../../src/agent/server-count.ts'
+import { serverCountWarning } from '../../src/bootstrap/server-count.ts'
 
 it('warns about 1, 2 and another even number of servers', () => {
   assert.match(serverCountWarning(1) ?? '', /single server has no fault tolerance/)
