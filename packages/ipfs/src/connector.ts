@@ -1,7 +1,7 @@
 /** The interface of an IPFS node. */
 
 import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
-import type { CidString, IpfsId, MultiaddrString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
 export interface PinProgress {
   /** Blocks and bytes fetched so far. */
@@ -13,11 +13,11 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly mode: PinMode
   /** Peers that should have the content. The node connects to at most 10 of them first, and ignores errors. */
   readonly origins?: readonly MultiaddrString[]
-  /** Another datacenter stores the content, so a private node must not reveal the CID by asking strangers for it. */
-  readonly isMirrored?: boolean | undefined
+  /** A remote node stores the content, so a private node must not reveal the CID by asking strangers for it. */
+  readonly isAtRemote?: boolean | undefined
   /** A pin that the new one shares most blocks with. */
   readonly updateFrom?: CidString | undefined
-  /** Called on progress. The tracker cancels a pin without progress for `pin_timeout`. */
+  /** Called on progress. A pin has no time limit of its own, so the caller cancels one without progress. */
   readonly onProgress?: (progress: PinProgress) => void
 }
 
@@ -30,7 +30,7 @@ export interface IpfsBlock {
   readonly isTransferable?: boolean
 }
 
-/** IPFS nodes of other members to which blocks are copied while they are stored. This saves time. The pin fetches blocks that do not arrive. */
+/** Trusted nodes to which blocks are copied while they are stored. This saves time. The pin fetches blocks that do not arrive. */
 export interface BlockCopies {
   /** Their IDs in the IPFS network. */
   readonly nodes: readonly PeerIdString[]
@@ -60,9 +60,7 @@ export interface RepoStat {
   readonly storageMaxBytes: number
 }
 
-export type PinRoot = Pick<Pin, 'cid' | 'mode'>
-
-/** Knows which pins an IPFS node should have (`pins/placement/wanted-pins.ts`). */
+/** Knows which pins an IPFS node should have. */
 export interface PinOwner {
   /**
    * Compares the wanted pins with those of the node, before the node deletes blocks.
@@ -80,10 +78,14 @@ export interface PinOwner {
 }
 
 /**
- * An IPFS node (`ipfs/embedded`, `ipfs/kubo`); both pass the conformance suite in `test/ipfs/connector-suite.ts`. A pin is durable
+ * An IPFS node (`embedded/`, `kubo/`); both pass the conformance suite in `test/connector-suite.ts`. A pin is durable
  * when `pin` resolves. Every call rejects with `IpfsRequestError` when the node refuses, and with `IpfsUnavailableError` when it does not answer.
  */
 export interface IpfsConnector extends Startable {
+  /** Defined for the embedded node. */
+  readonly embedded?: EmbeddedFeatures | undefined
+  /** Defined for a Kubo daemon. */
+  readonly kubo?: KuboFeatures | undefined
   id(options?: AbortOptions): Promise<IpfsId>
   /**
    * Fetches missing blocks until the signal aborts. Resolves at once if the content is already pinned in this mode. A node that others use too keeps a
@@ -96,19 +98,6 @@ export interface IpfsConnector extends Startable {
   pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }>
   /** How this root is pinned; undefined if it is not, or only as a part of another. */
   pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined>
-  /** `pinLsCid` for many roots. Missing if the node can only be asked for one root or for all. */
-  pinLsMany?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
-  /** For a node without `pinLsMany`: whether it confirms all these pins, each in exactly its mode. */
-  hasAllPins?(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<boolean>
-  /** Those of the roots whose first block this node or the node of a connected member has. Missing if it cannot be found out quickly. */
-  findNear?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
-  /**
-   * Identifies the current run of the node, in which no pin disappears unless this connector removes it. A loss of blocks begins a new run. Undefined while the node is not running.
-   * Missing if others can remove its pins.
-   */
-  run?(): object | undefined
-  /** A node with this method collects no garbage before it is called. */
-  setOwner?(owner: PinOwner): void
   /** `/ipfs/<cid>/a/b` or `/ipns/…` to the CID at its end. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
   /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. */
@@ -120,37 +109,53 @@ export interface IpfsConnector extends Startable {
   /** Deletes all blocks that no pin needs, and yields their CIDs. */
   repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
   repoStat(options?: AbortOptions): Promise<RepoStat>
-  /** As of a few seconds ago. Undefined if it announces nothing. Kubo keeps its own account. */
-  announceStatus?(): AnnounceStatus | undefined
-  /** The background work of the node. Missing for Kubo, which does not report it. */
-  workers?(options?: AbortOptions): Promise<readonly WorkerStatus[]>
   /** IDs of the nodes it is connected to. */
   swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]>
-  /** Connects to the IPFS nodes of the other members. Retries in the background until the next call. */
+  /** Stays connected to these nodes. Retries in the background until the next call. */
   connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void>
 }
 
+/** What only the embedded node can do. */
+export interface EmbeddedFeatures {
+  /** `pinLsCid` for many roots. */
+  pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
+  /** Those of the roots whose first block this node or one of its sources has. */
+  findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
+  /**
+   * Identifies the current run of the node, in which no pin disappears unless this connector removes it. A loss of blocks begins a new run.
+   * Undefined while the node is not running.
+   */
+  run(): object | undefined
+  /** The node collects no garbage before this is called. */
+  setOwner(owner: PinOwner): void
+  /** As of a few seconds ago. Undefined if the node announces nothing. */
+  announceStatus(): AnnounceStatus | undefined
+  /** The background work of the node. */
+  workers?(options?: AbortOptions): Promise<readonly WorkerStatus[]>
+}
+
+/** What only a Kubo daemon needs, because it takes long to list its pins. */
+export interface KuboFeatures {
+  /** Whether the daemon confirms all these pins, each in exactly its mode. */
+  hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean>
+}
+
 export interface SwarmOptions extends AbortOptions {
-  /** Only the embedded node uses them. @default all addresses are those of members */
+  /** Only the embedded node uses them. @default all addresses are those of trusted nodes */
   readonly roles?: SwarmRoles | undefined
 }
 
-/** What the IPFS nodes are to this cluster, by their IDs. */
+/**
+ * What other IPFS nodes are to this one, by their IDs. The nodes at the addresses of `connectSwarm` are its *sources*: it asks them for blocks.
+ * A source is *trusted* unless it is remote. A trusted node may read blocks, send uploads and use this node as a relay.
+ */
 export interface SwarmRoles {
-  /** The nodes of the servers. They pass on requests between members that cannot reach each other. */
-  readonly servers: readonly PeerIdString[]
-  /** The nodes among the addresses that belong to other datacenters. */
-  readonly far: readonly PeerIdString[]
-  /** The nodes of the datacenters that may read here. They need not be among the addresses. */
+  /** Trusted nodes that pass on requests between trusted nodes that cannot reach each other. */
+  readonly relays: readonly PeerIdString[]
+  /** Sources that are not trusted. They may read only if they are readers too. */
+  readonly remotes: readonly PeerIdString[]
+  /** Nodes that may read blocks without being trusted. They need not be among the addresses. */
   readonly readers: readonly PeerIdString[]
-  /** Whether the node of every member is among the addresses. */
+  /** Whether every trusted node is among the addresses. */
   readonly isComplete: boolean
-}
-
-/** One part of an upload. `content` must be read to its end before the next entry is asked for. */
-export interface AddEntry {
-  /** Path inside the upload, cleaned, without a leading `/`. */
-  readonly path: string
-  readonly type: 'file' | 'directory' | 'symlink'
-  readonly content: AsyncIterable<Uint8Array>
 }

@@ -1,4 +1,4 @@
-/** Time limits for calls to an IPFS node. Used by the connectors and the tracker. */
+/** Time limits for calls to an IPFS node. Used by the connectors and their callers. */
 
 import { Deadline } from '@quorate/base'
 import { IpfsTimeoutError } from './errors.ts'

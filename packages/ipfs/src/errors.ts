@@ -1,5 +1,5 @@
 /**
- * Errors of an IPFS node. There are two kinds, because the tracker handles them differently. If the node rejects a request, the tracker counts
+ * Errors of an IPFS node. There are two kinds, because the caller handles them differently. If the node rejects a request, the caller counts
  * a failed attempt and retries that pin later. If the node is unavailable, all pins wait, and no attempt is counted. Used by both connectors,
  * and by the worker protocol, which identifies them by name.
  */

@@ -121,7 +121,7 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       for (const mode of modes) {
         await connector.pin(root.cid, { mode, signal: patience() })
         assert.equal(await connector.pinLsCid(root.cid), mode)
-        const many = await connector.pinLsMany?.([randomBlock().cid, root.cid])
+        const many = await connector.embedded?.pinLsMany([randomBlock().cid, root.cid])
         if (many !== undefined) assert.deepEqual(many, [undefined, mode])
       }
       if (init.keepsRecursivePins === true) {
@@ -130,7 +130,7 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
         await connector.unpin(root.cid)
         await connector.pin(root.cid, { mode: 'direct', signal: patience() })
       }
-      assert.deepEqual((await connector.pinLsMany?.([])) ?? [], [])
+      assert.deepEqual((await connector.embedded?.pinLsMany([])) ?? [], [])
       release()
       const removed = await gc()
       assert.ok(removed.has(multihashOf(leaf.cid)))
@@ -147,9 +147,9 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       const modesOf = (some: typeof pins) => Promise.all(some.map(({ cid }) => connector.pinLsCid(cid)))
       assert.deepEqual(await modesOf(pins.slice(0, 2)), ['recursive', 'recursive'])
       assert.deepEqual(await modesOf(more), ['recursive', 'recursive', 'direct', undefined])
-      if (connector.hasAllPins === undefined) return
-      assert.equal(await connector.hasAllPins(pins), true)
-      assert.equal(await connector.hasAllPins(more), false)
+      if (connector.kubo === undefined) return
+      assert.equal(await connector.kubo.hasAllPins(pins), true)
+      assert.equal(await connector.kubo.hasAllPins(more), false)
     })
 
     it('keeps the blocks of an upload when a concurrent one is released', async () => {

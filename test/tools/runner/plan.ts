@@ -62,7 +62,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/service/test/endpoints/rest/upload.test.ts': ['long'],
   'packages/ipfs/test/embedded/thread/embedded-connector.test.ts': ['long'],
   'packages/ipfs/test/embedded/routing/announcer.test.ts': ['long'],
-  'packages/ipfs/test/embedded/exchange/cluster-exchange.test.ts': ['long'],
+  'packages/ipfs/test/embedded/exchange/block-client.test.ts': ['long'],
   'packages/ipfs/test/dag/dag-walk.test.ts': ['long'],
   'packages/ipfs/test/embedded/store/garbage.test.ts': ['long'],
   'packages/ipfs/test/embedded/exchange/strangers.test.ts': ['long'],

@@ -8,9 +8,9 @@ import { createHash, hash as hashAtOnce } from 'node:crypto'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_224, keccak_256, keccak_384, keccak_512 } from '@noble/hashes/sha3.js'
-import type { CidString } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
+import type { CidString } from '../types.ts'
 
 export const RAW = 0x55
 export const DAG_PB = 0x70

@@ -1,12 +1,12 @@
 /**
- * Sets that need 16 bytes for each member, outside the JavaScript heap. A `Set` of strings needs about 100 bytes for each, and is limited
+ * Sets that need 16 bytes for each element, outside the JavaScript heap. A `Set` of strings needs about 100 bytes for each, and is limited
  * to 2^24 entries.
  *
  * There are two kinds. `MultihashSet` contains blocks, for garbage collection. `NodeSet` contains DAG nodes, for the walk of a DAG. A node
  * is a block with a codec: the same block has links as DAG-PB but none as raw bytes. If a walk confused the two, it would miss the blocks
  * below.
  *
- * A member is stored as the first half of the SHA-256 of its multihash. A part of its own digest would be unsafe, because an attacker can
+ * An element is stored as the first half of the SHA-256 of its multihash. A part of its own digest would be unsafe, because an attacker can
  * create links with any digest, and one of them could then pass for the block of another user.
  */
 
@@ -29,7 +29,7 @@ class FingerprintSet {
     return this.#count
   }
 
-  /** Returns false if it was already a member. */
+  /** Returns false if it was already in the set. */
   addBytes(bytes: Uint8Array): boolean {
     const fingerprint = fingerprintOf(bytes)
     const at = find(this.#slots, fingerprint)
@@ -57,7 +57,7 @@ class FingerprintSet {
 
 /** Blocks, by multihash. */
 export class MultihashSet extends FingerprintSet {
-  /** Returns false if it was already a member. */
+  /** Returns false if it was already in the set. */
   add(cid: CID): boolean {
     return this.addBytes(cid.multihash.bytes)
   }
@@ -69,7 +69,7 @@ export class MultihashSet extends FingerprintSet {
 
 /** Nodes, identified by codec and multihash. The CID version is ignored. */
 export class NodeSet extends FingerprintSet {
-  /** Returns false if it was already a member. */
+  /** Returns false if it was already in the set. */
   add(cid: CID): boolean {
     return this.addBytes(nodeBytes(cid))
   }
@@ -91,7 +91,7 @@ function isEmpty(slots: Uint32Array, at: number): boolean {
   return slots[at] === 0 && slots[at + 1] === 0 && slots[at + 2] === 0 && slots[at + 3] === 0
 }
 
-/** Returns the slot for a new member, or -1 if it already exists. Linear probing ends, because at least a quarter of the slots is empty. */
+/** Returns the slot for a new element, or -1 if it already exists. Linear probing ends, because at least a quarter of the slots is empty. */
 function find(slots: Uint32Array, fingerprint: Uint32Array): number {
   const slotCount = slots.length / WORDS
   let slot = (fingerprint[0] as number) & (slotCount - 1)

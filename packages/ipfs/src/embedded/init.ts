@@ -1,6 +1,6 @@
 /** The options of an embedded node. The main thread sends them to the worker as plain data. */
 
-import type { MultiaddrString } from '@quorate/client/api'
+import type { MultiaddrString } from '../types.ts'
 
 /**
  * `private`: the node connects only to the nodes passed to `connectSwarm`. `public`: it also joins the public IPFS network and can pin content

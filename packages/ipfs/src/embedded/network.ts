@@ -13,28 +13,29 @@ import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
+import { BlockClient } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
 import { serveBlocks } from './exchange/block-server.ts'
-import { ClusterExchange } from './exchange/cluster-exchange.ts'
 import { Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { Suppliers, type Supply } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
-import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL, hostOptions } from './network-config.ts'
+import { hostOptions } from './network-config.ts'
 import { DhtClient } from './routing/dht-client.ts'
 import { Providers } from './routing/providers.ts'
+import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from './routing/public-network.ts'
 import { peerOf, Swarm } from './swarm.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
 
-/** The protocol for blocks between the IPFS nodes of one cluster. `block-frames.ts` defines its messages. */
+/** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
-/** A member can make this node buffer one message for each of its calls, and one window for each call of this node. */
+/** A trusted node can make this node buffer one message for each of its calls, and one window for each call of this node. */
 const BLOCKS_LIMITS = {
   // A message contains one block of the maximum size, or several smaller ones.
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
@@ -44,7 +45,7 @@ const BLOCKS_LIMITS = {
   maxQueuedBytes: 8 * 1024 * 1024
 }
 
-/** The calls that other datacenters may make. */
+/** The calls that readers may make. */
 const READING_CALLS = ['get', 'has']
 
 export interface NetworkComponents {
@@ -62,7 +63,7 @@ export class Network {
   readonly #isPublic: boolean
   readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
-  readonly #cluster: ClusterExchange
+  readonly #client: BlockClient
   readonly #pushed: PushedBlocks
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
@@ -78,50 +79,50 @@ export class Network {
       ? new Providers({ libp2p, logger, delegatedRoutingUrl: DELEGATED_ROUTING_URL })
       : undefined
     const swarm = this.#swarm
-    const isClusterNode = (peer: string): boolean => swarm.isClusterNode(peer)
+    const isSource = (peer: string): boolean => swarm.isSource(peer)
     const mayRead = (peer: string): boolean => swarm.mayRead(peer)
     this.#rpc = createRpc({
       libp2p,
       protocol: BLOCKS_PROTOCOL,
       limits: BLOCKS_LIMITS,
       accept: mayRead,
-      authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isMember(peer))
+      authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
     serveBlocks(this.#rpc, blocks)
-    relayBlocks(this.#rpc, (node) => swarm.isMember(node) && swarm.isConnected(node))
+    relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
-    this.#cluster = new ClusterExchange({
+    this.#client = new BlockClient({
       rpc: this.#rpc,
-      members: () => swarm.connectedClusterNodes(),
-      servers: () => swarm.connectedServers(),
-      unreached: () => swarm.unreachedMembers(),
-      peers: () => (isPublic ? this.peers() : swarm.connectedClusterNodes()),
+      sources: () => swarm.connectedSources(),
+      relays: () => swarm.connectedRelays(),
+      unreached: () => swarm.unreachedTrusted(),
+      peers: () => (isPublic ? this.peers() : swarm.connectedSources()),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes),
       room: () => blocks.room(),
       logger
     })
     const suppliers = new Suppliers({
-      strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isClusterNode(remotePeer.toString())),
-      isClusterNode,
-      isNowhere: async (cid) => swarm.isComplete() && (await this.#cluster.isNowhere(cid)) && swarm.isComplete(),
+      strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isSource(remotePeer.toString())),
+      isSource,
+      isNowhere: async (cid) => swarm.isComplete() && (await this.#client.isNowhere(cid)) && swarm.isComplete(),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
     this.#privateHost = isPublic
       ? undefined
-      : new PrivateHost({ libp2p, mayRead, isClusterNode, onRefused: (stream, peer) => suppliers.accept(stream, peer) })
+      : new PrivateHost({ libp2p, mayRead, isSource, onRefused: (stream, peer) => suppliers.accept(stream, peer) })
     this.exchange = new Exchange({
       libp2p: this.#privateHost?.libp2p ?? libp2p,
       blocks,
       onStarved: (cid) => this.#providers?.seek(cid),
-      askCluster: (cid, signal) => this.#cluster.ask(cid, signal),
+      askSources: (cid, signal) => this.#client.ask(cid, signal),
       askStrangers: (cid, supply, signal) => suppliers.ask(cid, supply, signal),
-      answersCluster: (peer) => this.#cluster.answers(peer.toString()),
-      hasOtherPeers: () => this.#cluster.hasOthers()
+      answersDirectly: (peer) => this.#client.answers(peer.toString()),
+      hasOtherPeers: () => this.#client.hasOthers()
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
-      if (!isClusterNode(detail.toString())) return
-      this.#cluster.onConnected(detail.toString())
-      this.exchange.askClusterNow()
+      if (!isSource(detail.toString())) return
+      this.#client.onConnected(detail.toString())
+      this.exchange.askSourcesNow()
     })
   }
 
@@ -135,7 +136,7 @@ export class Network {
         privateKey: await loadOrCreateIdentity(init.folder, components.logger),
         listenMultiaddrs: init.listenMultiaddrs,
         announceMultiaddrs: init.announceMultiaddrs ?? [],
-        isClusterNode: (address) => network?.isClusterNode(peerOf(address) ?? '') ?? false
+        isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
       })
     )
     network = new Network(libp2p, components, isPublic)
@@ -149,16 +150,16 @@ export class Network {
   async stop(): Promise<void> {
     this.#swarm.stop()
     this.#providers?.stop()
-    this.#cluster.stop()
+    this.#client.stop()
     this.#pushed.stop()
     await this.#rpc.stop()
     await this.exchange.stop()
     await this.#libp2p.stop()
   }
 
-  /** True for the IPFS nodes of the cluster's members. */
-  isClusterNode(peer: string): boolean {
-    return this.#swarm.isClusterNode(peer)
+  /** True for the trusted nodes and the remote nodes. */
+  isSource(peer: string): boolean {
+    return this.#swarm.isSource(peer)
   }
 
   get peerId(): string {
@@ -177,7 +178,7 @@ export class Network {
   async connectSwarm(addresses: readonly string[], signal: AbortSignal, roles?: SwarmRoles): Promise<void> {
     const connecting = this.#swarm.set(addresses, this.#isPublic ? BOOTSTRAP_MULTIADDRS : [], signal, roles)
     this.#privateHost?.update()
-    this.exchange.askClusterNow()
+    this.exchange.askSourcesNow()
     await connecting
   }
 
@@ -187,14 +188,14 @@ export class Network {
     return new DhtClient({ libp2p: this.#libp2p, protocol: AMINO_DHT_PROTOCOL, addresses })
   }
 
-  /** Whether the node of a connected member says that it has the block. */
+  /** Whether a source says that it has the block. */
   isNear(cid: CID): Promise<boolean> {
-    return this.#cluster.isNear(cid)
+    return this.#client.isNear(cid)
   }
 
-  /** Sends the blocks of an upload to those of the given nodes that are connected members. */
+  /** Sends the blocks of an upload to those of the given nodes that are connected sources. */
   pushTo(nodes: readonly string[], uploadId: number): BlockPusher {
-    const connected = this.#swarm.connectedClusterNodes().filter((node) => nodes.includes(node))
+    const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
     return new BlockPusher({ rpc: this.#rpc, held: this.#heldForPeers, ...this.#components }, uploadId, connected)
   }
 

@@ -1,6 +1,6 @@
 /**
  * An IPFS node with a block store, a pin set and block exchange. It runs in a worker thread (`worker.ts`). Its methods correspond to those of
- * `IpfsConnector`, through which the tracker and the HTTP API use it.
+ * `IpfsConnector`, through which its owner uses it.
  *
  * When `pin` resolves, every block of the DAG and the pin itself survive a loss of power, and no garbage collection
  * removes them until `unpin`. The block store writes a pin together with its last blocks, or after them (`block-store.ts`).
@@ -12,24 +12,16 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
-import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
-import type {
-  AnnounceStatus,
-  BlockCopies,
-  IpfsBlock,
-  PinProgress,
-  PinRoot,
-  RepoStat,
-  SwarmRoles
-} from '../connector.ts'
+import type { AnnounceStatus, BlockCopies, IpfsBlock, PinProgress, RepoStat, SwarmRoles } from '../connector.ts'
 import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../dag/cids.ts'
 import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
 import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
 import { NodeSet } from '../dag/multihash-set.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { Supply } from './exchange/suppliers.ts'
 import type { EmbeddedNodeInit } from './init.ts'
@@ -79,7 +71,7 @@ export interface NodeOwner {
 export interface NodePinOptions {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
-  readonly isMirrored?: boolean | undefined
+  readonly isAtRemote?: boolean | undefined
 }
 
 export class EmbeddedNode {
@@ -272,14 +264,14 @@ export class EmbeddedNode {
 
   async #fetchAll(
     root: CID,
-    { mode, origins = [], isMirrored = false }: NodePinOptions,
+    { mode, origins = [], isAtRemote = false }: NodePinOptions,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
     let blocks = 0
     let bytes = 0
     const isRepair = this.#pins.isIncomplete(root)
-    const supply = this.#net.supplyOf(origins, isRepair || isMirrored)
+    const supply = this.#net.supplyOf(origins, isRepair || isAtRemote)
     // Progress is not reported for each block, because a message to the other thread costs more than a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {

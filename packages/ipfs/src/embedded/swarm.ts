@@ -1,5 +1,5 @@
 /**
- * Keeps the embedded node connected to the nodes of the other members, and in a public network also to the bootstrap nodes. libp2p does not
+ * Keeps the embedded node connected to its sources, and in a public network also to the bootstrap nodes. libp2p does not
  * do this, because it gives up after five attempts. For each peer, a loop dials, waits until the connection closes, and dials again. The
  * pause between failed attempts grows.
  */
@@ -13,16 +13,16 @@ import type { SwarmRoles } from '../connector.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 30_000
-/** A server that has restarted cannot connect to a member behind a router, so the member must not wait long. */
-const LONGEST_SERVER_PAUSE_MS = 2000
+/** A relay that has restarted cannot connect to a node behind a router, so that node must not wait long. */
+const LONGEST_RELAY_PAUSE_MS = 2000
 const DIAL_TIMEOUT_MS = 10_000
 /** libp2p closes connections with this tag last. */
-const TAG = 'quorate-cluster'
+const TAG = 'quorate-source'
 const TAG_VALUE = 100
 
-const ONLY_MEMBERS: SwarmRoles = { servers: [], far: [], readers: [], isComplete: false }
+const ONLY_TRUSTED: SwarmRoles = { relays: [], remotes: [], readers: [], isComplete: false }
 
-interface Member {
+interface Link {
   readonly id: PeerId
   addresses: readonly Multiaddr[]
   readonly stop: AbortController
@@ -34,12 +34,12 @@ export class Swarm {
   readonly #libp2p: Libp2p
   readonly #logger: Logger
   /** All nodes that are kept connected. */
-  readonly #members = new Map<string, Member>()
-  #clusterNodes: ReadonlySet<string> = new Set()
-  #far: ReadonlySet<string> = new Set()
+  readonly #links = new Map<string, Link>()
+  #sources: ReadonlySet<string> = new Set()
+  #remotes: ReadonlySet<string> = new Set()
   #readers: ReadonlySet<string> = new Set()
-  #roles = ONLY_MEMBERS
-  /** Ends the pause of a member's loop. */
+  #roles = ONLY_TRUSTED
+  /** Ends the pause in the loop of a node. */
   readonly #wake = new Map<string, () => void>()
 
   constructor(libp2p: Libp2p, logger: Logger) {
@@ -48,73 +48,73 @@ export class Swarm {
     libp2p.addEventListener('peer:disconnect', (event) => this.#wake.get(event.detail.toString())?.())
   }
 
-  /** True for the nodes that are asked for blocks: those of the members, and those of the datacenters in which this one may read. */
-  isClusterNode(peer: string): boolean {
-    return this.#clusterNodes.has(peer)
+  /** True for the nodes that are asked for blocks: the trusted nodes and the remote nodes. */
+  isSource(peer: string): boolean {
+    return this.#sources.has(peer)
   }
 
-  /** True for the nodes of this cluster's members. */
-  isMember(peer: string): boolean {
-    return this.#clusterNodes.has(peer) && !this.#far.has(peer)
+  /** True for the sources that may also send uploads and use this node as a relay. */
+  isTrusted(peer: string): boolean {
+    return this.#sources.has(peer) && !this.#remotes.has(peer)
   }
 
-  /** True for the nodes of the members, and of the datacenters that may read here. */
+  /** True for the trusted nodes and the readers. */
   mayRead(peer: string): boolean {
-    return this.isMember(peer) || this.#readers.has(peer)
+    return this.isTrusted(peer) || this.#readers.has(peer)
   }
 
   isConnected(peer: string): boolean {
-    const id = this.#members.get(peer)?.id
+    const id = this.#links.get(peer)?.id
     return id !== undefined && this.#libp2p.getConnections(id).length > 0
   }
 
-  connectedClusterNodes(): string[] {
-    return [...this.#clusterNodes].filter((peer) => this.isConnected(peer))
+  connectedSources(): string[] {
+    return [...this.#sources].filter((peer) => this.isConnected(peer))
   }
 
-  connectedServers(): string[] {
-    return this.#roles.servers.filter((peer) => this.isConnected(peer))
+  connectedRelays(): string[] {
+    return this.#roles.relays.filter((peer) => this.isConnected(peer))
   }
 
-  /** The nodes of members that are not connected. */
-  unreachedMembers(): string[] {
-    return [...this.#clusterNodes].filter((peer) => !this.#far.has(peer) && !this.isConnected(peer))
+  /** The trusted nodes that are not connected. */
+  unreachedTrusted(): string[] {
+    return [...this.#sources].filter((peer) => !this.#remotes.has(peer) && !this.isConnected(peer))
   }
 
-  /** Whether the node of every member is known, and all nodes of other datacenters are connected. */
+  /** Whether every trusted node is known, and all remote nodes are connected. */
   isComplete(): boolean {
-    return this.#roles.isComplete && this.#roles.far.every((peer) => this.isConnected(peer))
+    return this.#roles.isComplete && this.#roles.remotes.every((peer) => this.isConnected(peer))
   }
 
   /**
    * Replaces the set of peers to stay connected to. Resolves after one attempt to dial each new peer, and continues in the background. The new
    * roles apply as soon as this returns its promise.
    *
-   * @param cluster - addresses of the IPFS nodes of the cluster's members
+   * @param sources - addresses of the trusted nodes and the remote nodes
    * @param others - addresses of further nodes, such as bootstrap nodes
    */
   async set(
-    cluster: readonly string[],
+    sources: readonly string[],
     others: readonly string[],
     signal: AbortSignal,
-    roles = ONLY_MEMBERS
+    roles = ONLY_TRUSTED
   ): Promise<void> {
     this.#roles = roles
-    this.#far = new Set(roles.far)
+    this.#remotes = new Set(roles.remotes)
     this.#readers = new Set(roles.readers)
     const wanted = new Map<string, Multiaddr[]>()
-    addByPeer(wanted, cluster, this.#libp2p.peerId.toString(), this.#logger)
-    this.#clusterNodes = new Set(wanted.keys())
+    addByPeer(wanted, sources, this.#libp2p.peerId.toString(), this.#logger)
+    this.#sources = new Set(wanted.keys())
     addByPeer(wanted, others, this.#libp2p.peerId.toString(), this.#logger)
-    for (const [name, member] of this.#members) {
+    for (const [name, link] of this.#links) {
       if (wanted.has(name)) continue
-      this.#members.delete(name)
-      member.stop.abort()
-      this.#libp2p.peerStore.merge(member.id, { tags: { [TAG]: undefined } }).catch(() => undefined)
+      this.#links.delete(name)
+      link.stop.abort()
+      this.#libp2p.peerStore.merge(link.id, { tags: { [TAG]: undefined } }).catch(() => undefined)
     }
     const attempts: Promise<void>[] = []
     for (const [name, peerAddresses] of wanted) {
-      const known = this.#members.get(name)
+      const known = this.#links.get(name)
       if (known !== undefined) {
         known.addresses = peerAddresses
         this.#wake.get(name)?.()
@@ -136,13 +136,13 @@ export class Swarm {
   }
 
   stop(): void {
-    for (const member of this.#members.values()) member.stop.abort()
-    this.#members.clear()
+    for (const link of this.#links.values()) link.stop.abort()
+    this.#links.clear()
   }
 
   #add(name: string, addresses: readonly Multiaddr[]): Promise<void> {
     let attempted = (): void => undefined
-    const member: Member = {
+    const link: Link = {
       id: peerIdFromString(name),
       addresses,
       stop: new AbortController(),
@@ -150,20 +150,20 @@ export class Swarm {
         attempted = resolve
       })
     }
-    this.#members.set(name, member)
-    void this.#keepConnected(name, member, attempted)
-    return member.firstAttempt
+    this.#links.set(name, link)
+    void this.#keepConnected(name, link, attempted)
+    return link.firstAttempt
   }
 
-  async #keepConnected(name: string, member: Member, attempted: () => void): Promise<void> {
-    const stopped = member.stop.signal
+  async #keepConnected(name: string, link: Link, attempted: () => void): Promise<void> {
+    const stopped = link.stop.signal
     let pauseMs = FIRST_PAUSE_MS
     let reported = false
-    await this.#libp2p.peerStore.merge(member.id, { tags: { [TAG]: { value: TAG_VALUE } } }).catch(() => undefined)
+    await this.#libp2p.peerStore.merge(link.id, { tags: { [TAG]: { value: TAG_VALUE } } }).catch(() => undefined)
     while (!stopped.aborted) {
-      if (this.#libp2p.getConnections(member.id).length === 0) {
+      if (this.#libp2p.getConnections(link.id).length === 0) {
         try {
-          await this.#libp2p.dial([...member.addresses], {
+          await this.#libp2p.dial([...link.addresses], {
             signal: AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
           })
           this.#logger.debug({ peer: name }, 'connected to an IPFS node')
@@ -171,8 +171,8 @@ export class Swarm {
         } catch (error) {
           if (stopped.aborted) break
           if (!reported) {
-            const addressList = member.addresses.map(String)
-            const what = this.isClusterNode(name) ? 'an IPFS node of the cluster' : 'an IPFS bootstrap node'
+            const addressList = link.addresses.map(String)
+            const what = this.isSource(name) ? 'a known IPFS node' : 'an IPFS bootstrap node'
             this.#logger.info(
               { peer: name, addresses: addressList, error: errorMessage(error) },
               `cannot reach ${what} yet`
@@ -182,10 +182,10 @@ export class Swarm {
         }
       }
       attempted()
-      const connected = this.#libp2p.getConnections(member.id).length > 0
+      const connected = this.#libp2p.getConnections(link.id).length > 0
       // While connected, the loop waits for `peer:disconnect`. The long pause covers a missed event.
       await this.#pause(name, connected ? LONGEST_PAUSE_MS : pauseMs * (0.75 + Math.random() / 2), stopped)
-      const longestMs = this.#roles.servers.includes(name) ? LONGEST_SERVER_PAUSE_MS : LONGEST_PAUSE_MS
+      const longestMs = this.#roles.relays.includes(name) ? LONGEST_RELAY_PAUSE_MS : LONGEST_PAUSE_MS
       pauseMs = connected ? FIRST_PAUSE_MS : Math.min(pauseMs * 2, longestMs)
     }
     attempted()

@@ -1,11 +1,11 @@
 /**
  * Adds an upload to an IPFS node. Blocks are stored while the upload is still being read. They are protected from garbage collection until the
- * caller has pinned the root. Called by `cluster-peer.ts` (`add`), which commits the pin.
+ * caller has pinned the root.
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { AddedOutput, AddOptions, CidString } from '@quorate/client/api'
-import type { AddEntry, BlockCopies, IpfsConnector } from '../connector.ts'
+import type { BlockCopies, IpfsConnector } from '../connector.ts'
+import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
 import { importFiles, isTopEntry } from './import-files.ts'
@@ -15,7 +15,7 @@ const MAX_TOP_ENTRIES = 100_000
 
 export interface AddFilesInit extends AbortOptions {
   readonly entries: AsyncIterable<AddEntry>
-  readonly options: AddOptions
+  readonly options: ImportOptions
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
 }
@@ -39,7 +39,7 @@ export async function* addFiles({
   connector,
   copyTo,
   signal
-}: AddFilesInit): AsyncGenerator<AddedOutput, AddedFiles> {
+}: AddFilesInit): AsyncGenerator<ImportOutput, AddedFiles> {
   const queue = new BlockQueue()
   const abandoned = new AbortController()
   const putSignal = signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal])

@@ -6,22 +6,22 @@
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
 import { decode as decodePb } from '@ipld/dag-pb'
 import type { AbortOptions } from '@quorate/base'
-import type { AddedOutput, AddOptions, CidString } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
-import type { AddEntry, IpfsBlock } from '../connector.ts'
+import type { IpfsBlock } from '../connector.ts'
 import { DAG_PB, MAX_BLOCK_BYTES, RAW } from '../dag/cids.ts'
+import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { AddError } from './errors.ts'
 
 type BytesReader = ReturnType<typeof asyncIterableReader>
 
 const MAX_PART_BYTES = MAX_BLOCK_BYTES + 256
 
-type CarEvent = { readonly block: IpfsBlock } | { readonly output: AddedOutput }
+type CarEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
 /** Returns the root of the last archive. @throws {AddError} */
 export async function* importCar(
   entries: AsyncIterable<AddEntry>,
-  options: Pick<AddOptions, 'wrapWithDirectory'>,
+  options: Pick<ImportOptions, 'wrapWithDirectory'>,
   { signal }: AbortOptions
 ): AsyncGenerator<CarEvent, CidString> {
   if (options.wrapWithDirectory) throw new AddError('invalid-parameter', 'cannot wrap a CAR file upload')
@@ -60,7 +60,7 @@ async function* importArchive(name: string, content: AsyncIterable<Uint8Array>):
     if (cid.equals(root)) size = fileSizeOf(cid, data)
     yield { block: { cid: cid.toString(), bytes: data } }
   }
-  yield { output: { name, cid: root.toString(), bytes, size, allocations: [] } }
+  yield { output: { name, cid: root.toString(), bytes, size } }
   return root.toString()
 }
 

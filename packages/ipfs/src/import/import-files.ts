@@ -7,8 +7,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
-import type { AddedOutput, AddOptions, CidString } from '@quorate/client/api'
-import type { AddEntry, IpfsBlock } from '../connector.ts'
+import type { IpfsBlock } from '../connector.ts'
+import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { importCar } from './car.ts'
 import { Directory } from './directory.ts'
 import { AddError } from './errors.ts'
@@ -21,12 +21,7 @@ const MAX_SYMLINK_BYTES = 64 * 1024
 /** Far more than file systems have in practice. Each level creates a block, and a line of output with the whole path. */
 const MAX_PATH_LEVELS = 256
 
-export type ImportOptions = Pick<
-  AddOptions,
-  'layout' | 'chunker' | 'hash' | 'format' | 'wrapWithDirectory' | 'progress' | 'cidVersion' | 'rawLeaves'
->
-
-export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: AddedOutput }
+export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
 /**
  * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
@@ -43,8 +38,8 @@ export async function* importFiles(
 
 /** Whether an output is a tree of its own, and not a part of another one. */
 export const isTopEntry = (
-  { name, cid }: AddedOutput,
-  { format, wrapWithDirectory }: Pick<AddOptions, 'format' | 'wrapWithDirectory'>
+  { name, cid }: ImportOutput,
+  { format, wrapWithDirectory }: Pick<ImportOptions, 'format' | 'wrapWithDirectory'>
 ): boolean => cid !== undefined && !wrapWithDirectory && (format === 'car' || !name.includes('/'))
 
 class Importer {
@@ -103,7 +98,7 @@ class Importer {
       let reportedBytes = 0
       const report = async () => {
         reportedBytes = bytes
-        await emit({ output: { name: entry.path, cid: undefined, bytes, size: 0, allocations: [] } })
+        await emit({ output: { name: entry.path, cid: undefined, bytes, size: 0 } })
       }
       const onRead = (readBytes: number) => {
         bytes = readBytes
@@ -160,8 +155,8 @@ class Importer {
   }
 }
 
-function outputOf(name: string, node: DagNode): AddedOutput {
-  return { name, cid: node.cid.toString(), bytes: 0, size: node.dagBytes, allocations: [] }
+function outputOf(name: string, node: DagNode): ImportOutput {
+  return { name, cid: node.cid.toString(), bytes: 0, size: node.dagBytes }
 }
 
 /** @throws {AddError} if the path contains `..` or is too deep */

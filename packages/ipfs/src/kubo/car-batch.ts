@@ -10,11 +10,11 @@
 import { randomBytes } from 'node:crypto'
 import * as CarBufferWriter from '@ipld/car/buffer-writer'
 import { decode, encode } from '@ipld/dag-cbor'
-import type { CidString } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../connector.ts'
 import { DAG_CBOR, hashFunctionOf, IDENTITY, inlineBytes, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
+import type { CidString } from '../types.ts'
 
 /** A block has at most 2 MiB. */
 const BATCH_BYTES = 8 * 1024 * 1024

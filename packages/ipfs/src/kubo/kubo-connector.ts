@@ -6,12 +6,12 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import type { AbortOptions, Logger } from '@quorate/base'
 import { CallGroups, errorMessage } from '@quorate/base'
-import type { CidString, IpfsId, MultiaddrString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { IpfsBlock, IpfsConnector, IpfsPinOptions, RepoStat } from '../connector.ts'
+import type { IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import { Breaker } from './breaker.ts'
 import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
@@ -28,7 +28,7 @@ const EMPTY_BLOCK_INTERVAL_MS = 5_000
 /** The limits of the CIDs in one question. They are part of the URL, and many proxies accept only 8 KiB. */
 const ASKED_CIDS = 100
 const ASKED_BYTES = 7000
-/** How often the connections to the nodes of the other members are checked. */
+/** How often the connections to the nodes given to `connectSwarm` are checked. */
 const SWARM_INTERVAL_MS = 30_000
 
 const pinModes = ['recursive', 'direct'] as const
@@ -52,7 +52,8 @@ export function createKuboConnector(init: KuboConnectorInit): IpfsConnector {
   return new KuboConnector(init)
 }
 
-class KuboConnector implements IpfsConnector {
+class KuboConnector implements IpfsConnector, KuboFeatures {
+  readonly kubo: KuboFeatures = this
   readonly #init: KuboConnectorInit
   readonly #logger: Logger
   readonly #rpc: KuboRpc
@@ -111,7 +112,7 @@ class KuboConnector implements IpfsConnector {
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     const root = parseCid(cid)
     const { signal, mode, origins = [] } = options
-    // A recursive pin may have been made without the cluster, and its blocks would then be lost with it. It includes the direct one.
+    // A recursive pin may have been made by another user of the daemon, and its blocks would then be lost with it. It includes the direct one.
     if (await this.#arePinned([cid], 'recursive', options)) return
     if (mode === 'direct' && (await this.#arePinned([cid], mode, options))) return
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
@@ -211,7 +212,7 @@ class KuboConnector implements IpfsConnector {
     return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
   }
 
-  async hasAllPins(pins: readonly Pick<Pin, 'cid' | 'mode'>[], options?: AbortOptions): Promise<boolean> {
+  async hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean> {
     for (const mode of pinModes) {
       const cids = pins.filter((pin) => pin.mode === mode).map(({ cid }) => cid)
       const longest = Math.max(1, ...cids.map(({ length }) => length))
@@ -333,10 +334,7 @@ class KuboConnector implements IpfsConnector {
           await this.#connect(address, signal)
         } catch (error) {
           signal?.throwIfAborted()
-          this.#logger.debug(
-            { address, error: (error as Error).message },
-            'Kubo cannot reach an IPFS node of the cluster yet'
-          )
+          this.#logger.debug({ address, error: (error as Error).message }, 'Kubo cannot reach a known IPFS node yet')
         }
       })
     )

@@ -5,9 +5,9 @@
 
 import type { Logger } from '@quorate/base'
 import { CallGroups, errorMessage } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
 import type { IpfsBlock } from '../connector.ts'
 import { IpfsRequestError } from '../errors.ts'
+import type { CidString } from '../types.ts'
 import { inBatches, uploadTime, withRoot } from './car-batch.ts'
 
 /** A shared pin lasts until its last upload ends. This is less than a full batch, so an upload shares a pin only when it is nearly complete. */

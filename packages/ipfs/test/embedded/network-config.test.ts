@@ -7,29 +7,30 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { CID } from 'multiformats/cid'
-import { BOOTSTRAP_MULTIADDRS, hostOptions } from '../../src/embedded/network-config.ts'
+import { hostOptions } from '../../src/embedded/network-config.ts'
 import { Providers } from '../../src/embedded/routing/providers.ts'
+import { BOOTSTRAP_MULTIADDRS } from '../../src/embedded/routing/public-network.ts'
 import { peerOf } from '../../src/embedded/swarm.ts'
 import { randomBlock } from '../blocks.ts'
 import { quiet } from './embedded-node.ts'
 
 const privateKey = await generateKeyPair('Ed25519')
-const member = '/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWK7K1BWqLiHwZk68YFmY5iLTy6zB3xBTCmvgDzcxvZc61'
+const trusted = '/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWK7K1BWqLiHwZk68YFmY5iLTy6zB3xBTCmvgDzcxvZc61'
 const stranger = '/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWFy2aGTktmLuZnvixXVkyctZTZq2c4otxLsNGTsDHdULd'
 const init = {
   privateKey,
   listenMultiaddrs: ['/ip4/127.0.0.1/tcp/4001'],
-  isClusterNode: (address: unknown) => String(address) === member
+  isSource: (address: unknown) => String(address) === trusted
 }
 
 describe('hostOptions', () => {
-  it('configures a private node without a DHT and discovery, and allows it to dial only the nodes of the cluster', async () => {
+  it('configures a private node without a DHT and discovery, and allows it to dial only its sources', async () => {
     const options = await hostOptions({ ...init, network: 'private' })
     assert.deepEqual(Object.keys(options.services ?? {}).sort(), ['announceListenAddresses', 'identify', 'ping'])
     assert.equal(options.peerDiscovery, undefined)
     assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr(stranger)), true)
     assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr('/ip4/127.0.0.1/tcp/4001')), true)
-    assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr(member)), false)
+    assert.equal(options.connectionGater?.denyDialMultiaddr?.(multiaddr(trusted)), false)
     assert.deepEqual(options.addresses?.listen, ['/ip4/127.0.0.1/tcp/4001'])
   })
 

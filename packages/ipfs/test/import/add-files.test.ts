@@ -2,34 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { AddOptions } from '@quorate/client/api'
 import type { IpfsBlock, IpfsConnector } from '../../src/connector.ts'
 import { IpfsRequestError } from '../../src/errors.ts'
 import { addFiles } from '../../src/import/add-files.ts'
 import { archiveOf } from '../../src/kubo/car-batch.ts'
 import { randomBlock } from '../blocks.ts'
-import { bytesOf, defaults, file, upload } from './uploads.ts'
-
-const options: AddOptions = {
-  ...defaults,
-  replicationFactorMin: -1,
-  replicationFactorMax: -1,
-  name: '',
-  mode: 'recursive',
-  shardSizeBytes: 0,
-  userAllocations: [],
-  expireAtMs: undefined,
-  metadata: {},
-  pinUpdate: undefined,
-  origins: [],
-  local: false,
-  recursive: true,
-  hidden: false,
-  shard: false,
-  streamChannels: true,
-  nocopy: false,
-  noPin: false
-}
+import { bytesOf, file, defaults as options, upload } from './uploads.ts'
 
 /** A fake IPFS node that stores blocks in memory and can be made to fail. */
 class FakeNode implements Pick<IpfsConnector, 'putBlocks'> {

@@ -5,8 +5,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { AddEntry } from '../../src/connector.ts'
-import { type ImportOptions, importFiles } from '../../src/import/import-files.ts'
+import { importFiles } from '../../src/import/import-files.ts'
+import type { AddEntry, ImportOptions } from '../../src/types.ts'
 import { bytesOf, defaults, directory, file, importAll, symlink, upload } from './uploads.ts'
 
 const sized = (length: number) => [file('f', bytesOf(length, `file of ${length}`))]
@@ -216,7 +216,7 @@ describe('importFiles', () => {
   it('reports the size of the whole DAG, like Kubo', async () => {
     const { outputs } = await importAll(hello())
     assert.deepEqual(outputs, [
-      { name: 'hello', cid: 'QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o', bytes: 0, size: 20, allocations: [] }
+      { name: 'hello', cid: 'QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o', bytes: 0, size: 20 }
     ])
   })
 

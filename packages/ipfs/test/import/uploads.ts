@@ -1,9 +1,9 @@
 /** Uploads for tests, with the same content in every run. */
 
 import { createHash } from 'node:crypto'
-import type { AddedOutput } from '@quorate/client/api'
-import type { AddEntry, IpfsBlock } from '../../src/connector.ts'
-import { type ImportOptions, importFiles } from '../../src/import/import-files.ts'
+import type { IpfsBlock } from '../../src/connector.ts'
+import { importFiles } from '../../src/import/import-files.ts'
+import type { AddEntry, ImportOptions, ImportOutput } from '../../src/types.ts'
 
 /** The defaults of IPFS Cluster and Kubo. */
 export const defaults: ImportOptions = {
@@ -45,12 +45,12 @@ export async function* upload(entries: readonly AddEntry[]): AsyncGenerator<AddE
 
 export interface Imported {
   readonly root: string
-  readonly outputs: readonly AddedOutput[]
+  readonly outputs: readonly ImportOutput[]
   readonly blocks: readonly IpfsBlock[]
 }
 
 export async function importAll(entries: readonly AddEntry[], options: Partial<ImportOptions> = {}): Promise<Imported> {
-  const outputs: AddedOutput[] = []
+  const outputs: ImportOutput[] = []
   const blocks: IpfsBlock[] = []
   const importing = importFiles(upload(entries), { ...defaults, ...options })
   for (;;) {

@@ -50,7 +50,7 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
 async function createConnector(config: ServiceConfig, logger: Logger): Promise<IpfsConnector> {
   const section = config.ipfsConnector
   if (section.kind === 'embedded') {
-    const { createEmbeddedConnector } = await import('@quorate/ipfs/embedded/thread/embedded-connector')
+    const { createEmbeddedConnector } = await import('@quorate/ipfs/embedded')
     const ports = section.listenMultiaddress
       .map((address) => address.split('/')[4] ?? '0')
       .filter((port) => port !== '0')
@@ -68,6 +68,6 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       logger
     })
   }
-  const { createKuboConnector } = await import('@quorate/ipfs/kubo/kubo-connector')
+  const { createKuboConnector } = await import('@quorate/ipfs/kubo')
   return createKuboConnector({ ...section, logger })
 }

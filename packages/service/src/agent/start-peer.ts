@@ -313,7 +313,7 @@ export function createNode(init: NodeInit): Node {
       cid,
       signal
     )
-  connector.setOwner?.({
+  connector.embedded?.setOwner({
     missingPins: createWantedPins({
       id,
       clusterId,
@@ -415,7 +415,7 @@ export function createNode(init: NodeInit): Node {
     async start() {
       await using parts = new AsyncDisposableStack()
       parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))
-      if (connector.setOwner !== undefined) {
+      if (connector.embedded !== undefined) {
         await noteCluster(folders.ipfs, clusterId).catch((error: unknown) =>
           logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')
         )

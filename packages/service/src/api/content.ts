@@ -12,7 +12,7 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsConnector, RepoStat } from '@quorate/ipfs'
-import { type AddedFiles, addFiles } from '@quorate/ipfs/import/add-files'
+import { type AddedFiles, addFiles } from '@quorate/ipfs/import'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
 import { type Copies, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
@@ -88,7 +88,7 @@ export class ContentOperations implements ContentApi {
           return
         }
         if (last !== undefined) yield last
-        last = step.value.cid === undefined ? step.value : { ...step.value, allocations }
+        last = { ...step.value, allocations: step.value.cid === undefined ? [] : allocations }
       }
     } finally {
       await added.return?.(undefined as never)

@@ -2,7 +2,7 @@
 
 import { decode } from '@ipld/dag-pb'
 import type { CidString } from '@quorate/client/api'
-import { DAG_PB } from '@quorate/ipfs/dag/cids'
+import { DAG_PB } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 
 /** Exact for files and directories, whose links say how large they are. For other DAGs, this is the size of the root block. */

@@ -197,7 +197,7 @@ export class SwarmKeeper {
 
   #roles(): SwarmRoles {
     const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
-    return { servers, far: this.#remoteNodes(), readers: this.readers(), isComplete: this.#isComplete }
+    return { relays: servers, remotes: this.#remoteNodes(), readers: this.readers(), isComplete: this.#isComplete }
   }
 
   #connectSoon(): void {

@@ -53,7 +53,7 @@ export class AvailabilityProbe {
   }
 
   start(): void {
-    if (this.#components.connector.findNear !== undefined) this.#ended = this.#search()
+    if (this.#components.connector.embedded !== undefined) this.#ended = this.#search()
   }
 
   async stop(): Promise<void> {
@@ -110,7 +110,7 @@ export class AvailabilityProbe {
     const { connector, runner } = this.#components
     if (waiting.length === 0) return false
     const cids = waiting.map(([, cid]) => cid)
-    const near = new Set(await connector.findNear!(cids, { signal: this.#stopping.signal }))
+    const near = new Set(await connector.embedded!.findNear(cids, { signal: this.#stopping.signal }))
     for (const [id, cid] of waiting) if (near.has(cid)) runner.prefer(id)
     return near.size > 0
   }

@@ -51,11 +51,11 @@ export class Listings {
   async open(signal: AbortSignal | undefined, timeoutMs = 0): Promise<IpfsPins> {
     const connector = this.#connector
     const options = signal === undefined ? {} : { signal }
-    if (connector.pinLsMany !== undefined) {
+    if (connector.embedded !== undefined) {
       return {
         states: async (pins) => {
           const cids = pins.map(({ cid }) => cid)
-          return (await connector.pinLsMany!(cids, options)).map((mode) => mode ?? 'absent')
+          return (await connector.embedded!.pinLsMany(cids, options)).map((mode) => mode ?? 'absent')
         },
         close: () => undefined
       }

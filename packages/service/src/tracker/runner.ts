@@ -342,7 +342,7 @@ export class Runner {
 
   /** Each attempt costs all members processor time, so there are fewer of them if `availability-probe.ts` finds the content that members have. */
   #trialMs(): number {
-    return this.#components.connector.findNear === undefined || this.#preferred.size > 0 ? TRIAL_MS : this.#graceMs()
+    return this.#components.connector.embedded === undefined || this.#preferred.size > 0 ? TRIAL_MS : this.#graceMs()
   }
 
   /** Whether a trial has ended without a block. */
@@ -525,7 +525,7 @@ export class Runner {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
-      isMirrored: MIRRORED_FROM in pin.metadata,
+      isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom: pin.pinUpdate,
       onProgress: (progress) => this.#progressed(run, progress)
     })

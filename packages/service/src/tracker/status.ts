@@ -181,7 +181,7 @@ export class StatusReader {
       if (ipfs !== undefined) return await ipfs.states(rows)
       try {
         using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, signal)
-        if (await connector.hasAllPins?.(rows, { signal: deadline.signal })) return rows.map(({ mode }) => mode)
+        if (await connector.kubo?.hasAllPins(rows, { signal: deadline.signal })) return rows.map(({ mode }) => mode)
         ipfs = await listings.open(signal, IPFS_ANSWER_MS)
       } catch (error) {
         ipfs = { states: await this.#withoutList(error, signal), close: () => undefined }

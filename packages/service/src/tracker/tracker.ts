@@ -316,7 +316,8 @@ class DurableTracker implements LocalPinTracker {
 
   async *unsettledPages(options: PageOptions = {}): AsyncGenerator<readonly UnsettledCopy[]> {
     await this.#caughtUp()
-    const isCompared = this.#comparedRun !== undefined && this.#comparedRun === this.#components.connector.run?.()
+    const isCompared =
+      this.#comparedRun !== undefined && this.#comparedRun === this.#components.connector.embedded?.run()
     yield* this.#started().status.unsettled(isCompared, options)
   }
 
@@ -517,7 +518,7 @@ class DurableTracker implements LocalPinTracker {
     const { connector } = this.#components
     const { signal } = this.#stopping
     if (runner.ipfsError !== undefined) return false
-    const run = connector.run?.()
+    const run = connector.embedded?.run()
     if (run !== undefined) return run !== this.#comparedRun
     if (store.heldCount === store.count) return false
     try {
@@ -538,7 +539,7 @@ class DurableTracker implements LocalPinTracker {
     const { store, runner } = this.#started()
     const { logger, peerId, pinset, connector } = this.#components
     const { signal } = this.#stopping
-    const run = connector.run?.()
+    const run = connector.embedded?.run()
     this.#lostChanges = false
     try {
       const queued = await reconcile(

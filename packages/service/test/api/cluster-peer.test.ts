@@ -16,7 +16,7 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { DAG_CBOR } from '@quorate/ipfs/dag/cids'
+import { DAG_CBOR } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { type ClusterPeerInit, createClusterPeer } from '../../src/api/cluster-peer.ts'
 import type { PeerDirectory } from '../../src/members/peer-directory.ts'

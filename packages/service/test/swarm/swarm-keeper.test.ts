@@ -125,7 +125,7 @@ describe('the IPFS nodes that may read', () => {
     const state: { ids: string[]; leader?: string } = { ids: ['a', 'b'] }
     const second = await run(context, folder, state)
     await second.untilConnected('/b/p2p/B /p2p/C')
-    assert.deepEqual(second.roles(), { servers: ['B'], far: [], readers: ['R'], isComplete: false })
+    assert.deepEqual(second.roles(), { relays: ['B'], remotes: [], readers: ['R'], isComplete: false })
     state.leader = 'b'
     await second.untilConnected('/b/p2p/B')
     assert.equal(second.roles()?.isComplete, true)
@@ -143,10 +143,10 @@ describe('the IPFS nodes that may read', () => {
     const server = { id: 'b', ipfsAddresses: ['/p2p/B', '/p2p/F'], farAddresses: ['/p2p/F'] }
     noteMembers(keeper, [server as unknown as FollowedMember])
     await keeper.connectNow()
-    assert.deepEqual([roles()?.far, roles()?.readers], [['F'], ['F']])
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], ['F']])
     noteMembers(keeper, [{ ...server, farReaders: [] } as unknown as FollowedMember])
     await keeper.connectNow()
-    assert.deepEqual([roles()?.far, roles()?.readers], [['F'], []])
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], []])
   })
 })
 

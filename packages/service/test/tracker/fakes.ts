@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin, PinMode } from '@quorate/client/api'
-import type { IpfsConnector, IpfsPinOptions } from '@quorate/ipfs'
+import type { EmbeddedFeatures, IpfsConnector, IpfsPinOptions } from '@quorate/ipfs'
 import { CID } from 'multiformats/cid'
 import type { PinRecord, PinRecordReader } from '../../src/ports.ts'
 import { encodePin } from '../../src/state/pin-codec.ts'
@@ -78,7 +78,7 @@ export interface PinCall {
 export class FakeIpfs implements IpfsConnector {
   readonly pins = new Map<string, PinMode>()
   readonly hangs = new Set<string>()
-  findNear?(cids: readonly string[]): Promise<readonly string[]>
+  embedded: EmbeddedFeatures | undefined
   readonly failsToPin = new Map<string, string>()
   readonly failsToUnpin = new Map<string, string>()
   readonly calls: PinCall[] = []
@@ -89,7 +89,7 @@ export class FakeIpfs implements IpfsConnector {
   onSilence: (() => void) | undefined
   /** Only the calls that read pins hang. */
   isSlow = false
-  /** The result of `run`. Undefined: others can remove pins from this node. */
+  /** The result of `run`. See `embed`. */
   currentRun: object | undefined
   mostAtOnce = 0
   #active = 0
@@ -164,8 +164,20 @@ export class FakeIpfs implements IpfsConnector {
     return this.pins.get(cid)
   }
 
-  run(): object | undefined {
-    return this.currentRun
+  /** Makes this an embedded node. */
+  embed(features: Partial<EmbeddedFeatures> = {}): void {
+    this.embedded = {
+      pinLsMany: async (cids, options) => {
+        await this.#answer(options)
+        return cids.map((cid) => this.pins.get(cid))
+      },
+      findNear: async () => [],
+      run: () => this.currentRun,
+      setOwner: () => undefined,
+      announceStatus: () => undefined,
+      workers: async () => [],
+      ...features
+    }
   }
 
   async id(options?: AbortOptions) {

@@ -351,7 +351,7 @@ describe('content without a provider', () => {
 
   it('does not delay content that the node can find near, wherever it is in the queue', async (t) => {
     const peer = await Peer.start(t, {}, ({ ipfs }) => {
-      ipfs.findNear = async (cids) => cids.filter((cid) => !ipfs.hangs.has(cid))
+      ipfs.embed({ findNear: async (cids) => cids.filter((cid) => !ipfs.hangs.has(cid)) })
     })
     const available: string[] = []
     for (let number = 0; number < 1_000; number++) {
@@ -647,6 +647,7 @@ describe('the list without settled copies', () => {
   it('has the copies with work to do or with a problem', async (t) => {
     for (const run of [undefined, {}]) {
       const peer = await Peer.start(t, {}, ({ ipfs }) => {
+        if (run !== undefined) ipfs.embed()
         ipfs.currentRun = run
       })
       for (const [number, changes] of [{}, { allocations: ['peerA'] }, { type: 'meta-pin' as const }].entries())
@@ -689,6 +690,7 @@ describe('the list without settled copies', () => {
 
   it('does not take pins for settled that the IPFS node may have lost in a crash, until they are compared', async (t) => {
     const peer = await Peer.start(t, {}, ({ ipfs }) => {
+      ipfs.embed()
       ipfs.currentRun = {}
     })
     const lost = peer.pin(1)
@@ -701,6 +703,7 @@ describe('the list without settled copies', () => {
 
   it('has a pin that was missed, until the next comparison has queued it', async (t) => {
     const peer = await Peer.start(t, {}, ({ ipfs }) => {
+      ipfs.embed()
       ipfs.currentRun = {}
     })
     const pin = testPin(1)
@@ -788,7 +791,7 @@ describe('an unavailable IPFS node', () => {
   it('lists its pins for a status only if it cannot confirm them', async (t) => {
     const peer = await Peer.start(t)
     const hasAllPins = async (pins: readonly Pin[]) => pins.every(({ cid }) => peer.ipfs.pins.has(cid))
-    Object.assign(peer.ipfs, { hasAllPins })
+    Object.assign(peer.ipfs, { kubo: { hasAllPins } })
     const [kept, lost] = [peer.pin(1), peer.pin(2)]
     await peer.settle()
     const lists = t.mock.method(peer.ipfs, 'pinLs').mock

@@ -1,4 +1,4 @@
-/** Collects questions about single blocks, so that one request asks about many. Used by `cluster-exchange.ts` and `block-relay.ts`. */
+/** Collects questions about single blocks, so that one request asks about many. Used by `block-client.ts` and `block-relay.ts`. */
 
 import type { CID } from 'multiformats/cid'
 import { MAX_CIDS } from './block-frames.ts'

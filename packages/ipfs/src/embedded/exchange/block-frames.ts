@@ -1,5 +1,5 @@
 /**
- * Encodes the messages of the block protocol between the IPFS nodes of one cluster. Pure functions for both ends: `cluster-exchange.ts` and
+ * Encodes the messages of the block protocol between nodes that know each other. Pure functions for both ends: `block-client.ts` and
  * `block-server.ts`.
  *
  * A list of CIDs has for each CID: its length (1 byte), the CID. A list of records has for each block: the length of the CID (1 byte), the
@@ -36,7 +36,7 @@ export function decodeCids(bytes: Uint8Array): CID[] {
   return cids
 }
 
-/** The maximum number of nodes in a request that a server passes on. */
+/** The maximum number of nodes in a request that a relay passes on. */
 export const MAX_RELAYED_NODES = 1024
 
 /** The length of the IDs (4 bytes, little endian), the IDs of the nodes with spaces between them, a list of CIDs. */
@@ -91,7 +91,7 @@ function readCid(bytes: Uint8Array, start: number, end: number): CID {
 }
 
 function malformed(what: string): IpfsRequestError {
-  return new IpfsRequestError(`an IPFS node of the cluster sent ${what}`, 'bad-request')
+  return new IpfsRequestError(`a known IPFS node sent ${what}`, 'bad-request')
 }
 
 /** Precedes the records of copied blocks: the ID of their upload, chosen by the sender (4 bytes, little endian). */

@@ -1,5 +1,5 @@
 /**
- * Sends the blocks of an upload to the IPFS nodes of other members while the upload is still arriving. `node.ts` creates one for each
+ * Sends the blocks of an upload to trusted nodes while the upload is still arriving. `node.ts` creates one for each
  * upload; `pushed-blocks.ts` receives the blocks.
  *
  * This only saves time. If a node is slow, full or unreachable, this stops sending to it, and the node fetches the missing blocks when it
@@ -196,10 +196,7 @@ export class BlockPusher {
 
   #giveUp(target: Target, reason: string): void {
     if (!target.isGivenUp) {
-      this.#components.logger.debug(
-        { peer: target.node, reason },
-        'stopped copying an upload to an IPFS node of the cluster'
-      )
+      this.#components.logger.debug({ peer: target.node, reason }, 'stopped copying an upload to a trusted IPFS node')
     }
     target.isGivenUp = true
     this.#clear(target)

@@ -1,7 +1,7 @@
 /**
- * Lets two members exchange blocks although neither can connect to the other, for example because both are behind a router. The node of a server passes
+ * Lets two trusted nodes exchange blocks although neither can connect to the other, for example because both are behind a router. A relay passes
  * their requests and answers on, and stores nothing. It only calls `has` and `get`, which no node passes on, so there are no loops. `network.ts` registers
- * `relayBlocks`, and `cluster-exchange.ts` calls `findThroughServers`.
+ * `relayBlocks`, and `block-client.ts` calls `findThroughRelays`.
  *
  * @see docs/decisions/0044-servers-pass-on.md
  */
@@ -12,14 +12,14 @@ import { IpfsRequestError } from '../../errors.ts'
 import { inBatches } from './batches.ts'
 import { decodeRelayed, encodeCids, encodeRelayed, MAX_RELAYED_NODES } from './block-frames.ts'
 
-/** How long a server waits for the answers to `has`, and how long a member waits for the server. */
+/** How long a relay waits for the answers to `has`, and how long a node waits for the relay. */
 const HAS_TIMEOUT_MS = 1500
 const FIND_TIMEOUT_MS = 3000
-/** Concurrent calls of each kind to one node. It accepts 16 from this server, which also needs some for itself. */
+/** Concurrent calls of each kind to one node. It accepts 16 from this relay, which also needs some for itself. */
 const CALLS_OF_NODE = 3
-/** Concurrent transfers through this server. Each keeps one window and two messages in memory. */
+/** Concurrent transfers through this relay. Each keeps one window and two messages in memory. */
 const TRANSFERS = 16
-/** A transfer ends if one of the two members does not send or read a message for this time. */
+/** A transfer ends if one of the two nodes does not send or read a message for this time. */
 const IDLE_MS = 60_000
 
 /**
@@ -28,7 +28,7 @@ const IDLE_MS = 60_000
  * - `find`: one byte for each node, 1 if it has answered. Then two bytes for each CID: the position of a node that has the block, counted from 1, or 0.
  * - `pass`: the answer of the one node to `get`.
  *
- * @param isReachable - true for the connected nodes of this cluster's members. Other datacenters decide themselves who reads there
+ * @param isReachable - true for the connected trusted nodes. A remote node decides itself who may read from it
  */
 export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boolean): void {
   const transfers = new Semaphore(TRANSFERS)
@@ -59,14 +59,14 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
   rpc.handle('pass', async function* (request, { signal }) {
     const { nodes, cids } = decodeRelayed(request)
     const [node = ''] = nodes
-    if (!isReachable(node)) throw new IpfsRequestError(`this server is not connected to '${node}'`, 'not-found')
+    if (!isReachable(node)) throw new IpfsRequestError(`this relay is not connected to '${node}'`, 'not-found')
     using held = new DisposableStack()
     held.defer(await callsOf(node).get.acquire())
     held.defer(await transfers.acquire())
     const messages = rpc.stream(node, 'get', encodeCids(cids), { signal, timeoutMs: IDLE_MS })
     held.defer(() => void messages.return())
     for await (const message of messages) {
-      // A member that stops reading must not keep the others waiting.
+      // A node that stops reading must not keep the others waiting.
       const idle = setTimeout(() => held.dispose(), IDLE_MS)
       try {
         yield message
@@ -83,27 +83,27 @@ async function firstItem(items: AsyncIterable<Uint8Array>): Promise<Uint8Array |
   return undefined
 }
 
-/** A node that has a block, and the server that reaches it. `nowhere`: all nodes have answered that they lack it. */
-export type Found = { readonly node: string; readonly server: string } | 'nowhere' | undefined
+/** A node that has a block, and the relay that reaches it. `nowhere`: all nodes have answered that they lack it. */
+export type Found = { readonly node: string; readonly relay: string } | 'nowhere' | undefined
 
 export interface FindComponents {
   readonly rpc: RpcEndpoint
-  /** The connected nodes of servers. */
-  readonly servers: () => readonly string[]
+  /** The connected relays. */
+  readonly relays: () => readonly string[]
   /** The nodes to ask. */
   readonly unreached: () => readonly string[]
 }
 
-/** Returns a function that looks for a block at the members that are not connected. It asks one server after the other, until all members have answered. */
-export function findThroughServers({ rpc, servers, unreached }: FindComponents) {
+/** Returns a function that looks for a block at the trusted nodes that are not connected. It asks one relay after the other, until all nodes have answered. */
+export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
   return inBatches<Found>(async (questions) => {
     const cids = questions.map(({ cid }) => cid)
     const silent = new Set(unreached())
     const open = new Set(questions)
-    for (const server of servers()) {
+    for (const relay of relays()) {
       if (silent.size === 0 || open.size === 0) break
       const nodes = [...silent].slice(0, MAX_RELAYED_NODES)
-      const answer = await rpc.call(server, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS }).then(
+      const answer = await rpc.call(relay, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS }).then(
         (bytes) => Buffer.from(bytes),
         () => undefined
       )
@@ -111,7 +111,7 @@ export function findThroughServers({ rpc, servers, unreached }: FindComponents) 
       for (const [at, node] of nodes.entries()) if (answer[at] === 1) silent.delete(node)
       for (const [i, question] of questions.entries()) {
         const node = nodes[answer.readUInt16LE(nodes.length + 2 * i) - 1]
-        if (node !== undefined && open.delete(question)) question.resolve({ node, server })
+        if (node !== undefined && open.delete(question)) question.resolve({ node, relay })
       }
     }
     for (const { resolve } of open) resolve(silent.size === 0 ? 'nowhere' : undefined)

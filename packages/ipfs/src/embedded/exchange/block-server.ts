@@ -1,6 +1,6 @@
 /**
- * Answers block requests from the IPFS nodes of other members, over the cluster's own protocol. Created by `network.ts`;
- * `cluster-exchange.ts` sends the requests.
+ * Answers block requests from trusted nodes and readers, over the block protocol. Created by `network.ts`;
+ * `block-client.ts` sends the requests.
  *
  * The response also contains blocks below the requested ones if they have links themselves. Such blocks are small, and without them a deep
  * DAG would need one round trip for each level.

@@ -1,5 +1,5 @@
 /**
- * Fetches blocks from other IPFS nodes. It first asks the nodes of the cluster's members over their own protocol (`cluster-exchange.ts`),
+ * Fetches blocks from other IPFS nodes. It first asks its sources over the block protocol (`block-client.ts`),
  * then all connected peers by `@helia/bitswap`, on the libp2p host of the embedded node. On a private node, that host contains no strangers, and
  * `suppliers.ts` asks them instead. Called by `node.ts`.
  *
@@ -34,10 +34,10 @@ const AGAIN_MS = [500, 2000]
 /** Longer than the time for which a peer refuses to send the same block twice. */
 const FIRST_ATTEMPT_MS = 6000
 const LONGEST_ATTEMPT_MS = 60_000
-/** When the cluster's nodes are asked again for a missing block. The pause doubles each time up to the longest one. */
-const FIRST_CLUSTER_PAUSE_MS = 1000
-const LONGEST_CLUSTER_PAUSE_MS = 30_000
-/** How often this looks for other peers while blocks are missing and only nodes of the cluster are connected. */
+/** When the sources are asked again for a missing block. The pause doubles each time up to the longest one. */
+const FIRST_SOURCES_PAUSE_MS = 1000
+const LONGEST_SOURCES_PAUSE_MS = 30_000
+/** How often this looks for other peers while blocks are missing and only sources are connected. */
 const ALONE_MS = 250
 /** The pause between cancelling a request and repeating it. The cancellation must be processed first. */
 const BETWEEN_ATTEMPTS_MS = 100
@@ -80,15 +80,15 @@ export interface ExchangeComponents {
   /** Called when the connected peers do not send a block. */
   readonly onStarved: (cid: CID) => void
   /**
-   * Requests a block from the cluster's nodes. Resolves after `stored` or `received` was called with the block, or when other nodes must be
+   * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or when other nodes must be
    * asked.
    */
-  readonly askCluster: (cid: CID, signal: AbortSignal) => Promise<void>
+  readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
   /** Requests a block from strangers until the signal aborts. Never rejects. */
   readonly askStrangers: (cid: CID, supply: Supply, signal: AbortSignal) => Promise<void>
-  /** Whether a node answers the requests of `askCluster`. */
-  readonly answersCluster: (peer: PeerId) => Promise<boolean>
-  /** Whether peers are connected that `askCluster` cannot ask. */
+  /** Whether a node answers the requests of `askSources`. */
+  readonly answersDirectly: (peer: PeerId) => Promise<boolean>
+  /** Whether peers are connected that `askSources` cannot ask. */
   readonly hasOtherPeers: () => boolean
 }
 
@@ -98,7 +98,7 @@ type Broker = Exclude<Parameters<Node['addBlockBroker']>[0], (components: never)
 
 interface Want {
   readonly cid: CID
-  /** Undefined once the cluster's nodes were asked in vain. Until then, the functions to call at that time. */
+  /** Undefined once the sources were asked in vain. Until then, the functions to call at that time. */
   onMissed: (() => void)[] | undefined
   readonly waiting: Set<{ readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: unknown) => void }>
   /** Aborted when the block is no longer wanted. */
@@ -118,11 +118,11 @@ export class Exchange {
   }
 
   async start(): Promise<void> {
-    const { libp2p, blocks, answersCluster } = this.#components
+    const { libp2p, blocks, answersDirectly } = this.#components
     let mixin: Mixin | undefined
     const parts = {
       status: 'starting',
-      libp2p: bitswapHost(libp2p, answersCluster),
+      libp2p: bitswapHost(libp2p, answersDirectly),
       logger: libp2p.logger,
       blockstore: {
         has: (cid: CID) => {
@@ -206,10 +206,10 @@ export class Exchange {
     }
   }
 
-  /** Requests the missing blocks from the cluster's nodes without waiting for the next attempt. To be called when one of them has connected. */
-  askClusterNow(): void {
+  /** Requests the missing blocks from the sources without waiting for the next attempt. To be called when one of them has connected. */
+  askSourcesNow(): void {
     for (const { cid, ended, onMissed } of [...this.#wants.values()]) {
-      if (onMissed === undefined) void this.#components.askCluster(cid, ended.signal)
+      if (onMissed === undefined) void this.#components.askSources(cid, ended.signal)
     }
   }
 
@@ -246,12 +246,12 @@ export class Exchange {
   }
 
   /** A node that did not answer in time, or did not have the block, may send it later. Ends with the signal, and never rejects. */
-  async #askClusterAgain(cid: CID, signal: AbortSignal): Promise<void> {
-    for (let pauseMs = FIRST_CLUSTER_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_CLUSTER_PAUSE_MS)) {
+  async #askSourcesAgain(cid: CID, signal: AbortSignal): Promise<void> {
+    for (let pauseMs = FIRST_SOURCES_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_SOURCES_PAUSE_MS)) {
       // Ends together with the pauses of other blocks, so that one request asks for all of them.
       await delay(pauseMs - (performance.now() % pauseMs), undefined, { signal }).catch(() => undefined)
       if (signal.aborted) return
-      await this.#components.askCluster(cid, signal)
+      await this.#components.askSources(cid, signal)
     }
   }
 
@@ -269,11 +269,11 @@ export class Exchange {
 
   async #ask(key: string, want: Want): Promise<void> {
     const { cid, ended, waiting } = want
-    await this.#components.askCluster(cid, ended.signal)
+    await this.#components.askSources(cid, ended.signal)
     if (ended.signal.aborted) return
     for (const onMissed of want.onMissed ?? []) onMissed()
     want.onMissed = undefined
-    void this.#askClusterAgain(cid, ended.signal)
+    void this.#askSourcesAgain(cid, ended.signal)
     const starved = setTimeout(() => {
       if (!ended.signal.aborted) this.#components.onStarved(cid)
     }, STARVED_MS)

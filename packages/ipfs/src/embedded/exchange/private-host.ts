@@ -1,5 +1,5 @@
 /**
- * The libp2p host as bitswap sees it on a private node: it contains only the nodes that the cluster knows. The streams of all other nodes go to
+ * The libp2p host as bitswap sees it on a private node: it contains only the sources and the readers. The streams of all other nodes go to
  * `suppliers.ts`, so that bitswap neither answers them nor tells them what this node wants. Created by `network.ts`.
  */
 
@@ -10,7 +10,7 @@ export interface PrivateHostComponents {
   /** Whether a node gets blocks. */
   readonly mayRead: (peer: string) => boolean
   /** Whether a node is asked for blocks. */
-  readonly isClusterNode: (peer: string) => boolean
+  readonly isSource: (peer: string) => boolean
   /** Gets the bitswap streams of the nodes that may not read. */
   readonly onRefused: (stream: Stream, peer: string) => void
 }
@@ -27,7 +27,7 @@ export class PrivateHost {
 
   constructor(components: PrivateHostComponents) {
     this.#components = components
-    const { libp2p, mayRead, isClusterNode, onRefused } = components
+    const { libp2p, mayRead, isSource, onRefused } = components
     const handle: Libp2p['handle'] = (protocols, handler, options) =>
       libp2p.handle(
         protocols,
@@ -48,7 +48,7 @@ export class PrivateHost {
     // An answer may already be queued when its node is removed.
     const dialProtocol: Libp2p['dialProtocol'] = async (peer, protocols, options) => {
       const id = (peer as PeerId).toString()
-      if (!mayRead(id) && !isClusterNode(id)) throw new Error(`${id} is not an IPFS node of the cluster`)
+      if (!mayRead(id) && !isSource(id)) throw new Error(`${id} is neither a source nor a reader of this IPFS node`)
       return await libp2p.dialProtocol(peer, protocols, options)
     }
     // Bitswap calls this at its start, and would send its requests to all of them.
@@ -62,11 +62,11 @@ export class PrivateHost {
    * streams and waiting requests too, and a node whose requests were ignored repeats them on a new connection.
    */
   update(): void {
-    const { libp2p, mayRead, isClusterNode } = this.#components
+    const { libp2p, mayRead, isSource } = this.#components
     for (const connection of libp2p.getConnections()) {
       const peer = connection.remotePeer.toString()
       const isOutdated =
-        this.#isServed.get(connection) === !mayRead(peer) || (this.#isAsked.has(connection) && !isClusterNode(peer))
+        this.#isServed.get(connection) === !mayRead(peer) || (this.#isAsked.has(connection) && !isSource(peer))
       if (isOutdated) connection.abort(new Error('the rights of the node have changed'))
       else this.#updateAsked(connection)
     }
@@ -74,7 +74,7 @@ export class PrivateHost {
 
   #updateAsked(connection: Connection): void {
     const announce = this.#announce.get(connection)
-    if (announce === undefined || !this.#components.isClusterNode(connection.remotePeer.toString())) return
+    if (announce === undefined || !this.#components.isSource(connection.remotePeer.toString())) return
     this.#announce.delete(connection)
     this.#isAsked.add(connection)
     announce()

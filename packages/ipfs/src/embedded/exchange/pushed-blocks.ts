@@ -1,5 +1,5 @@
 /**
- * Receives blocks that the IPFS nodes of other members send during an upload, so that the blocks are here before the pin starts. Created by
+ * Receives blocks that trusted nodes send during an upload, so that the blocks are here before the pin starts. Created by
  * `network.ts`; `block-pusher.ts` sends them.
  *
  * Garbage collection keeps the blocks until the sender ends the upload, which it does after enough peers have pinned the root, or until the
@@ -12,7 +12,7 @@ import { IpfsRequestError } from '../../errors.ts'
 import type { Hold } from '../store/garbage.ts'
 import { decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
 
-/** The maximum number of concurrent uploads of one member. */
+/** The maximum number of concurrent uploads of one node. */
 const MAX_UPLOADS = 64
 /** An upload ends after this time without a message. */
 const SILENCE_MS = 120_000

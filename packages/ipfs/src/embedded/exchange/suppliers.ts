@@ -1,9 +1,9 @@
 /**
- * Fetches the blocks of pins from strangers: IPFS nodes that have connected to a private node without belonging to its cluster, as that of
- * `ipfs pin remote` does. Called by `exchange.ts` for blocks that the members did not send. Strangers get no answer to their own requests.
+ * Fetches the blocks of pins from strangers: IPFS nodes that have connected to a private node without being known to it, as that of
+ * `ipfs pin remote` does. Called by `exchange.ts` for blocks that the sources did not send. Strangers get no answer to their own requests.
  *
- * A request reveals a CID, so it goes only to the origins of the pin. If the pin names none, all strangers are asked for a block that no node of the
- * cluster has. The first one that sends it is the origin from then on. `@helia/bitswap` cannot do this, because it sends each request to all nodes.
+ * A request reveals a CID, so it goes only to the origins of the pin. If the pin names none, all strangers are asked for a block that no
+ * source has. The first one that sends it is the origin from then on. `@helia/bitswap` cannot do this, because it sends each request to all nodes.
  *
  * @see docs/decisions/0043-strangers-only-supply.md
  */
@@ -21,7 +21,7 @@ const LOOK_MS = 250
 /** When a request is repeated. The first time is longer than the time for which a node refuses to send the same block twice. */
 const FIRST_REPEAT_MS = 6000
 const LONGEST_REPEAT_MS = 60_000
-/** The pause before the members are asked again whether they all lack a block. */
+/** The pause before the sources are asked again whether they all lack a block. */
 const ABSENCE_PAUSE_MS = 1000
 const SEND_TIMEOUT_MS = 10_000
 /** Further requests to a node that reads slowly wait for their repetition. */
@@ -38,9 +38,9 @@ export interface Supply {
 export interface SuppliersComponents {
   /** The connections of all strangers. */
   readonly strangers: () => readonly Connection[]
-  /** True for the nodes that `exchange.ts` asks itself. Those of a datacenter that may not read here send their blocks to this class. */
-  readonly isClusterNode: (peer: string) => boolean
-  /** Whether every node of the cluster has answered that it lacks the block. */
+  /** True for the nodes that `exchange.ts` asks itself. Remote nodes that are not readers send their blocks to this class. */
+  readonly isSource: (peer: string) => boolean
+  /** Whether every source has answered that it lacks the block. */
   readonly isNowhere: (cid: CID) => Promise<boolean>
   /** The bytes match the CID. The block may not be wanted. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
@@ -162,7 +162,7 @@ export class Suppliers {
   }
 
   #interestIn(peer: string): Interest {
-    if (this.#components.isClusterNode(peer)) return 'needed'
+    if (this.#components.isSource(peer)) return 'needed'
     const wants = this.#askedOf.get(peer)
     if (wants === undefined) return 'none'
     return wants.values().some(({ supply }) => supply.origins.has(peer)) ? 'needed' : 'asked'

@@ -5,7 +5,7 @@
  * Two rules hold for the whole node (`docs/decisions/0039-proof-before-deleting.md`):
  *
  * 1. **Deleting needs proof.** No block is deleted unless the list of pins is known to be complete. Every start begins without that proof. A collection waits
- *    until the index agrees with the packs (`store-check.ts`), and compares the list with the current pinset of the same cluster (`pins/placement/wanted-pins.ts`).
+ *    until the index agrees with the packs (`store-check.ts`), and compares the list with the pins that the owner wants (`PinOwner`).
  * 2. **`pinned` means that the bytes are there**, as far as the node can know without reading them all. A block counts as stored only while its pack is
  *    long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
  *

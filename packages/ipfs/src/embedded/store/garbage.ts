@@ -4,7 +4,7 @@
  *
  * - blocks of uploads that were not released (`Hold`);
  * - blocks of unfinished pins, as far as they can be reached from the root through blocks on this node;
- * - blocks of pins that the cluster has and this node's list lacks, in the same way. The list may have lost them;
+ * - blocks of pins that the owner wants and this node's list lacks, in the same way. The list may have lost them;
  * - every block that was requested or stored since the collection began (`touch`).
  *
  * Why this protects an unfinished pin: let B be a block that the pin has already visited. If the visit happened after the collection began,
@@ -127,7 +127,7 @@ export class Garbage {
     const unfinished = [...this.#pinning.values(), ...missing]
     for await (const pin of pins.list()) {
       if (pin.mode === 'direct') marked.add(pin.cid)
-      // An incomplete pin that is not in the cluster's pinset would never be repaired, and would prevent every collection.
+      // An incomplete pin that the owner does not want would never be repaired, and would prevent every collection.
       else if (pins.isIncomplete(pin.cid) && !wanted.has(pin.cid)) unfinished.push(pin)
       else {
         await walk(pin.cid, pinned).catch((cause: unknown) => {

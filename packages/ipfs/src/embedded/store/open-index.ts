@@ -7,12 +7,10 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { isDamage, openDatabase, replaceFile } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
+import { lostPinsNoteIn } from './lost-pins-note.ts'
 
 /** This file is there from the moment when the index is found to be damaged until it is replaced. */
 const damageNoteIn = (folder: string): string => join(folder, 'index.damaged')
-
-/** This file says that the node has lost pins. `pins/placement/wanted-pins.ts` removes it when it knows them again. */
-export const lostPinsNoteIn = (folder: string): string => join(folder, 'pins.lost')
 
 export const noteLostPins = (folder: string): Promise<void> => replaceFile(lostPinsNoteIn(folder), '', { mode: 0o600 })
 

@@ -10,10 +10,11 @@
  * A pin that has lost a block is incomplete: it has a second key with `/incomplete/`. It counts as absent until it is pinned again, but still protects its blocks.
  */
 
-import { type CidString, cidToBytes, type PinMode } from '@quorate/client/api'
 import type { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
+import { parseCid } from '../../dag/cids.ts'
+import type { CidString, PinMode } from '../../types.ts'
 import type { Change } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
 
@@ -69,7 +70,7 @@ export class PinStore {
 
   async getMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
     // The text of a version 1 is base32 already. Encoding it again would take longer than the rest.
-    const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(cidToBytes(cid))))
+    const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes)))
     const values = await this.#database.getMany(keys)
     return values.map((value, at) =>
       value === undefined || (this.#incomplete.size > 0 && this.#incomplete.has(keys[at]!.slice(PREFIX.length)))

@@ -1,5 +1,5 @@
 /**
- * Limits the size of the repository by `storage_max` and by the space on the disk. The consensus log and the pinset of the peer are usually on the
+ * Limits the size of the repository by `storage_max` and by the space on the disk. The owner's own data is usually on the
  * same disk. On a full disk they stop working, and then even the pins that fill it cannot be removed. Used by `node.ts`.
  */
 
@@ -7,7 +7,7 @@ import type { DiskSpace } from '@quorate/base/disk'
 
 export { type DiskSpace, spaceOf } from '@quorate/base/disk'
 
-/** The repository leaves this much of the disk free. That is more than consensus needs to accept writes (`disk-reserve.ts` of `@quorate/raft`). */
+/** The repository leaves this much of the disk free. That is more than the owner needs to accept writes (`disk-reserve.ts` of `@quorate/base`). */
 const FREE_BYTES = 256 * 1024 * 1024
 /** On a small disk it leaves this part free. */
 const FREE_PART = 0.25

@@ -1,7 +1,7 @@
 /**
  * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs, the scrub
  * (`scrubber.ts`), and after each loss of blocks the search for the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
- * tracker reports them and fetches their blocks again. Started by `node.ts`.
+ * owner reports them and fetches their blocks again. Started by `node.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -18,7 +18,7 @@ import { type CheckListener, checkStore } from './store-check.ts'
 const WATCHED_PACKS = 1000
 const WATCH_INTERVAL_MS = 2000
 const RETRY_MS = 1000
-/** During a long search, the tracker is told this often, because it then compares all pins. */
+/** During a long search, the owner is told this often, because it then compares all pins. */
 const REPORT_INTERVAL_MS = 5000
 const MARKS_AT_A_TIME = 1024
 

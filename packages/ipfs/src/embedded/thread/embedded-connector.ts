@@ -1,21 +1,19 @@
 /**
  * `IpfsConnector` on the embedded IPFS node. The node runs in a worker thread, so that hashing, disk access and block exchange do not delay
- * Raft heartbeats. The connector runs on the main thread. It starts the worker, forwards calls to it, and restarts it after a crash. This is
- * step 9 of `life-of-a-pin.md`.
+ * the timers of the main thread. The connector runs on the main thread. It starts the worker, forwards calls to it, and restarts it after a crash.
  */
 
 import { Worker } from 'node:worker_threads'
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode } from '@quorate/client/api'
 import type {
   AnnounceStatus,
+  EmbeddedFeatures,
   IpfsBlock,
   IpfsConnector,
   IpfsPinOptions,
   PinOwner,
   PinProgress,
-  PinRoot,
   PutBlocksOptions,
   RepoStat,
   SwarmOptions,
@@ -23,6 +21,7 @@ import type {
 } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../../errors.ts'
+import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
@@ -35,7 +34,7 @@ export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
 
 /** Limits from the configuration. A time limit of 0 means no limit. */
 export interface EmbeddedLimits {
-  /** A call fails if nothing is received for this time. Pins have their own time limit in the tracker. @default 300000 */
+  /** A call fails if nothing is received for this time. It does not apply to pins. @default 300000 */
   readonly ipfsRequestTimeoutMs: number
   /** @default 10800000 */
   readonly unpinTimeoutMs: number
@@ -110,7 +109,8 @@ interface Running {
   readonly ended: Promise<void>
 }
 
-class EmbeddedConnector implements IpfsConnector {
+class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
+  readonly embedded: EmbeddedFeatures = this
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
@@ -319,8 +319,8 @@ class EmbeddedConnector implements IpfsConnector {
   }
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const { mode, origins, isMirrored, onProgress } = options
-    await this.#call(functions.pin, [cid, { mode, origins, isMirrored }], {
+    const { mode, origins, isAtRemote, onProgress } = options
+    await this.#call(functions.pin, [cid, { mode, origins, isAtRemote }], {
       signal: options.signal,
       onProgress: onProgress === undefined ? undefined : (value) => onProgress(value as PinProgress)
     })

@@ -1,4 +1,4 @@
-/** Tests that members which cannot connect to each other exchange blocks through a server, and that none of them can misuse it. */
+/** Tests that trusted nodes which cannot connect to each other exchange blocks through a relay, and that none of them can misuse it. */
 
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
@@ -30,23 +30,23 @@ async function start(t: TestContext, listenMultiaddrs: readonly string[] = []): 
   return node
 }
 
-describe('members that can only dial out', { timeout: 60_000 }, () => {
-  it('get the content of each other through a server, which stores none of it', async (t) => {
-    const [server, a, b] = [await start(t, ['/ip4/127.0.0.1/tcp/0']), await start(t), await start(t)]
-    const addresses = [...server.id().addresses, ...[a, b].map((node) => `/p2p/${node.id().id}`)]
-    const roles = { servers: [server.id().id!], far: [], readers: [], isComplete: true }
-    for (const node of [server, a, b]) await node.connectSwarm(addresses, never, roles)
+describe('trusted nodes that can only dial out', { timeout: 60_000 }, () => {
+  it('get the content of each other through a relay, which stores none of it', async (t) => {
+    const [relay, a, b] = [await start(t, ['/ip4/127.0.0.1/tcp/0']), await start(t), await start(t)]
+    const addresses = [...relay.id().addresses, ...[a, b].map((node) => `/p2p/${node.id().id}`)]
+    const roles = { relays: [relay.id().id!], remotes: [], readers: [], isComplete: true }
+    for (const node of [relay, a, b]) await node.connectSwarm(addresses, never, roles)
     const [ofA, ofB] = [randomDag(40, 200_000), randomDag(300)]
     await a.putBlocks(streamOf(ofA.blocks), 1, never)
     await b.putBlocks(streamOf(ofB.blocks), 1, never)
     const pin = (node: EmbeddedNode, cid: string) => node.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
     await Promise.all([pin(b, ofA.root), pin(a, ofB.root)])
-    assert.equal(server.repoStat().repoSizeBytes, 0)
-    assert.deepEqual(a.swarmPeers(), [server.id().id])
+    assert.equal(relay.repoStat().repoSizeBytes, 0)
+    assert.deepEqual(a.swarmPeers(), [relay.id().id])
   })
 })
 
-/** The handlers of a server whose members `m0`, `m1`, … answer with messages without end. */
+/** The handlers of a relay whose trusted nodes `m0`, `m1`, … answer with messages without end. */
 function relay() {
   const handlers = new Map<string, RpcHandler>()
   const open: string[] = []
@@ -69,15 +69,15 @@ function relay() {
   return { call, pass, open, messages: () => messages }
 }
 
-describe('a server that passes blocks on', () => {
-  it('asks only members, and reads one message of an answer to `has`', async () => {
+describe('a relay that passes blocks on', () => {
+  it('asks only trusted nodes, and reads one message of an answer to `has`', async () => {
     const { call, pass, messages } = relay()
     await assert.rejects(pass('stranger').next(), /not connected to 'stranger'/)
     assert.deepEqual([...((await call('find', ['stranger', 'm0'])) as Uint8Array)], [0, 1, 2, 0])
     assert.equal(messages(), 1)
   })
 
-  it('limits its transfers, and ends those whose member does not read', async (t) => {
+  it('limits its transfers, and ends those whose trusted node does not read', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const { pass, open, messages } = relay()
     for (let at = 0; at < 5; at++) void pass('m0').next()

@@ -1,4 +1,4 @@
-/** Tests what a private node tells the IPFS nodes that do not belong to its cluster, and what it accepts from them. */
+/** Tests what a private node tells the IPFS nodes that it does not know, and what it accepts from them. */
 
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
@@ -21,7 +21,7 @@ import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from '../store/churn.ts'
 
 const never = new AbortController().signal
-const complete: SwarmRoles = { servers: [], far: [], readers: [], isComplete: true }
+const complete: SwarmRoles = { relays: [], remotes: [], readers: [], isComplete: true }
 
 const encodeVarint = (value: number): Uint8Array => varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)))
 const withLength = (bytes: Uint8Array): Buffer => Buffer.concat([encodeVarint(bytes.length), bytes])
@@ -94,45 +94,45 @@ function search(t: TestContext, node: EmbeddedNode, cid: string, origins: readon
 }
 
 describe('a private node', { timeout: 60_000 }, () => {
-  it('answers members and permitted datacenters, and neither strangers, other datacenters nor former members', async (t) => {
+  it('answers trusted nodes and readers, and neither strangers, remote nodes nor formerly trusted nodes', async (t) => {
     const [first, second] = [randomBlock(), randomBlock()]
     const node = await start(t, [first, second])
-    const [stranger, far, reader, member] = [
+    const [stranger, remote, reader, trusted] = [
       await connectOther(t, node),
       await connectOther(t, node),
       await connectOther(t, node),
       await connectOther(t, node)
     ]
-    const roles = { ...complete, far: [far.id], readers: [reader.id] }
-    await node.connectSwarm([member.address, far.address], never, roles)
-    for (const other of [stranger, far, reader, member]) await other.want(first.cid)
-    await until(() => member.got(first) && reader.got(first))
-    assert.deepEqual([stranger.heard().length, far.heard().length], [0, 0])
+    const roles = { ...complete, remotes: [remote.id], readers: [reader.id] }
+    await node.connectSwarm([trusted.address, remote.address], never, roles)
+    for (const other of [stranger, remote, reader, trusted]) await other.want(first.cid)
+    await until(() => trusted.got(first) && reader.got(first))
+    assert.deepEqual([stranger.heard().length, remote.heard().length], [0, 0])
 
     const later = randomBlock()
-    await member.want(later.cid)
+    await trusted.want(later.cid)
     await node.connectSwarm([], never, roles)
-    await member.want(second.cid).catch(() => undefined)
+    await trusted.want(second.cid).catch(() => undefined)
     await node.putBlocks(streamOf([later]), 2, never)
     await reader.want(later.cid)
     await until(() => reader.got(later))
-    assert.deepEqual([member.got(second), member.got(later)], [false, false])
+    assert.deepEqual([trusted.got(second), trusted.got(later)], [false, false])
   })
 
-  it('answers a request that a member has sent before it was known', async (t) => {
+  it('answers a request that a trusted node has sent before it was known', async (t) => {
     const block = randomBlock()
     const node = await start(t, [block])
-    const member = await connectOther(t, node, { wants: block.cid })
-    await node.connectSwarm([member.address], never)
-    await until(() => member.got(block))
+    const trusted = await connectOther(t, node, { wants: block.cid })
+    await node.connectSwarm([trusted.address], never)
+    await until(() => trusted.got(block))
   })
 
-  it('requests blocks from a member that has connected before it was known', async (t) => {
+  it('requests blocks from a trusted node that has connected before it was known', async (t) => {
     const dag = randomDag(3)
     const node = await start(t)
-    const member = await connectOther(t, node, { has: dag.blocks })
+    const trusted = await connectOther(t, node, { has: dag.blocks })
     const pinned = pin(node, dag.root)
-    await node.connectSwarm([member.address], never)
+    await node.connectSwarm([trusted.address], never)
     await pinned
   })
 
@@ -148,20 +148,20 @@ describe('a private node', { timeout: 60_000 }, () => {
     assert.equal(stranger.heard().length, 0)
   })
 
-  it('asks strangers for a pin without origins only if no member has it, and then only the one that has it', async (t) => {
+  it('asks strangers for a pin without origins only if no trusted node has it, and then only the one that has it', async (t) => {
     const [inside, outside] = [randomDag(3), randomDag(3)]
-    const [node, member] = [await start(t), await start(t, inside.blocks)]
+    const [node, trusted] = [await start(t), await start(t, inside.blocks)]
     const [supplier, stranger] = [await connectOther(t, node, { has: outside.blocks }), await connectOther(t, node)]
-    // The member refuses at first, because it does not know this node yet.
-    await node.connectSwarm(member.id().addresses, never, complete)
+    // The trusted node refuses at first, because it does not know this node yet.
+    await node.connectSwarm(trusted.id().addresses, never, complete)
     const pinned = Promise.all([pin(node, inside.root), pin(node, outside.root)])
-    await member.connectSwarm(node.id().addresses, never, complete)
+    await trusted.connectSwarm(node.id().addresses, never, complete)
     await pinned
     for (const { cid } of inside.blocks) assert.ok(!supplier.wasAskedFor(cid) && !stranger.wasAskedFor(cid))
     for (const { cid } of outside.blocks.slice(0, -1)) assert.ok(!stranger.wasAskedFor(cid))
   })
 
-  it('does not ask strangers while a member is down or unknown, nor for a read', async (t) => {
+  it('does not ask strangers while a trusted node is down or unknown, nor for a read', async (t) => {
     const node = await start(t)
     const supplied = [randomBlock(), randomBlock(), randomBlock()]
     const stranger = await connectOther(t, node, { has: supplied })

@@ -72,7 +72,7 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await assertReadable()
   })
 
-  it('deletes nothing while the pins of the cluster are unknown, and says why, also to an upload', async () => {
+  it('deletes nothing while the pins of the owner are unknown, and says why, also to an upload', async () => {
     await ipfs.stop()
     await rm(join(folder, 'index'), { recursive: true })
     const { size } = await stat(firstPack())

@@ -227,8 +227,8 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     await near.connector.putBlocks(streamOf([own]))
     await far.connector.putBlocks(streamOf([other]))
     const cids = [own.cid, absent.cid, other.cid]
-    assert.deepEqual(await near.connector.findNear?.(cids), [own.cid, other.cid])
-    assert.deepEqual(await near.connector.findNear?.([absent.cid]), [])
+    assert.deepEqual(await near.connector.embedded?.findNear(cids), [own.cid, other.cid])
+    assert.deepEqual(await near.connector.embedded?.findNear([absent.cid]), [])
   })
 
   it('keeps the bytes of a block that is read before it is on disk', async () => {

@@ -6,10 +6,7 @@
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { decode as decodePb } from '@ipld/dag-pb'
-import { inlineBytes } from '@quorate/ipfs/dag/cids'
-import { contentOf } from '@quorate/ipfs/dag/file-content'
-import { linksOf } from '@quorate/ipfs/dag/links'
-import { NodeSet } from '@quorate/ipfs/dag/multihash-set'
+import { contentOf, inlineBytes, linksOf, NodeSet } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 
@@ -72,7 +69,7 @@ async function* blocksOfRange(
   { start, length }: { start: number; length: number },
   read: Read
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
-  const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+  const { exporter } = await import('@quorate/ipfs/unixfs')
   const needed: [CID, Uint8Array][] = []
   const entry: UnixFSEntry = await exporter(root, {
     async *get(cid) {

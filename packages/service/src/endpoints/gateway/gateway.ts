@@ -9,10 +9,16 @@ import type { Logger } from '@quorate/base'
 import { errorMessage, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, RouteNotFoundError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { DAG_PB, inlineBytes, SHA2_256 } from '@quorate/ipfs/dag/cids'
-import { contentOf, isSymlink } from '@quorate/ipfs/dag/file-content'
-import { linksOf } from '@quorate/ipfs/dag/links'
-import { type ReadableBlocks, readableBlocks } from '@quorate/ipfs/dag/readable-blocks'
+import {
+  contentOf,
+  DAG_PB,
+  inlineBytes,
+  isSymlink,
+  linksOf,
+  type ReadableBlocks,
+  readableBlocks,
+  SHA2_256
+} from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { PathEntry, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
@@ -156,7 +162,7 @@ class Answer {
     }
     if (form === 'raw') return this.#sendBlock(cid)
     if (form === 'car') return this.#sendCar(cid, above)
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
     if (form === 'tar') return this.#sendTar(entry, names.at(-1) ?? cid.toString())
     return entry.type === 'directory' ? this.#sendDirectory(entry) : this.#sendFile(entry, names.at(-1) ?? '')
@@ -205,7 +211,7 @@ class Answer {
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
   async #redirectRule(): Promise<Redirect | undefined> {
     const { root, names } = this.#wanted
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     let file: UnixFSEntry
     try {
       file = await exporter(`${root}/_redirects`, this.#blocks, { signal: this.#signal })
@@ -227,7 +233,7 @@ class Answer {
     const names = decodeURIComponent(to.split(/[?#]/, 1)[0]!)
       .split('/')
       .filter((name) => name !== '')
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     const { cid } = (await this.#walk(names)).at(-1)!
     const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
     const page = entry.type === 'directory' ? await this.#indexOf(entry) : entry
@@ -243,7 +249,7 @@ class Answer {
    */
   async #walk(names: readonly string[], needed: CID[] = []): Promise<readonly PathEntry[]> {
     const { root } = this.#wanted
-    const { walkPath } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { walkPath } = await import('@quorate/ipfs/unixfs')
     const path = [root.toString(), ...names].join('/')
     const entries: PathEntry[] = []
     const get = (cid: CID): AsyncGenerator<Uint8Array> => {
@@ -289,7 +295,7 @@ class Answer {
     // The number changes whenever the choice of blocks does, so that caches do not keep other files.
     const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}"`
     if (isCached(this.#request.raw, etag)) return this.#notModified(etag)
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     const entry =
       range !== null || scope === 'entity' ? await exporter(root, this.#blocks, { signal: this.#signal }) : undefined
     const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
@@ -404,7 +410,7 @@ class Answer {
   }
 
   async #indexOf(directory: UnixFSDirectory): Promise<Exclude<UnixFSEntry, UnixFSDirectory> | undefined> {
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     try {
       const entry = await exporter(`${directory.cid}/index.html`, this.#blocks, { signal: this.#signal })
       return entry.type === 'directory' || entry.type === 'object' ? undefined : entry

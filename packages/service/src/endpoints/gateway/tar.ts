@@ -5,8 +5,8 @@
  */
 
 import { BadRequestError } from '@quorate/client/api'
-import { contentOf } from '@quorate/ipfs/dag/file-content'
-import type { ReadableBlocks } from '@quorate/ipfs/dag/readable-blocks'
+import type { ReadableBlocks } from '@quorate/ipfs/dag'
+import { contentOf } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 
 const BLOCK_BYTES = 512
@@ -38,7 +38,7 @@ export async function* tarFile(
   blocks: ReadableBlocks,
   signal: AbortSignal
 ): AsyncGenerator<Uint8Array> {
-  const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+  const { exporter } = await import('@quorate/ipfs/unixfs')
   const waiting: { path: string; load: () => Promise<UnixFSEntry> }[] = [{ path: name, load: async () => root }]
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const entry = await next.load()

@@ -10,8 +10,7 @@ import {
 import { request as httpsRequest } from 'node:https'
 import { pipeline } from 'node:stream/promises'
 import { errorMessage } from '@quorate/base'
-import { IpfsUnavailableError } from '@quorate/ipfs'
-import { type Endpoint, parseEndpoint } from '@quorate/ipfs/kubo/endpoint'
+import { type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
 import { senderOf, whileAdmitted } from '../../http/authenticate.ts'
 
 /** These belong to one connection, so they are not passed on (RFC 9110, section 7.6.1). */

@@ -8,11 +8,19 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { decode as decodePb } from '@ipld/dag-pb'
 import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
-import { DAG_CBOR, DAG_JSON, DAG_PB, hashFunctionNamed, MAX_BLOCK_BYTES, parseCid, RAW } from '@quorate/ipfs/dag/cids'
-import { contentOf } from '@quorate/ipfs/dag/file-content'
-import { linksOf } from '@quorate/ipfs/dag/links'
-import { NodeSet } from '@quorate/ipfs/dag/multihash-set'
-import { readableBlocks } from '@quorate/ipfs/dag/readable-blocks'
+import {
+  contentOf,
+  DAG_CBOR,
+  DAG_JSON,
+  DAG_PB,
+  hashFunctionNamed,
+  linksOf,
+  MAX_BLOCK_BYTES,
+  NodeSet,
+  parseCid,
+  RAW,
+  readableBlocks
+} from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
@@ -36,7 +44,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
   const resolve = async ({ args, signal }: ProxyCall, path = needed(args, 'ipfs-path')[0]!): Promise<CID> =>
     parseCid(await connector.resolve(path, { signal }))
   const entryOf = async (call: ProxyCall, path?: string): Promise<UnixFSEntry> => {
-    const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+    const { exporter } = await import('@quorate/ipfs/unixfs')
     return exporter(await resolve(call, path), readableBlocks(connector, call.signal), { signal: call.signal })
   }
   return {
@@ -92,7 +100,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
       const entries = await Promise.all(paths.map((path) => entryOf(call, path)))
       async function* links(entry: UnixFSEntry) {
         if (entry.type !== 'directory') return
-        const { exporter } = await import('@quorate/ipfs/dag/unixfs-exporter')
+        const { exporter } = await import('@quorate/ipfs/unixfs')
         const blocks = readableBlocks(connector, call.signal)
         const isResolved = call.query.get('resolve-type') !== 'false' || call.query.get('size') !== 'false'
         for await (const { cid, name } of entry.entries({ signal: call.signal })) {

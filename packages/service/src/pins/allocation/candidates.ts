@@ -4,7 +4,7 @@
  */
 
 import type { PeerIdString, Pin } from '@quorate/client/api'
-import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag/cids'
+import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import type { Metric, PeerMonitor } from '../../ports.ts'
 import { type AllocationInput, allocate } from './allocate.ts'
 import { type Candidate, zoneOf } from './balanced-order.ts'

@@ -25,11 +25,8 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag/cids'
-import { linksOf } from '@quorate/ipfs/dag/links'
-import { BlockQueue } from '@quorate/ipfs/import/block-queue'
-import { AddError } from '@quorate/ipfs/import/errors'
-import { importFiles, isTopEntry } from '@quorate/ipfs/import/import-files'
+import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import { AddError, BlockQueue, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Pins, PinsetRequest } from '../../ports.ts'
@@ -96,7 +93,7 @@ export class ShardedUploads {
             hasTop = true
           }
           if (last !== undefined) yield last
-          last = output
+          last = { ...output, allocations: [] }
         }
       }
     } finally {

@@ -6,11 +6,8 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { inlineBytes, parseCid } from '@quorate/ipfs/dag/cids'
-import { walkDag } from '@quorate/ipfs/dag/dag-walk'
-import { isLeafCodec, mayHaveLinks } from '@quorate/ipfs/dag/links'
-import { MultihashSet, NodeSet } from '@quorate/ipfs/dag/multihash-set'
-import { AddError } from '@quorate/ipfs/import/errors'
+import { inlineBytes, isLeafCodec, MultihashSet, mayHaveLinks, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
+import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
 
 export class UploadedDag {

@@ -24,8 +24,10 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
     }
   }
   return {
-    counts: () => ({ ...counts, announced: connector.announceStatus?.() }),
+    counts: () => ({ ...counts, announced: connector.embedded?.announceStatus() }),
     connector: {
+      embedded: connector.embedded,
+      kubo: connector.kubo,
       start: (options) => connector.start(options),
       stop: () => connector.stop(),
       id: (options) => connector.id(options),
@@ -41,12 +43,6 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
       unpin: (cid, options) => connector.unpin(cid, options),
       pinLs: (options) => connector.pinLs(options),
       pinLsCid: (cid, options) => connector.pinLsCid(cid, options),
-      ...(connector.pinLsMany === undefined ? {} : { pinLsMany: connector.pinLsMany.bind(connector) }),
-      ...(connector.hasAllPins === undefined ? {} : { hasAllPins: connector.hasAllPins.bind(connector) }),
-      ...(connector.findNear === undefined ? {} : { findNear: connector.findNear.bind(connector) }),
-      ...(connector.run === undefined ? {} : { run: connector.run.bind(connector) }),
-      ...(connector.setOwner === undefined ? {} : { setOwner: connector.setOwner.bind(connector) }),
-      ...(connector.workers === undefined ? {} : { workers: connector.workers.bind(connector) }),
       resolve: (path, options) => connector.resolve(path, options),
       async putBlocks(blocks, options) {
         counts.puts++

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { encode } from '@ipld/dag-pb'
-import { blockKey, matchesCid } from '@quorate/ipfs/dag/cids'
+import { blockKey, matchesCid } from '@quorate/ipfs/dag'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'

@@ -1,4 +1,4 @@
-/** Tests the block exchange between the IPFS nodes of a cluster, including attacks by members and other peers. */
+/** Tests the block exchange between nodes that trust each other, including attacks by trusted nodes and other peers. */
 
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
@@ -48,7 +48,7 @@ async function startOther(handlers: Readonly<Record<string, RpcHandler>> = {}): 
   return { libp2p, rpc, address: String(libp2p.getMultiaddrs()[0]) }
 }
 
-describe('block exchange within a cluster', { timeout: 120_000 }, () => {
+describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   const folders: string[] = []
   const nodes: EmbeddedNode[] = []
   const others: Other[] = []
@@ -67,7 +67,7 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     return started
   }
   const pin = (root: string) => ipfs.pin(root, { mode: 'recursive' }, patience(), () => undefined)
-  /** Starts a node that treats `ipfs` as a member of its cluster and has this DAG. */
+  /** Starts a node that trusts `ipfs` and has this DAG. */
   const holderOf = async (dag: Dag): Promise<string[]> => {
     const holder = await start()
     await holder.putBlocks(streamOf(dag.blocks), 1, never)
@@ -93,7 +93,7 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     const blocks = new Map(dag.blocks.map(({ cid, bytes }) => [cid, bytes]))
     const asked: string[] = []
     let requests = 0
-    const member = await other({
+    const trusted = await other({
       get: (request) => {
         requests++
         const cids = decodeCids(request)
@@ -101,7 +101,7 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
         return Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(cid.toString()) })))
       }
     })
-    await ipfs.connectSwarm([member.address], patience())
+    await ipfs.connectSwarm([trusted.address], patience())
     await pin(dag.root)
     assert.deepEqual(asked.toSorted(), [...blocks.keys()].toSorted())
     assert.ok(requests < 250, `${requests} requests`)
@@ -111,10 +111,10 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     const chain = [node([])]
     while (chain.length < 300) chain.push(node([chain.at(-1)!]))
     await ipfs.putBlocks(streamOf(chain), 1, never)
-    const member = await other()
-    await ipfs.connectSwarm([member.address], patience())
+    const trusted = await other()
+    await ipfs.connectSwarm([trusted.address], patience())
     const top = CID.parse(chain.at(-1)!.cid)
-    const answer = await member.rpc.call(ipfs.id().addresses[0]!, 'get', encodeCids([top]))
+    const answer = await trusted.rpc.call(ipfs.id().addresses[0]!, 'get', encodeCids([top]))
     assert.equal([...decodeRecords(answer)].length, chain.length)
   })
 
@@ -126,7 +126,7 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     await pin(root)
   })
 
-  it('finds a block at a member at once, after many that no member has', async () => {
+  it('finds a block at a trusted node at once, after many that no trusted node has', async () => {
     const blocks = Array.from({ length: 5 }, () => randomBlock())
     await ipfs.connectSwarm(await holderOf({ root: blocks[0]!.cid, blocks }), patience())
     const searches = new AbortController()
@@ -139,11 +139,11 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     await Promise.all(absent)
   })
 
-  it('asks a member again that did not answer in time', async () => {
+  it('asks a trusted node again that did not answer in time', async () => {
     const dag = randomDag(50)
     const blocks = new Map(dag.blocks.map(({ cid, bytes }) => [cid, bytes]))
     let requests = 0
-    const member = await other({
+    const trusted = await other({
       get: async (request) => {
         if (++requests <= 2) await setTimeout(1500)
         return Buffer.concat(
@@ -151,11 +151,11 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
         )
       }
     })
-    await ipfs.connectSwarm([member.address], patience())
+    await ipfs.connectSwarm([trusted.address], patience())
     await pin(dag.root)
   })
 
-  it('fetches a block elsewhere if a member sends wrong bytes for it', async () => {
+  it('fetches a block elsewhere if a trusted node sends wrong bytes for it', async () => {
     const dag = randomDag(50)
     let lies = 0
     const liar = await other({
@@ -173,19 +173,19 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
   it('does not store blocks that it has not requested', async () => {
     const wanted = randomBlock()
     const unwanted = Array.from({ length: 50 }, () => randomBlock(200_000))
-    const member = await other({
+    const trusted = await other({
       async *get() {
         for (const { cid, bytes } of [...unwanted, wanted]) {
           yield Buffer.concat(encodeRecord({ cid: CID.parse(cid), bytes }))
         }
       }
     })
-    await ipfs.connectSwarm([member.address], patience())
+    await ipfs.connectSwarm([trusted.address], patience())
     await pin(wanted.cid)
     assert.ok(ipfs.repoStat().repoSizeBytes < 1000)
   })
 
-  it('waits at most half a second for a member that hangs, and only once', async () => {
+  it('waits at most half a second for a trusted node that hangs, and only once', async () => {
     const dags = [randomDag(20), randomDag(20)]
     const hanging = await other({ get: () => new Promise(() => undefined), has: () => new Promise(() => undefined) })
     const holder = await holderOf({ root: '', blocks: dags.flatMap(({ blocks }) => blocks) })
@@ -199,7 +199,7 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     assert.ok(performance.now() - startMs < 900)
   })
 
-  it('answers only members', async () => {
+  it('answers only trusted nodes', async () => {
     const block = randomBlock()
     await ipfs.putBlocks(streamOf([block]), 1, never)
     const stranger = await other()
@@ -221,44 +221,44 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
   it('refuses malformed requests, too many blocks at once and too many requests', async () => {
     const large = Array.from({ length: 20 }, () => randomBlock(1_000_000))
     await ipfs.putBlocks(streamOf(large), 1, never)
-    const member = await other()
-    await ipfs.connectSwarm([member.address], patience())
+    const trusted = await other()
+    await ipfs.connectSwarm([trusted.address], patience())
     const address = ipfs.id().addresses[0]!
     const cids = large.map(({ cid }) => CID.parse(cid))
     for (const request of [Buffer.alloc(50, 0xff), encodeCids(Array.from({ length: 257 }, () => cids[0]!))]) {
-      await assert.rejects(member.rpc.call(address, 'get', request), {
+      await assert.rejects(trusted.rpc.call(address, 'get', request), {
         remoteName: 'IpfsRequestError',
         code: 'bad-request'
       })
     }
     // The node buffers one message of each response that is not read.
-    const unread = Array.from({ length: 40 }, () => member.rpc.stream(address, 'get', encodeCids(cids)))
+    const unread = Array.from({ length: 40 }, () => trusted.rpc.stream(address, 'get', encodeCids(cids)))
     const outcomes = await Promise.allSettled(unread.map((stream) => stream.next()))
     assert.ok(outcomes.some((outcome) => outcome.status === 'rejected' && outcome.reason.code === 'busy'))
     for (const stream of unread) await stream.return()
     // The node accepts new requests after it has noticed that these streams were closed.
     const ask = (): Promise<Uint8Array> =>
-      member.rpc.call(address, 'has', encodeCids(cids)).catch((error: { code?: unknown }) => {
+      trusted.rpc.call(address, 'has', encodeCids(cids)).catch((error: { code?: unknown }) => {
         if (error.code === 'busy') return ask()
         throw error
       })
     assert.equal((await ask()).length, 20)
   })
 
-  it('copies an upload to members while it arrives, and they keep it until it is released', async () => {
-    const member = await start()
-    const addresses = [ipfs, member].flatMap((each) => each.id().addresses)
-    await Promise.all([ipfs, member].map((each) => each.connectSwarm(addresses, patience())))
+  it('copies an upload to trusted nodes while it arrives, and they keep it until it is released', async () => {
+    const trusted = await start()
+    const addresses = [ipfs, trusted].flatMap((each) => each.id().addresses)
+    await Promise.all([ipfs, trusted].map((each) => each.connectSwarm(addresses, patience())))
     const dag = randomDag(100, 20_000)
-    await ipfs.putBlocks(streamOf(dag.blocks), 1, never, { nodes: [member.id().id!], count: 1 })
-    assert.deepEqual(await collect(member.repoGc(never)), [])
+    await ipfs.putBlocks(streamOf(dag.blocks), 1, never, { nodes: [trusted.id().id!], count: 1 })
+    assert.deepEqual(await collect(trusted.repoGc(never)), [])
     await ipfs.stop()
     nodes.splice(nodes.indexOf(ipfs), 1)
     // All blocks must be on this node, because the other one is gone.
-    await member.pin(dag.root, { mode: 'recursive' }, patience(), () => undefined)
+    await trusted.pin(dag.root, { mode: 'recursive' }, patience(), () => undefined)
   })
 
-  it('waits at most two seconds for a member that accepts no blocks', async () => {
+  it('waits at most two seconds for a trusted node that accepts no blocks', async () => {
     const hanging = await other({ put: () => new Promise(() => undefined) })
     await ipfs.connectSwarm([hanging.address], patience())
     const startMs = performance.now()
@@ -267,19 +267,19 @@ describe('block exchange within a cluster', { timeout: 120_000 }, () => {
     assert.ok(performance.now() - startMs < 4000)
   })
 
-  it('accepts no wrong blocks from a member, and limits its uploads', async () => {
-    const member = await other()
-    await ipfs.connectSwarm([member.address], patience())
+  it('accepts no wrong blocks from a trusted node, and limits its uploads', async () => {
+    const trusted = await other()
+    await ipfs.connectSwarm([trusted.address], patience())
     const address = ipfs.id().addresses[0]!
     const put = (upload: number, cid: string, bytes: Uint8Array) => {
       const record = encodeRecord({ cid: CID.parse(cid), bytes })
-      return member.rpc.call(address, 'put', Buffer.concat([encodeUploadId(upload), ...record]))
+      return trusted.rpc.call(address, 'put', Buffer.concat([encodeUploadId(upload), ...record]))
     }
     const { cid, bytes } = randomBlock()
     await assert.rejects(put(1, cid, Buffer.from('wrong')), { code: 'corrupt' })
     for (let upload = 2; upload <= 64; upload++) await put(upload, cid, bytes)
     await assert.rejects(put(65, cid, bytes), { remoteName: 'IpfsRequestError' })
-    await member.rpc.call(address, 'end', encodeUploadId(2))
+    await trusted.rpc.call(address, 'end', encodeUploadId(2))
     await put(65, cid, bytes)
   })
 })

@@ -1,12 +1,12 @@
 /**
- * Requests blocks from the IPFS nodes of the other members, over the cluster's own protocol. Each pair of nodes shares one long-lived
+ * Requests blocks from the sources (the trusted and the remote nodes), over the block protocol. Each pair of nodes shares one long-lived
  * stream, and one message requests or returns many blocks. `exchange.ts` calls this first and then asks all other peers by bitswap.
- * `block-server.ts` answers the requests. Members that are not connected are asked through a server (`block-relay.ts`).
+ * `block-server.ts` answers the requests. Trusted nodes that are not connected are asked through a relay (`block-relay.ts`).
  *
  * Why not bitswap: it opens and negotiates new streams for each block, and every node that has a block sends it.
  *
- * This never delays bitswap for long. A member without the block says so at once. A member that does not respond within half a second is
- * skipped for a while. All blocks are verified here. A member that sends wrong bytes is not asked again for ten minutes.
+ * This never delays bitswap for long. A source without the block says so at once. A source that does not respond within half a second is
+ * skipped for a while. All blocks are verified here. A source that sends wrong bytes is not asked again for ten minutes.
  */
 
 import type { Logger } from '@quorate/base'
@@ -15,21 +15,21 @@ import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { inBatches, type Question } from './batches.ts'
 import { decodeRecords, encodeCids, encodeRelayed, MAX_CIDS } from './block-frames.ts'
-import { type Found, findThroughServers } from './block-relay.ts'
+import { type Found, findThroughRelays } from './block-relay.ts'
 
-/** The maximum number of concurrent requests to one member. Further blocks wait and go into the next request. */
+/** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
 const CONCURRENT_CALLS = 6
-/** A member hangs if it is silent for this time while it owes blocks. */
+/** A source hangs if it is silent for this time while it owes blocks. */
 const SILENCE_MS = 500
-/** The same for a member that is asked through a server. */
+/** The same for a source that is asked through a relay. */
 const RELAYED_SILENCE_MS = 3000
-/** How long a member that hangs is skipped: the first time, and at most. */
+/** How long a source that hangs is skipped: the first time, and at most. */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 const LIAR_PAUSE_MS = 600_000
 /** A request fails after this time without a message. On a slow link, it waits for the messages of all other requests. */
 const CALL_TIMEOUT_MS = 60_000
-/** If members had none of the last `MISSES` blocks, and others can be asked, members are asked only for one block in `MISSES`. */
+/** If sources had none of the last `MISSES` blocks, and others can be asked, sources are asked only for one block in `MISSES`. */
 const MISSES = 16
 /** The maximum size of blocks that were received but not requested yet. */
 const AHEAD_BYTES = 4 * 1024 * 1024
@@ -41,7 +41,7 @@ interface Want {
   readonly settle: (isHere: boolean) => void
 }
 
-interface Member {
+interface Source {
   readonly id: string
   /** Blocks that were not requested yet. */
   readonly queue: Map<string, Want>
@@ -49,30 +49,30 @@ interface Member {
   readonly asked: Map<string, Want>
   /** The keys of all blocks that running calls may still bring. They are not requested twice, because a slow link would get slower. */
   readonly owed: Set<string>
-  /** The server through which it is asked, while it is not connected. */
-  server: string | undefined
+  /** The relay through which it is asked, while it is not connected. */
+  relay: string | undefined
   calls: number
   /** Calls that are paused because this node cannot store blocks fast enough. */
   blockedCalls: number
   heardAtMs: number
   pausedUntilMs: number
   pauseMs: number
-  /** Set after the member sent wrong bytes. */
+  /** Set after the source sent wrong bytes. */
   distrustedUntilMs: number
   flushScheduled: boolean
   watch: NodeJS.Timeout | undefined
 }
 
-/** A member that has a block. `nowhere`: all have answered that they lack it. */
-type Holder = Member | 'nowhere' | undefined
+/** A source that has a block. `nowhere`: all have answered that they lack it. */
+type Holder = Source | 'nowhere' | undefined
 
-export interface ClusterExchangeComponents {
+export interface BlockClientComponents {
   readonly rpc: RpcEndpoint
-  /** The connected IPFS nodes of other members. */
-  readonly members: () => readonly string[]
-  /** Those of them that belong to servers. */
-  readonly servers: () => readonly string[]
-  /** The IPFS nodes of members that are not connected. */
+  /** The connected sources. */
+  readonly sources: () => readonly string[]
+  /** Those of them that are relays. */
+  readonly relays: () => readonly string[]
+  /** The trusted nodes that are not connected. */
   readonly unreached: () => readonly string[]
   /** All connected nodes that bitswap may ask. */
   readonly peers: () => readonly string[]
@@ -83,40 +83,40 @@ export interface ClusterExchangeComponents {
   readonly logger: Logger
 }
 
-export class ClusterExchange {
-  readonly #components: ClusterExchangeComponents
-  readonly #members = new Map<string, Member>()
+export class BlockClient {
+  readonly #components: BlockClientComponents
+  readonly #sources = new Map<string, Source>()
   readonly #ahead = new AheadBlocks()
   readonly #findConnected = inBatches<Holder>((questions) => this.#findAll(questions))
   readonly #findUnreached: (cid: CID) => Promise<Found>
-  /** The member that sent the last block. It often has the rest of the DAG too. */
+  /** The source that sent the last block. It often has the rest of the DAG too. */
   #latest: string | undefined
   #missesInRow = 0
 
-  constructor(components: ClusterExchangeComponents) {
+  constructor(components: BlockClientComponents) {
     this.#components = components
-    this.#findUnreached = findThroughServers({
+    this.#findUnreached = findThroughRelays({
       rpc: components.rpc,
-      servers: () => components.servers().filter((id) => isUsable(this.#member(id))),
-      unreached: () => components.unreached().filter((id) => isUsable(this.#member(id)))
+      relays: () => components.relays().filter((id) => isUsable(this.#source(id))),
+      unreached: () => components.unreached().filter((id) => isUsable(this.#source(id)))
     })
   }
 
-  /** Must be called when the node of a member has connected. Its earlier failures say nothing about the new connection. */
+  /** Must be called when a source has connected. Its earlier failures say nothing about the new connection. */
   onConnected(id: string): void {
-    Object.assign(this.#member(id), { server: undefined, pausedUntilMs: 0, pauseMs: FIRST_PAUSE_MS })
+    Object.assign(this.#source(id), { relay: undefined, pausedUntilMs: 0, pauseMs: FIRST_PAUSE_MS })
   }
 
   stop(): void {
-    for (const member of this.#members.values()) {
-      clearTimeout(member.watch)
-      this.#giveUp(member)
+    for (const source of this.#sources.values()) {
+      clearTimeout(source.watch)
+      this.#giveUp(source)
     }
   }
 
   /**
-   * Requests a block from the members. Resolves after `onBlock` was called with the block, or when other nodes must be asked: because no
-   * member has the block, or because none answers in time. In the second case the block may still arrive later. Never rejects.
+   * Requests a block from the sources. Resolves after `onBlock` was called with the block, or when other nodes must be asked: because no
+   * source has the block, or because none answers in time. In the second case the block may still arrive later. Never rejects.
    *
    * @param signal - aborts when the block is no longer wanted
    */
@@ -126,13 +126,13 @@ export class ClusterExchange {
       this.#components.onBlock(cid, ahead)
       return
     }
-    const members = this.#usable()
-    if (members.length === 0) return
+    const sources = this.#usable()
+    if (sources.length === 0) return
     if (this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
-    const last = this.#members.get(this.#latest ?? '')
-    const latest = last !== undefined && (members.includes(last) || isRelayed(last)) ? last : undefined
+    const last = this.#sources.get(this.#latest ?? '')
+    const latest = last !== undefined && (sources.includes(last) || isRelayed(last)) ? last : undefined
     if (latest !== undefined && (await this.#get(latest, cid, signal))) return
-    const others = members.filter((member) => member !== latest)
+    const others = sources.filter((source) => source !== latest)
     const holder = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
     if (typeof holder === 'object' && !signal.aborted && (await this.#get(holder, cid, signal))) return
     const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
@@ -140,55 +140,55 @@ export class ClusterExchange {
     if (!signal.aborted) this.#missesInRow++
   }
 
-  /** Whether a node is a member that answers requests. One that joins may know this node before this node knows it, or the reverse. */
+  /** Whether a node is a source that answers requests. A new one may know this node before this node knows it, or the reverse. */
   async answers(id: string): Promise<boolean> {
-    const { members, rpc } = this.#components
-    if (!members().includes(id)) return false
+    const { sources, rpc } = this.#components
+    if (!sources().includes(id)) return false
     return rpc.call(id, 'has', encodeCids([]), { timeoutMs: SILENCE_MS }).then(
       () => true,
       () => false
     )
   }
 
-  /** Whether a member says that it has the block. */
+  /** Whether a source says that it has the block. */
   async isNear(cid: CID): Promise<boolean> {
     return typeof (await this.#findConnected(cid)) === 'object' || typeof (await this.#findRelayed(cid)) === 'object'
   }
 
-  /** Whether every member says that it lacks the block. */
+  /** Whether every source says that it lacks the block. */
   async isNowhere(cid: CID): Promise<boolean> {
-    const { members, unreached } = this.#components
-    const nodes = (): string => `${members()} ${unreached()}`
+    const { sources, unreached } = this.#components
+    const nodes = (): string => `${sources()} ${unreached()}`
     const before = nodes()
-    if (!unreached().every((id) => isUsable(this.#member(id)))) return false
+    if (!unreached().every((id) => isUsable(this.#source(id)))) return false
     if ((await this.#findConnected(cid)) !== 'nowhere' || (await this.#findRelayed(cid)) !== 'nowhere') return false
     // A node that has connected between the two questions was not asked.
     return nodes() === before
   }
 
   /**
-   * Whether nodes are connected that have never answered a request. The IPFS node of a member may also be Kubo, which does not know the protocol.
+   * Whether nodes are connected that have never answered a request. A source may also be Kubo, which does not know the protocol.
    */
   hasOthers(): boolean {
-    return this.#components.peers().some((node) => (this.#members.get(node)?.heardAtMs ?? 0) === 0)
+    return this.#components.peers().some((node) => (this.#sources.get(node)?.heardAtMs ?? 0) === 0)
   }
 
-  #usable(): Member[] {
+  #usable(): Source[] {
     return this.#components
-      .members()
-      .map((id) => this.#member(id))
+      .sources()
+      .map((id) => this.#source(id))
       .filter(isUsable)
   }
 
-  #member(id: string): Member {
-    let member = this.#members.get(id)
-    if (member === undefined) {
-      member = {
+  #source(id: string): Source {
+    let source = this.#sources.get(id)
+    if (source === undefined) {
+      source = {
         id,
         queue: new Map(),
         asked: new Map(),
         owed: new Set(),
-        server: undefined,
+        relay: undefined,
         calls: 0,
         blockedCalls: 0,
         heardAtMs: 0,
@@ -198,40 +198,40 @@ export class ClusterExchange {
         flushScheduled: false,
         watch: undefined
       }
-      this.#members.set(id, member)
+      this.#sources.set(id, source)
     }
-    return member
+    return source
   }
 
-  /** Asks all connected members, with one request to each. A block gets the first member that says that it has it. */
+  /** Asks all connected sources, with one request to each. A block gets the first source that says that it has it. */
   async #findAll(questions: readonly Question<Holder>[]): Promise<void> {
     const request = encodeCids(questions.map(({ cid }) => cid))
-    let silent = this.#components.members().length
-    const asking = this.#usable().map(async (member) => {
-      const answer = await this.#components.rpc.call(member.id, 'has', request, { timeoutMs: SILENCE_MS })
-      member.heardAtMs = performance.now()
+    let silent = this.#components.sources().length
+    const asking = this.#usable().map(async (source) => {
+      const answer = await this.#components.rpc.call(source.id, 'has', request, { timeoutMs: SILENCE_MS })
+      source.heardAtMs = performance.now()
       silent--
-      for (const [i, { resolve }] of questions.entries()) if (answer[i] === 1) resolve(member)
+      for (const [i, { resolve }] of questions.entries()) if (answer[i] === 1) resolve(source)
     })
     await Promise.allSettled(asking)
-    // Only the blocks that no member has are still unresolved. Resolving the others again has no effect.
+    // Only the blocks that no source has are still unresolved. Resolving the others again has no effect.
     for (const { resolve } of questions) resolve(silent === 0 ? 'nowhere' : undefined)
   }
 
-  /** Asks the members that are not connected. */
+  /** Asks the trusted nodes that are not connected. */
   async #findRelayed(cid: CID): Promise<Holder> {
     if (this.#components.unreached().length === 0) return 'nowhere'
     const found = await this.#findUnreached(cid)
     if (typeof found !== 'object') return found
-    const member = this.#member(found.node)
-    if (this.#components.unreached().includes(member.id)) member.server = found.server
-    return member
+    const source = this.#source(found.node)
+    if (this.#components.unreached().includes(source.id)) source.relay = found.relay
+    return source
   }
 
-  /** Resolves to true when the block has arrived, and to false when the member does not have it, hangs, or was asked for it already. */
-  #get(member: Member, cid: CID, signal: AbortSignal): Promise<boolean> {
+  /** Resolves to true when the block has arrived, and to false when the source does not have it, hangs, or was asked for it already. */
+  #get(source: Source, cid: CID, signal: AbortSignal): Promise<boolean> {
     const key = blockKey(cid)
-    if (member.queue.has(key) || member.owed.has(key)) return Promise.resolve(false)
+    if (source.queue.has(key) || source.owed.has(key)) return Promise.resolve(false)
     return new Promise((resolve) => {
       const onAbort = () => want.settle(false)
       const want: Want = {
@@ -239,56 +239,56 @@ export class ClusterExchange {
         sinceMs: performance.now(),
         settle: (isHere) => {
           signal.removeEventListener('abort', onAbort)
-          member.queue.delete(key)
-          member.asked.delete(key)
+          source.queue.delete(key)
+          source.asked.delete(key)
           resolve(isHere)
         }
       }
       signal.addEventListener('abort', onAbort)
-      member.queue.set(key, want)
-      this.#flush(member)
-      this.#watch(member)
+      source.queue.set(key, want)
+      this.#flush(source)
+      this.#watch(source)
     })
   }
 
   /** Requests all waiting blocks at the end of this event-loop turn, unless the maximum number of calls is running. */
-  #flush(member: Member): void {
-    if (member.flushScheduled || member.calls >= CONCURRENT_CALLS) return
-    member.flushScheduled = true
+  #flush(source: Source): void {
+    if (source.flushScheduled || source.calls >= CONCURRENT_CALLS) return
+    source.flushScheduled = true
     setImmediate(() => {
-      member.flushScheduled = false
-      if (member.queue.size === 0) return
-      const wants = [...member.queue].slice(0, MAX_CIDS)
+      source.flushScheduled = false
+      if (source.queue.size === 0) return
+      const wants = [...source.queue].slice(0, MAX_CIDS)
       for (const [key, want] of wants) {
-        member.queue.delete(key)
-        member.asked.set(key, want)
-        member.owed.add(key)
+        source.queue.delete(key)
+        source.asked.set(key, want)
+        source.owed.add(key)
       }
-      member.calls++
+      source.calls++
       const missing = new Map(wants)
-      void this.#call(member, missing).finally(() => {
-        member.calls--
+      void this.#call(source, missing).finally(() => {
+        source.calls--
         // The response is complete, so the missing blocks will not arrive.
-        for (const [key, want] of wants) if (member.asked.get(key) === want) want.settle(false)
-        for (const key of missing.keys()) member.owed.delete(key)
-        this.#flush(member)
+        for (const [key, want] of wants) if (source.asked.get(key) === want) want.settle(false)
+        for (const key of missing.keys()) source.owed.delete(key)
+        this.#flush(source)
       })
-      this.#flush(member)
+      this.#flush(source)
     })
   }
 
   /** Removes each block from `wants` when it is answered. Never rejects. */
-  async #call(member: Member, wants: Map<string, Want>): Promise<void> {
+  async #call(source: Source, wants: Map<string, Want>): Promise<void> {
     const { rpc, onBlock, room, logger } = this.#components
     const cids = [...wants.values()].map(({ cid }) => cid)
     const options = { timeoutMs: CALL_TIMEOUT_MS }
     const messages =
-      member.server === undefined
-        ? rpc.stream(member.id, 'get', encodeCids(cids), options)
-        : rpc.stream(member.server, 'pass', encodeRelayed([member.id], cids), options)
+      source.relay === undefined
+        ? rpc.stream(source.id, 'get', encodeCids(cids), options)
+        : rpc.stream(source.relay, 'pass', encodeRelayed([source.id], cids), options)
     try {
       for await (const message of messages) {
-        member.heardAtMs = performance.now()
+        source.heardAtMs = performance.now()
         for (const { cid, bytes } of decodeRecords(message)) {
           const key = blockKey(cid)
           const want = wants.get(key)
@@ -297,66 +297,66 @@ export class ClusterExchange {
             continue
           }
           wants.delete(key)
-          member.owed.delete(key)
+          source.owed.delete(key)
           if (bytes === undefined) {
             want.settle(false)
             continue
           }
           if (!matchesCid(cid, bytes)) {
-            member.distrustedUntilMs = performance.now() + LIAR_PAUSE_MS
-            this.#giveUp(member)
-            logger.warn({ peer: member.id, cid: cid.toString() }, 'an IPFS node of the cluster sent wrong bytes')
+            source.distrustedUntilMs = performance.now() + LIAR_PAUSE_MS
+            this.#giveUp(source)
+            logger.warn({ peer: source.id, cid: cid.toString() }, 'a known IPFS node sent wrong bytes')
             return
           }
-          member.pausedUntilMs = 0
-          member.pauseMs = FIRST_PAUSE_MS
-          this.#latest = member.id
+          source.pausedUntilMs = 0
+          source.pauseMs = FIRST_PAUSE_MS
+          this.#latest = source.id
           this.#missesInRow = 0
           onBlock(cid, bytes)
           want.settle(true)
         }
-        member.blockedCalls++
+        source.blockedCalls++
         await room()
-        member.blockedCalls--
-        member.heardAtMs = performance.now()
+        source.blockedCalls--
+        source.heardAtMs = performance.now()
       }
     } catch (error) {
-      logger.debug({ peer: member.id, error: (error as Error).message }, 'an IPFS node of the cluster sends no blocks')
-      // The next search may find another server.
-      member.server = undefined
-      this.#hangs(member)
+      logger.debug({ peer: source.id, error: (error as Error).message }, 'a known IPFS node sends no blocks')
+      // The next search may find another relay.
+      source.relay = undefined
+      this.#hangs(source)
     }
   }
 
-  /** Checks regularly, while blocks are expected, whether the member has been silent for too long. */
-  #watch(member: Member): void {
-    member.watch ??= setTimeout(() => {
-      member.watch = undefined
-      const wants = [...member.queue.values(), ...member.asked.values()]
+  /** Checks regularly, while blocks are expected, whether the source has been silent for too long. */
+  #watch(source: Source): void {
+    source.watch ??= setTimeout(() => {
+      source.watch = undefined
+      const wants = [...source.queue.values(), ...source.asked.values()]
       if (wants.length === 0) return
-      const sinceMs = Math.max(member.heardAtMs, Math.min(...wants.map((want) => want.sinceMs)))
-      const silenceMs = member.server === undefined ? SILENCE_MS : RELAYED_SILENCE_MS
-      if (member.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(member)
-      else this.#watch(member)
+      const sinceMs = Math.max(source.heardAtMs, Math.min(...wants.map((want) => want.sinceMs)))
+      const silenceMs = source.relay === undefined ? SILENCE_MS : RELAYED_SILENCE_MS
+      if (source.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(source)
+      else this.#watch(source)
     }, SILENCE_MS / 2)
   }
 
-  #hangs(member: Member): void {
-    member.pausedUntilMs = performance.now() + member.pauseMs
-    member.pauseMs = Math.min(2 * member.pauseMs, LONGEST_PAUSE_MS)
-    this.#giveUp(member)
+  #hangs(source: Source): void {
+    source.pausedUntilMs = performance.now() + source.pauseMs
+    source.pauseMs = Math.min(2 * source.pauseMs, LONGEST_PAUSE_MS)
+    this.#giveUp(source)
   }
 
-  /** Ends all requests to this member, so that their blocks are requested elsewhere. */
-  #giveUp({ queue, asked }: Member): void {
+  /** Ends all requests to this source, so that their blocks are requested elsewhere. */
+  #giveUp({ queue, asked }: Source): void {
     for (const { settle } of [...queue.values(), ...asked.values()]) settle(false)
   }
 }
 
-const isUsable = ({ pausedUntilMs, distrustedUntilMs }: Member): boolean =>
+const isUsable = ({ pausedUntilMs, distrustedUntilMs }: Source): boolean =>
   Math.max(pausedUntilMs, distrustedUntilMs) <= performance.now()
 
-const isRelayed = (member: Member): boolean => member.server !== undefined && isUsable(member)
+const isRelayed = (source: Source): boolean => source.relay !== undefined && isUsable(source)
 
 /** Blocks that were received but not requested yet. They are verified when they are used. New ones replace the oldest. */
 class AheadBlocks {

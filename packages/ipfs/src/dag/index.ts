@@ -1,0 +1,12 @@
+/**
+ * CIDs, the links of blocks, and walks through a DAG. The reader of UnixFS is large, and has the entry `./unixfs`.
+ *
+ * @packageDocumentation
+ */
+
+export * from './cids.ts'
+export * from './dag-walk.ts'
+export * from './file-content.ts'
+export * from './links.ts'
+export * from './multihash-set.ts'
+export * from './readable-blocks.ts'

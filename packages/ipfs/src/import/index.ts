@@ -1,0 +1,10 @@
+/**
+ * Converts uploads into blocks, with the same CIDs as Kubo.
+ *
+ * @packageDocumentation
+ */
+
+export * from './add-files.ts'
+export * from './block-queue.ts'
+export * from './errors.ts'
+export * from './import-files.ts'

@@ -1,0 +1,53 @@
+/** The plain values that cross the interface of this package. */
+
+export type CidString = string
+export type PeerIdString = string
+export type MultiaddrString = string
+
+/** `recursive` keeps a block and all that it links to, `direct` only the block. */
+export type PinMode = 'recursive' | 'direct'
+
+export interface PinRoot {
+  readonly cid: CidString
+  readonly mode: PinMode
+}
+
+export interface IpfsId {
+  /** Undefined if the node did not answer. */
+  readonly id: PeerIdString | undefined
+  readonly addresses: readonly MultiaddrString[]
+  readonly error: string
+}
+
+/** One part of an upload. `content` must be read to its end before the next entry is asked for. */
+export interface AddEntry {
+  /** Path inside the upload, cleaned, without a leading `/`. */
+  readonly path: string
+  readonly type: 'file' | 'directory' | 'symlink'
+  readonly content: AsyncIterable<Uint8Array>
+}
+
+/** The options of `ipfs add` that decide which blocks an upload becomes, and what is reported. */
+export interface ImportOptions {
+  readonly layout: 'balanced' | 'trickle'
+  /** `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
+  readonly chunker: string
+  /** The name of a multihash function. */
+  readonly hash: string
+  readonly format: 'unixfs' | 'car'
+  readonly wrapWithDirectory: boolean
+  readonly progress: boolean
+  readonly cidVersion: 0 | 1
+  readonly rawLeaves: boolean
+}
+
+/** A file or directory that was imported, or the progress of a file. */
+export interface ImportOutput {
+  readonly name: string
+  /** Undefined for a progress report. */
+  readonly cid: CidString | undefined
+  /** The bytes that were read. */
+  readonly bytes: number
+  /** The bytes of all blocks of its DAG. */
+  readonly size: number
+}
