@@ -353,7 +353,7 @@ export type AnswerRequest = (request: IncomingMessage, response: ServerResponse)
 
 // --- this node --------------------------------------------------------------------------------------------------------------
 
-/** This node and the nodes around it. Answers also while the node has no cluster yet (`agent/local-agent.ts`). */
+/** This node and the nodes around it. Answers also while the node has no cluster yet (`agent/node/local-agent.ts`). */
 export interface Agent {
   readonly datacenters: Datacenters
   info(): AgentInfo

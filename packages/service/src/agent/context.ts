@@ -1,6 +1,6 @@
 import type { BootstrapContext } from '../bootstrap/context.ts'
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
-import type { Endpoints } from './endpoints.ts'
+import type { Endpoints } from './listeners/endpoints.ts'
 
 export interface Context extends BootstrapContext {
   readonly options: RunDaemonOptions

@@ -29,12 +29,12 @@ import { prepareDataFolder } from '../migrations/prepare.ts'
 import { LogFollowers } from '../telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../telemetry/logger.ts'
 import { packageVersion } from '../version.ts'
-import { openDevFolder } from './dev-folder.ts'
-import { Endpoints } from './endpoints.ts'
-import { writePidFile } from './pid-file.ts'
-import { readConfig } from './read-config.ts'
-import { runNode } from './run-node.ts'
-import { Hangups, hookSignals } from './signals.ts'
+import { Endpoints } from './listeners/endpoints.ts'
+import { runNode } from './open-node.ts'
+import { openDevFolder } from './process/dev-folder.ts'
+import { writePidFile } from './process/pid-file.ts'
+import { readConfig } from './process/read-config.ts'
+import { Hangups, hookSignals } from './process/signals.ts'
 
 /**
  * Runs a daemon until it is told to stop, is removed, or cannot go on.

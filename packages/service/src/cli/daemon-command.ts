@@ -39,7 +39,7 @@ export async function readDaemonOptions(
   const files =
     configFiles.length === 0
       ? { options: {}, origins: {}, warnings: [] }
-      : await (await import('../agent/consul-settings.ts')).readConsulSettings(configFiles, {
+      : await (await import('../agent/process/consul-settings.ts')).readConsulSettings(configFiles, {
           env,
           given: parsed,
           isAgent

@@ -1,7 +1,7 @@
 /**
  * Keeps a client up to date through a stream from its server: the members, and the changes of the pins that the client holds. After an interruption the
  * stream continues after the last log index, at the same server or another one. A server that is silent counts as failed. Started by
- * `agent/start-client.ts`; `answer-clients.ts` is the other side.
+ * `agent/client/parts.ts`; `answer-clients.ts` is the other side.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,4 +1,4 @@
-/** Keeps a client connected to all servers, and tells when they or their addresses change. Used by `agent/start-client.ts`. */
+/** Keeps a client connected to all servers, and tells when they or their addresses change. Used by `agent/client/parts.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { AddressBook } from '../network/address-book.ts'

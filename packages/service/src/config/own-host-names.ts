@@ -1,4 +1,4 @@
-/** Lets the HTTP endpoints accept the names under which DNS finds them, such as `api.service.quorate`. Called by `agent/read-config.ts`. */
+/** Lets the HTTP endpoints accept the names under which DNS finds them, such as `api.service.quorate`. Called by `agent/process/read-config.ts`. */
 
 import type { ServiceConfig } from './schema.ts'
 import { defaultDomains } from './sections/api.ts'

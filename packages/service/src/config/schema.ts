@@ -67,7 +67,7 @@ export interface ServiceConfig extends Definitions {
   readonly ipfsConnector: IpfsConnectorSection
   /** Set by `bind-address.ts`. It is not a key of the file. */
   readonly advertised?: Advertised
-  /** Set by `agent/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
+  /** Set by `agent/process/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
   readonly consulKeys?: Pick<ConsulFiles, 'settings'> & { readonly tolerated: readonly string[] }
   readonly pinTracker: { readonly stateless: StatelessSection }
   readonly monitor: { readonly pubsubmon: PubsubmonSection }

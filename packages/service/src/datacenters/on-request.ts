@@ -1,6 +1,6 @@
 /**
  * The datacenters on a server whose configuration mentions none. It keeps its wide-area port closed until the operator tells it to join another
- * datacenter. Created by `agent/datacenters.ts`.
+ * datacenter. Created by `agent/node/wide-area-link.ts`.
  */
 
 import type { Datacenters } from '../ports.ts'

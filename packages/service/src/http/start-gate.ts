@@ -1,6 +1,6 @@
 /**
  * The listeners of a process open once, before the peer has joined its cluster. Each endpoint therefore says what a request needs, and the request
- * waits here briefly for that part to start. `agent/start-progress.ts` implements the gate.
+ * waits here briefly for that part to start. `agent/listeners/start-progress.ts` implements the gate.
  */
 
 import type { IncomingMessage } from 'node:http'

@@ -1,6 +1,6 @@
 /**
  * Handlers for calls about membership: whether the caller is a member, whether another process uses its identity, and requests to join, add
- * or remove a peer. Most of them also answer peers that are not members. Registered by `agent/server.ts`.
+ * or remove a peer. Most of them also answer peers that are not members. Registered by `agent/server/replicated-state.ts`.
  */
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'

@@ -1,6 +1,6 @@
 /**
  * Joins other nodes when a daemon starts, and again when it has lost them: `start_join` and `retry_join`, and the members of its cluster. Called by
- * `agent/run-node.ts`.
+ * `agent/open-node.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

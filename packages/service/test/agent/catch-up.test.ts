@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { stateCaughtUp } from '../../src/agent/catch-up.ts'
+import { stateCaughtUp } from '../../src/agent/server/catch-up.ts'
 import { hang, named } from '../consensus/fakes.ts'
 
 describe('a state that was begun anew', () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Readiness } from '../../src/agent/ready.ts'
+import { Readiness } from '../../src/agent/server/readiness.ts'
 import { FakeRaft, hang, named, silent, turn } from '../consensus/fakes.ts'
 
 function setUp(timeoutMs?: number, logger = silent, isOlderCopy = false) {

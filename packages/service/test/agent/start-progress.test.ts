@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { describe, it } from 'node:test'
 import type { PeerInfo } from '@quorate/client/api'
-import { currentParts } from '../../src/agent/current-parts.ts'
-import { type Role, StartProgress } from '../../src/agent/start-progress.ts'
+import { currentParts } from '../../src/agent/listeners/current-parts.ts'
+import { type Role, StartProgress } from '../../src/agent/listeners/start-progress.ts'
 import type { Agent } from '../../src/ports.ts'
 
 function setUp(waitingFor = '') {

@@ -1,4 +1,4 @@
-/** Applies Consul's keys `addresses.http` and `addresses.dns`, which replace `client_addr` for some listeners. Called by `agent/read-config.ts`. */
+/** Applies Consul's keys `addresses.http` and `addresses.dns`, which replace `client_addr` for some listeners. Called by `agent/process/read-config.ts`. */
 
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'

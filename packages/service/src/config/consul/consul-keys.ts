@@ -49,7 +49,7 @@ export const movedKeys: ReadonlyMap<string, string> = new Map([
   ['retry_max_wan', 'cluster.wan.retry_max']
 ])
 
-/** Keys that replace `client_addr` for some listeners. `agent/read-config.ts` applies them. */
+/** Keys that replace `client_addr` for some listeners. `agent/process/read-config.ts` applies them. */
 export const addressKeys: ReadonlySet<string> = new Set(['addresses.http', 'addresses.dns'])
 
 /** Keys that Quorate lacks. A key covers the keys inside it, and `*` stands for any text. */

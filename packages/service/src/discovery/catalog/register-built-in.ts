@@ -1,4 +1,4 @@
-/** Registers the REST API and the gateway of this node as services, at the address where other machines reach them. Called by `agent/endpoints.ts`. */
+/** Registers the REST API and the gateway of this node as services, at the address where other machines reach them. Called by `agent/listeners/endpoints.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
 import { listenOptions } from '../../config/addresses/listen-options.ts'

@@ -1,6 +1,6 @@
 /**
  * The HTTP gateway: shows browsers and other clients the content that the cluster holds. It has a port of its own, so that a page that it serves cannot use
- * the API. It does not fetch other content from the public IPFS network. Created by `agent/endpoints.ts`.
+ * the API. It does not fetch other content from the public IPFS network. Created by `agent/listeners/endpoints.ts`.
  *
  * @see https://specs.ipfs.tech/http-gateways/
  */

@@ -1,7 +1,7 @@
 /**
  * The IPFS proxy: the RPC API of Kubo, where commands such as `pin/add` and `add` act on the whole cluster. So `ipfs --api` and `kubo-rpc-client` work with a
  * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones (`node-commands.ts`). Created by
- * `agent/endpoints.ts`.
+ * `agent/listeners/endpoints.ts`.
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */

@@ -1,6 +1,6 @@
 /**
  * The Pinning Service API, with which `ipfs pin remote` and other clients pin content in the cluster: registers its routes on an `HttpListener`. Created
- * by `agent/endpoints.ts`.
+ * by `agent/listeners/endpoints.ts`.
  *
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */

@@ -1,6 +1,6 @@
 /**
  * The REST API: registers its routes on an `HttpListener`. Before each route it redirects paths that end with a slash, as in IPFS Cluster, and rejects
- * requests that this peer cannot answer yet. Created by `agent/endpoints.ts`.
+ * requests that this peer cannot answer yet. Created by `agent/listeners/endpoints.ts`.
  */
 
 import type { Logger } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
  * Gives the embedded IPFS node the proof that it needs before it deletes blocks: which pins of the cluster are missing from its own list. The node asks at the
- * start of each garbage collection. This reads only, so it works on a full disk. Created by `agent/start-peer.ts`.
+ * start of each garbage collection. This reads only, so it works on a full disk. Created by `agent/shared/peer.ts`.
  */
 
 import { readFile, rm } from 'node:fs/promises'

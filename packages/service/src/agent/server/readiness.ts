@@ -8,10 +8,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
-import { describeQuorum } from '../consensus/quorum-report.ts'
-import { StartError } from '../errors.ts'
-import { nameOfPeer } from '../peer-names.ts'
-import type { OpResult } from '../state/ops.ts'
+import { describeQuorum } from '../../consensus/quorum-report.ts'
+import { StartError } from '../../errors.ts'
+import { nameOfPeer } from '../../peer-names.ts'
+import type { OpResult } from '../../state/ops.ts'
 
 const CHECK_TIMEOUT_MS = 1_000
 /** Pause after a failed check. A stopped node fails at once, and checks without a pause would block the event loop. */

@@ -5,13 +5,13 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { listenOptions } from '../config/addresses/listen-options.ts'
-import type { ServiceConfig } from '../config/schema.ts'
-import { folderLayout } from '../data-folder/paths.ts'
-import { registerBuiltIn } from '../discovery/catalog/register-built-in.ts'
-import { ServiceRegistry } from '../discovery/catalog/registry.ts'
-import { createRestApi } from '../endpoints/rest/rest-api.ts'
-import type { AnswerRequest } from '../ports.ts'
+import { listenOptions } from '../../config/addresses/listen-options.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import { folderLayout } from '../../data-folder/paths.ts'
+import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
+import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
+import { createRestApi } from '../../endpoints/rest/rest-api.ts'
+import type { AnswerRequest } from '../../ports.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type OpenNode, type Role, StartProgress } from './start-progress.ts'
@@ -127,18 +127,18 @@ async function openForIpfsClients(
 ): Promise<readonly string[]> {
   const { pinsvcapi, ipfsproxy, gateway } = init.config.api
   if (pinsvcapi !== undefined && pinsvcapi.httpListenMultiaddress.length > 0) {
-    const { createPinningApi } = await import('../endpoints/pinning-service/pinning-api.ts')
+    const { createPinningApi } = await import('../../endpoints/pinning-service/pinning-api.ts')
     const logger = init.logger('pinsvcapi')
     await serveOptional(createPinningApi({ ...current, logger }, pinsvcapi), 'api.pinsvcapi', logger, parts)
   }
   if (ipfsproxy !== undefined && ipfsproxy.listenMultiaddress.length > 0) {
-    const { createIpfsProxy } = await import('../endpoints/ipfs-proxy/ipfs-proxy.ts')
+    const { createIpfsProxy } = await import('../../endpoints/ipfs-proxy/ipfs-proxy.ts')
     const logger = init.logger('ipfsproxy')
     const hasKubo = init.config.ipfsConnector.kind === 'ipfshttp'
     await serveOptional(createIpfsProxy({ ...current, logger, hasKubo }, ipfsproxy), 'api.ipfsproxy', logger, parts)
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []
-  const { createGateway } = await import('../endpoints/gateway/gateway.ts')
+  const { createGateway } = await import('../../endpoints/gateway/gateway.ts')
   const logger = init.logger('gateway')
   return serveOptional(createGateway({ ...current, logger }, gateway), 'api.gateway', logger, parts)
 }

@@ -1,10 +1,10 @@
 /** Tells `swarm/swarm-keeper.ts` what a peer hears about IPFS nodes: a server from metrics, and a client from the stream of its server. */
 
 import type { PeerIdString } from '@quorate/client/api'
-import type { FollowedMember } from '../client-role/client-members.ts'
-import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
-import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
-import type { SwarmKeeper } from '../swarm/swarm-keeper.ts'
+import type { FollowedMember } from '../../client-role/client-members.ts'
+import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
+import { ipfsAddressesIn } from '../../monitor/informers/ping.ts'
+import type { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
 
 export function noteMetric(
   swarm: SwarmKeeper,

@@ -20,14 +20,14 @@ import {
   type RaftLogger,
   type SeenFile
 } from '@quorate/raft'
-import type { ServiceConfig } from '../config/schema.ts'
-import { raftTiming } from '../config/sections/consensus.ts'
-import { SUPPORTED_LEVEL } from '../consensus/feature-levels.ts'
-import { Grants } from '../consensus/grants.ts'
-import { type Group, nameIn, seedOf } from '../data-folder/group-file.ts'
-import type { Network } from '../network/network.ts'
-import type { OpResult } from '../state/ops.ts'
-import type { PinsetState } from '../state/pinset-state.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import { raftTiming } from '../../config/sections/consensus.ts'
+import { SUPPORTED_LEVEL } from '../../consensus/feature-levels.ts'
+import { Grants } from '../../consensus/grants.ts'
+import { type Group, nameIn, seedOf } from '../../data-folder/group-file.ts'
+import type { Network } from '../../network/network.ts'
+import type { OpResult } from '../../state/ops.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
 
 /** What this peer knows of the logs of the others (`PeersSeen` of `@quorate/raft`). */
 const SEEN_FILE = 'peers-seen.json'

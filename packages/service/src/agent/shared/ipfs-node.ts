@@ -3,12 +3,12 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { tcpAddress } from '../config/addresses/bind-address.ts'
-import type { ServiceConfig } from '../config/schema.ts'
-import { folderLayout } from '../data-folder/paths.ts'
-import { offeredForIpfs } from '../network/ipfs-addresses.ts'
-import { SwarmKeeper } from '../swarm/swarm-keeper.ts'
-import { type IpfsCounts, meterConnector } from '../telemetry/metrics/metered-connector.ts'
+import { tcpAddress } from '../../config/addresses/bind-address.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import { folderLayout } from '../../data-folder/paths.ts'
+import { offeredForIpfs } from '../../network/ipfs-addresses.ts'
+import { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
+import { type IpfsCounts, meterConnector } from '../../telemetry/metrics/metered-connector.ts'
 
 export interface IpfsNode extends AsyncDisposable {
   readonly connector: IpfsConnector

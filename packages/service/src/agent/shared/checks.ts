@@ -1,11 +1,11 @@
 /** Creates the checks that a node makes for `doctor` and `add`. Called by `start-peer.ts`. */
 
-import { FAR_NODES_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
-import { Checks } from '../monitor/checks.ts'
-import { PortChecks } from '../monitor/port-checks.ts'
-import { PortProbe } from '../network/port-probe.ts'
-import type { LocalPinTracker } from '../tracker/tracker.ts'
-import type { NodeInit } from './start-peer.ts'
+import { FAR_NODES_METRIC, readFarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
+import { Checks } from '../../monitor/checks.ts'
+import { PortChecks } from '../../monitor/port-checks.ts'
+import { PortProbe } from '../../network/port-probe.ts'
+import type { LocalPinTracker } from '../../tracker/tracker.ts'
+import type { NodeInit } from './peer.ts'
 
 export function createChecks(
   { network: { id, rpc }, members, agent, ipfs: { swarm, connector }, monitor }: NodeInit,

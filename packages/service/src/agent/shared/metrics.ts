@@ -2,8 +2,8 @@
 
 import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '../config/schema.ts'
-import type { MetricsServerComponents } from '../endpoints/metrics/metrics-server.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import type { MetricsServerComponents } from '../../endpoints/metrics/metrics-server.ts'
 
 export interface MetricsInit {
   readonly config: ServiceConfig
@@ -19,7 +19,7 @@ export async function serveMetrics(
   observed: Omit<MetricsServerComponents, 'logger'>
 ): Promise<AsyncDisposable | undefined> {
   if (!stats && !config.observations.metrics.enableStats) return undefined
-  const { MetricsServer } = await import('../endpoints/metrics/metrics-server.ts')
+  const { MetricsServer } = await import('../../endpoints/metrics/metrics-server.ts')
   const metrics = new MetricsServer(
     { ...observed, logger: logger('metrics') },
     { id: network.id, section: config.observations.metrics, diskMetric: config.informer.disk?.metricType }

@@ -13,10 +13,10 @@ import {
   type PeerIdString,
   type ReloadOutcome
 } from '@quorate/client/api'
-import type { StartMode } from '../bootstrap/start-mode.ts'
-import type { Pool } from '../members/pool.ts'
-import type { Agent, Datacenters } from '../ports.ts'
-import type { LogFollowers } from '../telemetry/log-followers.ts'
+import type { StartMode } from '../../bootstrap/start-mode.ts'
+import type { Pool } from '../../members/pool.ts'
+import type { Agent, Datacenters } from '../../ports.ts'
+import type { LogFollowers } from '../../telemetry/log-followers.ts'
 
 export interface LocalAgentComponents {
   readonly pool: Pool

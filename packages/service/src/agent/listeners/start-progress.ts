@@ -7,8 +7,8 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Need, StartGate } from '../http/start-gate.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, OwnRaftState, Pins } from '../ports.ts'
+import type { Need, StartGate } from '../../http/start-gate.ts'
+import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, OwnRaftState, Pins } from '../../ports.ts'
 
 /** How long a request waits for the start. An election is much shorter. */
 const HOLD_MS = 5_000

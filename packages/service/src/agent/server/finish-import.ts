@@ -2,9 +2,9 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import { commitStagedPins, type ImportTarget, isStaged } from '../state/imported-pins.ts'
-import type { PinsetState } from '../state/pinset-state.ts'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import { commitStagedPins, type ImportTarget, isStaged } from '../../state/imported-pins.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
 
 export interface FinishImportInit {
   /** Where the command left them. */

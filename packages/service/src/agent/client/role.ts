@@ -3,16 +3,16 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import { bootstrapClient } from '../bootstrap/client.ts'
-import type { KnownServer } from '../client-role/server-connections.ts'
-import { readClientFile, writeClientFile } from '../data-folder/client-file.ts'
-import { IdentityInUseError, StartError } from '../errors.ts'
-import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
-import { keepMeeting } from '../members/keep-joined.ts'
-import type { Context, Outcome } from './context.ts'
-import type { LocalAgent } from './local-agent.ts'
-import { aborted } from './signals.ts'
-import { startClient } from './start-client.ts'
+import { bootstrapClient } from '../../bootstrap/client.ts'
+import type { KnownServer } from '../../client-role/server-connections.ts'
+import { readClientFile, writeClientFile } from '../../data-folder/client-file.ts'
+import { IdentityInUseError, StartError } from '../../errors.ts'
+import { watchForDuplicateIdentities } from '../../members/duplicate-identities.ts'
+import { keepMeeting } from '../../members/keep-joined.ts'
+import type { Context, Outcome } from '../context.ts'
+import type { LocalAgent } from '../node/local-agent.ts'
+import { aborted } from '../process/signals.ts'
+import { startClient } from './parts.ts'
 
 /** Time limit for leaving the cluster when `leave_on_shutdown` is set. Other peers copy its pins first. */
 export const LEAVE_TIMEOUT_MS = 60_000

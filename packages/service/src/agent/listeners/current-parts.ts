@@ -2,8 +2,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
-import { unknownPeer } from '../consensus/leadership.ts'
-import type { Agent, ClusterPeer, PeersApi } from '../ports.ts'
+import { unknownPeer } from '../../consensus/leadership.ts'
+import type { Agent, ClusterPeer, PeersApi } from '../../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** @param own - the members that are not passed on */

@@ -3,16 +3,16 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '../config/schema.ts'
-import type { HttpApiSection } from '../config/sections/api.ts'
-import { Catalog } from '../discovery/catalog/catalog.ts'
-import { OtherCatalogs } from '../discovery/catalog/other-catalogs.ts'
-import type { ServiceRegistry } from '../discovery/catalog/registry.ts'
-import type { ConsulApiComponents } from '../discovery/consul/context.ts'
-import type { HttpListener } from '../http/http-listener.ts'
-import type { Gated } from '../http/start-gate.ts'
-import { createServicesReader } from '../monitor/informers/services.ts'
-import type { AccessTokens, Agent, AnswerRequest, Pins } from '../ports.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import type { HttpApiSection } from '../../config/sections/api.ts'
+import { Catalog } from '../../discovery/catalog/catalog.ts'
+import { OtherCatalogs } from '../../discovery/catalog/other-catalogs.ts'
+import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
+import type { ConsulApiComponents } from '../../discovery/consul/context.ts'
+import type { HttpListener } from '../../http/http-listener.ts'
+import type { Gated } from '../../http/start-gate.ts'
+import { createServicesReader } from '../../monitor/informers/services.ts'
+import type { AccessTokens, Agent, AnswerRequest, Pins } from '../../ports.ts'
 
 export interface DiscoveryInit extends Gated, Pick<ConsulApiComponents, 'peer' | 'ownRaft'> {
   readonly config: Pick<ServiceConfig, 'api'>
@@ -48,13 +48,13 @@ export async function openDiscovery(
   const catalog = new Catalog({ agent, own: () => registry.current(), published, refresh: refreshServices }, id)
   const others = new OtherCatalogs(agent.datacenters, logger('dns'))
   if (dns !== undefined && dns.listenMultiaddress.length > 0) {
-    const { DnsServer } = await import('../discovery/dns/dns-server.ts')
+    const { DnsServer } = await import('../../discovery/dns/dns-server.ts')
     const server = new DnsServer({ catalog, others, logger: logger('dns') }, dns)
     await server.start()
     parts.defer(() => server.stop())
   }
   if (consul === undefined || consul.httpListenMultiaddress.length === 0) return undefined
-  const { createConsulApi } = await import('../discovery/consul/consul-api.ts')
+  const { createConsulApi } = await import('../../discovery/consul/consul-api.ts')
   const log = logger('consul')
   const api = createConsulApi({ ...init, catalog, logger: log }, consul)
   await serveOptional(api, 'api.consul', log, parts)
