@@ -14,7 +14,7 @@ import { encodeChunkRequest } from '../../packages/raft/src/transport/manifest-c
 import { encodeEntriesRequest, encodeOfferRequest } from '../../packages/raft/src/transport/repair-codec.ts'
 import { ForgedMessages } from '../../packages/raft/test/support/forged-messages.ts'
 import { rpcMethods } from '../../packages/service/src/rpc/methods.ts'
-import { creditFrame, frameHead, requestHead } from '../../packages/wire/src/rpc-frames.ts'
+import { creditFrame, frameHead, requestHead } from '../../packages/wire/src/rpc/rpc-frames.ts'
 import { cleanUp, Daemon, secret } from '../e2e/support/daemon.ts'
 import { Random } from '../nemesis/random.ts'
 import { Attacker } from './support/attacker.ts'

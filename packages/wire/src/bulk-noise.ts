@@ -13,9 +13,9 @@ import { readFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import type { ConnectionEncrypter, MessageStream, Upgrader } from '@libp2p/interface'
 import { type NoiseCiphers, RecordReader, RecordWriter } from './bulk-records.ts'
-import type { Bytes } from './fewer-copies.ts'
 import { free } from './free.ts'
-import { onSecured } from './on-secured.ts'
+import type { Bytes } from './library-patches/fewer-copies.ts'
+import { onSecured } from './library-patches/on-secured.ts'
 
 const OFFER = '/quorate/bulk-records/1'
 /** If more writes than this follow each other without a pause, the older ones are left to garbage collection. */

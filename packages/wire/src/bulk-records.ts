@@ -8,9 +8,9 @@
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, randomBytes } from 'node:crypto'
 import { WireProtocolError } from './errors.ts'
-import { type Bytes, partOf, TAG_BYTES } from './fewer-copies.ts'
-import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { free } from './free.ts'
+import { type Bytes, partOf, TAG_BYTES } from './library-patches/fewer-copies.ts'
+import { FRAME_HEADER_BYTES, FrameParser } from './streams/frame-parser.ts'
 
 const ALGORITHM = 'aes-256-gcm'
 const KEY_BYTES = 32

@@ -6,16 +6,14 @@
  */
 
 export { asError, errorMessage } from '@quorate/base'
-export { boundedYamux } from './bounded-yamux.ts'
 export { bulkNoise } from './bulk-noise.ts'
 export { quietLengths } from './deprecated.ts'
 export * from './errors.ts'
-export { fastNoise } from './fast-noise.ts'
-export { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
-export type { Frame } from './framed-stream.ts'
 export { free } from './free.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
-export { createLinks, type FrameLinks, type LinksHandler, type LinksInit } from './links.ts'
+export { boundedYamux } from './library-patches/bounded-yamux.ts'
+export { fastNoise } from './library-patches/fast-noise.ts'
+export { createLinks, type FrameLinks, type LinksHandler, type LinksInit } from './links/links.ts'
 export {
   greetingBytes,
   INVITED,
@@ -23,8 +21,10 @@ export {
   type SecretProblem,
   type SecretProtectorInit,
   secretProtector
-} from './private-network.ts'
-export { ReadGate } from './read-gate.ts'
-export { createRpc, type RpcCallOptions, type RpcEndpoint, type RpcInit } from './rpc.ts'
-export type { RpcContext, RpcHandler, RpcLimits } from './rpc-handler.ts'
-export { StreamSocket } from './stream-socket.ts'
+} from './private-network/private-network.ts'
+export { createRpc, type RpcCallOptions, type RpcEndpoint, type RpcInit } from './rpc/rpc.ts'
+export type { RpcContext, RpcHandler, RpcLimits } from './rpc/rpc-handler.ts'
+export { FRAME_HEADER_BYTES, FrameParser } from './streams/frame-parser.ts'
+export type { Frame } from './streams/framed-stream.ts'
+export { ReadGate } from './streams/read-gate.ts'
+export { StreamSocket } from './streams/stream-socket.ts'

@@ -9,7 +9,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { bulkNoise } from '../src/bulk-noise.ts'
 import { RecordWriter } from '../src/bulk-records.ts'
-import { fastNoise } from '../src/fast-noise.ts'
+import { fastNoise } from '../src/library-patches/fast-noise.ts'
 
 const PROTOCOL = '/echo/1'
 /** More than the buffers of a socket, so that writes have to wait. */

@@ -75,8 +75,8 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/service/test/rpc/payloads.test.ts': ['long'],
   'packages/simulator/test/gossip/group.test.ts': ['long'],
   'packages/simulator/test/simulation/determinism.test.ts': ['long'],
-  'packages/wire/test/links.test.ts': ['long'],
-  'packages/wire/test/rpc.test.ts': ['long'],
+  'packages/wire/test/links/links.test.ts': ['long'],
+  'packages/wire/test/rpc/rpc.test.ts': ['long'],
   'test/tools/run-tests.test.ts': ['long'],
   'test/tools/runner/run-file.test.ts': ['long'],
 

@@ -4,7 +4,7 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
-import { boundedYamux } from '../../src/bounded-yamux.ts'
+import { boundedYamux } from '../../src/library-patches/bounded-yamux.ts'
 
 export interface TestHost extends AsyncDisposable {
   readonly libp2p: Libp2p

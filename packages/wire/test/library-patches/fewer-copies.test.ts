@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { type Bytes, fewerCopies } from '../src/fewer-copies.ts'
+import { type Bytes, fewerCopies } from '../../src/library-patches/fewer-copies.ts'
 
 const TAG = Buffer.alloc(16, 7)
 

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { FRAME_HEADER_BYTES, FrameParser } from '../src/frame-parser.ts'
+import { FRAME_HEADER_BYTES, FrameParser } from '../../src/streams/frame-parser.ts'
 
 function encode(frames: readonly Uint8Array[]): Buffer {
   return Buffer.concat(

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, it } from 'node:test'
-import { createRpc, type RpcEndpoint, type RpcInit } from '../src/index.ts'
-import { createHost, introduce, type TestHost, until } from './support/host.ts'
+import { createRpc, type RpcEndpoint, type RpcInit } from '../../src/index.ts'
+import { createHost, introduce, type TestHost, until } from '../support/host.ts'
 
 const PROTOCOL = '/test/rpc/1'
 

@@ -10,8 +10,8 @@ import {
   RpcRemoteError,
   RpcUnreachableError,
   WireProtocolError
-} from './errors.ts'
-import { type Frame, FramedStream, partsOf } from './framed-stream.ts'
+} from '../errors.ts'
+import { type Frame, FramedStream, partsOf } from '../streams/framed-stream.ts'
 import {
   creditFrame,
   frameHead,

@@ -7,8 +7,8 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p } from 'libp2p'
-import { fastNoise } from '../src/fast-noise.ts'
-import { secretProtector } from '../src/private-network.ts'
+import { fastNoise } from '../../src/library-patches/fast-noise.ts'
+import { secretProtector } from '../../src/private-network/private-network.ts'
 
 const secret = randomBytes(32)
 const PROTOCOL = '/count/1'

@@ -11,9 +11,9 @@
 
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
-import { WireProtocolError } from './errors.ts'
-import { type Frame, FramedStream } from './framed-stream.ts'
-import type { Libp2pHost, WireLogger } from './host.ts'
+import { WireProtocolError } from '../errors.ts'
+import type { Libp2pHost, WireLogger } from '../host.ts'
+import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 import {
   HELLO_ACCEPTED,
   HELLO_REFUSED,

@@ -12,7 +12,7 @@
 
 import type { MessageStream, StreamMuxerFactory } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { WireProtocolError } from './errors.ts'
+import { WireProtocolError } from '../errors.ts'
 import type { Bytes } from './fewer-copies.ts'
 
 const HEADER_BYTES = 12

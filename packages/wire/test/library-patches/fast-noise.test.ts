@@ -8,8 +8,8 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { fastNoise } from '../src/fast-noise.ts'
-import type { Bytes } from '../src/fewer-copies.ts'
+import { fastNoise } from '../../src/library-patches/fast-noise.ts'
+import type { Bytes } from '../../src/library-patches/fewer-copies.ts'
 
 const PROTOCOL = '/echo/1'
 /** Around the size at which the cipher changes, and the largest message of Noise. */

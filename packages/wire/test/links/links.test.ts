@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { multiaddr } from '@multiformats/multiaddr'
-import { createLinks, type FrameLinks, type LinksInit } from '../src/index.ts'
-import { createHost, introduce, type TestHost, until } from './support/host.ts'
+import { createLinks, type FrameLinks, type LinksInit } from '../../src/index.ts'
+import { createHost, introduce, type TestHost, until } from '../support/host.ts'
 
 const PROTOCOL = '/test/links/1'
 
@@ -124,7 +124,7 @@ describe('FrameLinks', () => {
 
   it('goes down as soon as the process of the peer is killed', async () => {
     await using a = await createHost()
-    const child = fork(fileURLToPath(new URL('support/peer-process.ts', import.meta.url)), {
+    const child = fork(fileURLToPath(new URL('../support/peer-process.ts', import.meta.url)), {
       execArgv: ['--conditions=quorate-source']
     })
     try {

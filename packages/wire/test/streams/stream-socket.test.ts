@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { it } from 'node:test'
-import { StreamSocket } from '../src/index.ts'
-import { createHost, introduce } from './support/host.ts'
+import { StreamSocket } from '../../src/index.ts'
+import { createHost, introduce } from '../support/host.ts'
 
 const PROTOCOL = '/test/socket/1'
 /** More than the largest window of a stream and the buffer of the receiver. */

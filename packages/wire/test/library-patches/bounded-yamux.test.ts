@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { YamuxDecoder } from '../src/bounded-yamux.ts'
+import { YamuxDecoder } from '../../src/library-patches/bounded-yamux.ts'
 
 const [DATA, WINDOW_UPDATE] = [0, 1]
 const [SYN, FIN] = [1, 4]

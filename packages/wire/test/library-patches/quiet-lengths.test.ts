@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { LengthPrefixedDecoder } from '@libp2p/utils'
 import fc from 'fast-check'
-import { quietLengths } from '../src/quiet-lengths.ts'
+import { quietLengths } from '../../src/library-patches/quiet-lengths.ts'
 
 /** An encrypter that returns `connection` as it is. */
 const encrypterOf = (connection: object) => () =>

@@ -10,8 +10,8 @@
  */
 
 import { asError } from '@quorate/base'
-import { type Frame, FramedStream } from './framed-stream.ts'
-import { type Libp2pHost, peerAddress } from './host.ts'
+import { type Libp2pHost, peerAddress } from '../host.ts'
+import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 
 export const HELLO_REFUSED = 0
 export const HELLO_ACCEPTED = 1

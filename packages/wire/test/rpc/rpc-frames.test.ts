@@ -10,7 +10,7 @@ import {
   readHead,
   readRequest,
   requestHead
-} from '../src/rpc-frames.ts'
+} from '../../src/rpc/rpc-frames.ts'
 
 const readAll = (frame: Uint8Array): void => {
   const head = readHead(frame)

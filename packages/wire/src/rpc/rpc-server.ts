@@ -4,8 +4,8 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { type RpcRefusedCode, WireProtocolError } from './errors.ts'
-import { FramedStream } from './framed-stream.ts'
+import { type RpcRefusedCode, WireProtocolError } from '../errors.ts'
+import { FramedStream } from '../streams/framed-stream.ts'
 import {
   failureFrame,
   frameHead,

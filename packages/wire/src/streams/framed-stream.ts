@@ -9,10 +9,10 @@
 import type { Stream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { WireProtocolError } from './errors.ts'
+import { WireProtocolError } from '../errors.ts'
+import { thinWindowUpdates } from '../library-patches/window-updates.ts'
 import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { ReadGate } from './read-gate.ts'
-import { thinWindowUpdates } from './window-updates.ts'
 
 /** One message, as bytes or as a list of its parts. Must not be changed after it was passed on. */
 export type Frame = Uint8Array | readonly Uint8Array[]
