@@ -1,0 +1,40 @@
+/** Tells knip where programs start, so that `npm run check` finds unused files, exports and dependencies, and undeclared dependencies. */
+
+import { readFileSync } from 'node:fs'
+import type { KnipConfig } from 'knip'
+
+const ipfs = JSON.parse(readFileSync(new URL('../../packages/ipfs/package.json', import.meta.url), 'utf8'))
+
+/** The test runner selects these by their endings. */
+const tests = 'test/**/*.{test,sim,e2e,bench}.ts'
+
+export default {
+  // A type in the signature of an export must be exported too.
+  ignoreExportsUsedInFile: true,
+  // Programs of the system, which tests and benchmarks run.
+  ignoreBinaries: ['dig', 'dnsmasq', 'openssl', 'unshare', 'wirefilter'],
+  // The other entries are commands that the manual gives, or files that a test or a build starts by their path.
+  workspaces: {
+    '.': {
+      entry: [
+        tests,
+        'test/tools/import-rules.mjs',
+        'test/attacks/support/forge-metric.ts',
+        'test/conformance/surface/record.ts',
+        'test/e2e/folders/make.ts'
+      ],
+      // A test reads its script as text, and runs it in the browser.
+      ignoreDependencies: ['axe-core']
+    },
+    'packages/*': { entry: [tests] },
+    'packages/dashboard': { entry: ['src/main.tsx'] },
+    'packages/raft': { entry: [tests, 'test/damage/run.ts'] },
+    'packages/simulator': {
+      entry: [tests, 'test/{exhaustive/run,gossip/scale,simulation/mutation-search,simulation/write-tables}.ts']
+    },
+    // The bundle cannot contain this native module, and loads it at run time.
+    'packages/quorate': { ignoreDependencies: ['classic-level'] },
+    // The tarball of this package contains `@quorate/ipfs`, and must declare what that imports.
+    'packages/service': { entry: [tests], ignoreDependencies: Object.keys(ipfs.dependencies) }
+  }
+} satisfies KnipConfig
