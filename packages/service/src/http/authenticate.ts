@@ -31,7 +31,7 @@ export interface Sender {
 }
 
 /** The answer to a request without valid credentials. */
-interface Denial {
+export interface Denial {
   readonly message: string
   readonly challenge: string | string[]
 }
@@ -85,13 +85,14 @@ export const anonymousRole = ({
 /**
  * @param tokens - undefined if the peer does not know them yet
  * @param tokenHeader - a header that may contain an access token, besides `Authorization`
+ * @returns a promise only for a JSON Web Token, so that other requests do not wait for one
  */
 export function authenticate(
   config: HttpApiSection,
   tokens: Pick<AccessTokens, 'get'> | undefined,
   request: IncomingMessage,
   tokenHeader?: string
-): Sender | Denial {
+): Sender | Denial | Promise<Sender | Denial> {
   const { basicAuthCredentials: passwords, basicAuthRoles } = config
   const userCalled = (name: string): Sender => ({
     name,
@@ -112,8 +113,9 @@ export function authenticate(
     return { message: 'unauthorized: access denied', challenge: `Basic ${REALM}` }
   }
   if (passwords !== undefined && bearer !== undefined) {
-    const user = verifyJwt(bearer, passwords, Date.now())
-    return user === undefined ? invalidToken : userCalled(user)
+    return verifyJwt(bearer, passwords, Date.now()).then((user) =>
+      user === undefined ? invalidToken : userCalled(user)
+    )
   }
   const role = anonymousRole(config)
   if (role !== 'none') return { name: '', role }

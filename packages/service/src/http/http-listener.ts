@@ -27,7 +27,15 @@ import { decodeIdentity } from '../data-folder/identity.ts'
 import type { AccessTokens } from '../ports.ts'
 import { AccessLog } from './access-log.ts'
 import { AuditLog } from './audit-log.ts'
-import { allowsAnybody, authenticate, checkRole, rememberSender, senderOf } from './authenticate.ts'
+import {
+  allowsAnybody,
+  authenticate,
+  checkRole,
+  type Denial,
+  rememberSender,
+  type Sender,
+  senderOf
+} from './authenticate.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
 import { Connections } from './connections.ts'
 import { corsHeaders, preflightHeaders } from './cors.ts'
@@ -298,13 +306,13 @@ export class HttpListener implements Startable {
     return app
   }
 
-  /** Checks a request. Throws if it is rejected, answers it if it is a preflight request, and otherwise returns undefined. */
+  /** Checks a request. Throws if it is rejected, answers it if it is a preflight request, and otherwise lets it pass. */
   #admit(
     policy: WebAccessPolicy,
     checkHost: (host: string) => void,
     request: FastifyRequest,
     reply: FastifyReply
-  ): FastifyReply | undefined {
+  ): Checked {
     const { raw } = request
     const { method = 'GET' } = raw
     const client = clientOf(raw)
@@ -337,25 +345,32 @@ export class HttpListener implements Startable {
     // Only a request of another datacenter has a sender by now. Its connection has proved that it comes from a peer.
     const peer = senderOf(raw)
     const isPublic = role === 'none' || method === 'OPTIONS'
+    const admitSender = (sender: Sender | Denial | undefined): undefined => {
+      if (peer === undefined) {
+        const known = sender === undefined || 'challenge' in sender ? undefined : sender
+        const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address, known)
+        if (refusal !== undefined) {
+          reply.headers(corsHeaders(this.#config, cors))
+          throw refusal
+        }
+      }
+      if (sender !== undefined && role !== 'none') {
+        if ('challenge' in sender) {
+          reply.header('WWW-Authenticate', sender.challenge)
+          throw new UnauthorizedError(sender.message)
+        }
+        checkRole(sender, role)
+        rememberSender(raw, sender)
+      }
+      reply.headers(corsHeaders(this.#config, cors))
+    }
     const sender = isPublic ? undefined : (peer ?? authenticate(this.#config, tokens, raw, tokenHeader))
-    if (peer === undefined) {
-      const known = sender === undefined || 'challenge' in sender ? undefined : sender
-      const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address, known)
-      if (refusal !== undefined) {
-        reply.headers(corsHeaders(this.#config, cors))
-        throw refusal
-      }
-    }
-    if (sender !== undefined && role !== 'none') {
-      if ('challenge' in sender) {
-        reply.header('WWW-Authenticate', sender.challenge)
-        throw new UnauthorizedError(sender.message)
-      }
-      checkRole(sender, role)
-      rememberSender(raw, sender)
-    }
-    reply.headers(corsHeaders(this.#config, cors))
-    return undefined
+    if (!(sender instanceof Promise)) return admitSender(sender)
+    return sender.then((checked) => {
+      // A route would wait forever for the end of a connection that has already closed.
+      if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
+      return admitSender(checked)
+    })
   }
 
   #answerError(reply: FastifyReply, error: unknown): FastifyReply {
@@ -410,14 +425,17 @@ async function removeDeadSocket(file: string): Promise<void> {
   if (isDead) await rm(file, { force: true })
 }
 
+/** The reply if a check has answered the request, undefined if the request passes, or a promise that it passes. */
+type Checked = FastifyReply | undefined | Promise<undefined>
+
 /**
- * A hook that does not wait, so that Fastify needs no promise for it.
+ * A hook that waits only if its check returns a promise, so that most requests need none.
  *
- * @param check - returns the reply if it has answered the request, and throws if the request is refused
+ * @param check - throws or rejects if the request is refused
  */
-export function atOnce(check: (request: FastifyRequest, reply: FastifyReply) => FastifyReply | undefined) {
+export function atOnce(check: (request: FastifyRequest, reply: FastifyReply) => Checked) {
   return (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void): void => {
-    let answered: FastifyReply | undefined
+    let answered: Checked
     try {
       answered = check(request, reply)
     } catch (error) {
@@ -425,6 +443,7 @@ export function atOnce(check: (request: FastifyRequest, reply: FastifyReply) => 
       return
     }
     if (answered === undefined) done()
+    else if (answered instanceof Promise) answered.then(() => done(), done)
   }
 }
 

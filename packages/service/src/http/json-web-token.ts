@@ -5,13 +5,14 @@
  * @see https://www.rfc-editor.org/rfc/rfc7519
  */
 
-import { createHmac, timingSafeEqual } from 'node:crypto'
-import { UnauthorizedError } from '@quorate/client/api'
+import { ApiError, UnauthorizedError } from '@quorate/client/api'
 
-const HASHES: Readonly<Record<string, string>> = { HS256: 'sha256', HS384: 'sha384', HS512: 'sha512' }
+/** IPFS Cluster signs with the first one, and accepts all of them. */
+const ALGORITHMS = ['HS256', 'HS384', 'HS512']
+/** Signatures are checked in Node's thread pool. While a slow disk blocks it, requests of unknown senders must not pile up. */
+const MAX_CHECKS = 4096
 
-const encode = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url')
-const sign = (hash: string, password: string, text: string): Buffer => createHmac(hash, password).update(text).digest()
+let checks = 0
 
 /**
  * The answer to `POST /token`.
@@ -20,52 +21,51 @@ const sign = (hash: string, password: string, text: string): Buffer => createHma
  * @param passwords - by user
  * @throws {UnauthorizedError} without a user
  */
-export function userToken(
+export async function userToken(
   user: string | undefined,
   passwords: Readonly<Record<string, string>> | undefined = {}
-): { readonly token: string } {
+): Promise<{ readonly token: string }> {
   if (user === undefined)
     throw new UnauthorizedError('unauthorized: only a user of basic_auth_credentials can get this kind of token')
-  return { token: createJwt(user, passwords[user] ?? '') }
+  const { SignJWT } = await import('jose/jwt/sign')
+  const unsigned = new SignJWT({ iss: user }).setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
+  return { token: await unsigned.sign(Buffer.from(passwords[user] ?? '')) }
 }
 
-function createJwt(user: string, password: string): string {
-  const text = `${encode({ alg: 'HS256', typ: 'JWT' })}.${encode({ iss: user })}`
-  return `${text}.${sign('sha256', password, text).toString('base64url')}`
-}
-
-/** @returns the user for whom the token was made; undefined if it is invalid */
-export function verifyJwt(
+/**
+ * @returns the user for whom the token was made; undefined if it is invalid
+ * @throws {ApiError} if too many tokens wait to be checked
+ */
+export async function verifyJwt(
   token: string,
   passwords: Readonly<Record<string, string>>,
   nowMs: number
-): string | undefined {
-  const [head = '', body = '', signature = '', ...more] = token.split('.')
-  const algorithm = String(decode(head).alg)
-  const hash = Object.hasOwn(HASHES, algorithm) ? HASHES[algorithm] : undefined
-  const { iss, exp, nbf, iat } = decode(body)
-  if (hash === undefined || more.length > 0 || typeof iss !== 'string' || !Object.hasOwn(passwords, iss))
-    return undefined
-  const password = passwords[iss]!
-  if (iss === '' || password === '') return undefined
-  const expected = sign(hash, password, `${head}.${body}`)
-  const given = Buffer.from(signature, 'base64url')
-  if (given.length !== expected.length || !timingSafeEqual(given, expected)) return undefined
-  const nowSeconds = nowMs / 1000
-  const isTime = (value: unknown, test: (seconds: number) => boolean): boolean =>
-    value === undefined || (typeof value === 'number' && test(value))
-  const isCurrent =
-    isTime(exp, (seconds) => nowSeconds < seconds) &&
-    isTime(nbf, (seconds) => nowSeconds >= seconds) &&
-    isTime(iat, (seconds) => nowSeconds >= seconds)
-  return isCurrent ? iss : undefined
+): Promise<string | undefined> {
+  if (checks >= MAX_CHECKS) throw new ApiError('rate-limited', `${MAX_CHECKS} tokens already wait to be checked`)
+  checks++
+  try {
+    return await userOf(token, passwords, nowMs)
+  } finally {
+    checks--
+  }
 }
 
-function decode(part: string): Readonly<Record<string, unknown>> {
+async function userOf(
+  token: string,
+  passwords: Readonly<Record<string, string>>,
+  nowMs: number
+): Promise<string | undefined> {
+  const [{ decodeJwt }, { jwtVerify }] = await Promise.all([import('jose/jwt/decode'), import('jose/jwt/verify')])
   try {
-    const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString())
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
+    // The claim only chooses the key. The signature then proves it.
+    const { iss: user } = decodeJwt(token)
+    if (typeof user !== 'string' || user === '' || !Object.hasOwn(passwords, user) || passwords[user] === '')
+      return undefined
+    const options = { algorithms: ALGORITHMS, currentDate: new Date(nowMs) }
+    const { payload } = await jwtVerify(token, Buffer.from(passwords[user]!), options)
+    // Unlike IPFS Cluster, `jose` accepts a token that was issued in the future.
+    return (payload.iat ?? 0) <= nowMs / 1000 ? user : undefined
   } catch {
-    return {}
+    return undefined
   }
 }

@@ -168,6 +168,7 @@ describe('access to an API', () => {
       const text = `${part(head)}.${part(body)}`
       return `${text}.${createHmac(hash, key).update(text).digest('base64url')}`
     }
+    assert.equal(token, make({ alg: 'HS256', typ: 'JWT' }, { iss: 'bob' }, 'b'))
     const now = Math.floor(Date.now() / 1000)
     const good = make({ alg: 'HS512' }, { iss: 'ada', exp: now + 60 }, 'secret', 'sha512')
     assert.equal((await server.ask('GET', '/id', bearer(good))).status, 200)
@@ -178,7 +179,11 @@ describe('access to an API', () => {
       make({ alg: 'constructor' }, { iss: 'ada' }),
       make({ alg: 'HS256' }, { iss: 'ada', exp: now - 1 }),
       make({ alg: 'HS256' }, { iss: 'ada', nbf: now + 60 }),
+      make({ alg: 'HS256' }, { iss: 'ada', iat: now + 60 }),
       make({ alg: 'HS256' }, { iss: 'ada', exp: 'later' }),
+      make({ alg: 'RS256' }, { iss: 'ada' }),
+      make({ alg: 'HS256' }, { iss: ['ada'] }),
+      make({ alg: 'HS256' }, { iss: 'nobody' }),
       make({ alg: 'HS256' }, { iss: '__proto__' }, ''),
       make({ alg: 'HS256' }, null),
       `${part({ alg: 'none' })}.${body}.`,

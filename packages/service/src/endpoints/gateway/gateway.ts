@@ -358,7 +358,7 @@ class Answer {
       // As in Kubo, a link is not followed.
       'Content-Type': isSymlink(entry)
         ? 'inode/symlink'
-        : mediaTypeOf(filename, await firstOf(content(0, Math.min(size, SNIFFED_BYTES)))),
+        : await mediaTypeOf(filename, await firstOf(content(0, Math.min(size, SNIFFED_BYTES)))),
       'Content-Length': String(length),
       'Accept-Ranges': 'bytes',
       'Cache-Control': FOREVER,

@@ -1,37 +1,17 @@
 /** The media type of a file, from its name and its first bytes. Called by `gateway.ts`. */
 
-const BY_EXTENSION: Readonly<Record<string, string>> = {
-  avif: 'image/avif',
-  css: 'text/css; charset=utf-8',
-  csv: 'text/csv; charset=utf-8',
-  gif: 'image/gif',
-  gz: 'application/gzip',
-  htm: 'text/html; charset=utf-8',
-  html: 'text/html; charset=utf-8',
-  ico: 'image/vnd.microsoft.icon',
-  jpeg: 'image/jpeg',
-  jpg: 'image/jpeg',
-  js: 'text/javascript; charset=utf-8',
-  json: 'application/json',
-  md: 'text/markdown; charset=utf-8',
-  mjs: 'text/javascript; charset=utf-8',
-  mp3: 'audio/mpeg',
-  mp4: 'video/mp4',
-  ogg: 'audio/ogg',
-  pdf: 'application/pdf',
-  png: 'image/png',
-  svg: 'image/svg+xml',
-  tar: 'application/x-tar',
-  txt: 'text/plain; charset=utf-8',
-  wasm: 'application/wasm',
-  wav: 'audio/wav',
-  webm: 'video/webm',
-  webp: 'image/webp',
-  woff: 'font/woff',
-  woff2: 'font/woff2',
-  xml: 'text/xml; charset=utf-8',
-  zip: 'application/zip'
-}
+/** Extensions that `mime/lite` lacks, or for which it has a type that IPFS gateways do not use. */
+const OWN_TYPES: ReadonlyMap<string, string> = new Map([
+  ['cjs', 'text/javascript'],
+  ['ico', 'image/vnd.microsoft.icon'],
+  ['tar', 'application/x-tar'],
+  ['xml', 'text/xml']
+])
+
+/** The content decides for these extensions. Most are also those of source code, and `svgz` is compressed, which its type does not say. */
+const AMBIGUOUS: ReadonlySet<string> = new Set(['mts', 'rs', 'svgz', 'ts'])
+
+const UNKNOWN = 'application/octet-stream'
 
 /** How files begin: the position and the text, as Latin-1. */
 const BY_START: readonly (readonly [number, string, string])[] = [
@@ -52,16 +32,22 @@ const BY_START: readonly (readonly [number, string, string])[] = [
 /** How many bytes of a file `mediaTypeOf` looks at. */
 export const SNIFFED_BYTES = 512
 
-export function mediaTypeOf(name: string, start: Uint8Array): string {
+export async function mediaTypeOf(name: string, start: Uint8Array): Promise<string> {
+  const { default: mime } = await import('mime/lite')
   const extension = /\.([a-z\d]+)$/i.exec(name)?.[1]?.toLowerCase() ?? ''
-  if (Object.hasOwn(BY_EXTENSION, extension)) return BY_EXTENSION[extension]!
+  const named = OWN_TYPES.get(extension) ?? mime.getType(extension) ?? UNKNOWN
+  const type = named === UNKNOWN || AMBIGUOUS.has(extension) ? sniff(start) : named
+  return type.startsWith('text/') ? `${type}; charset=utf-8` : type
+}
+
+function sniff(start: Uint8Array): string {
   const bytes = start.subarray(0, SNIFFED_BYTES)
   const text = Buffer.from(bytes).toString('latin1')
   const known = BY_START.find(([at, begin]) => text.startsWith(begin, at))
   if (known !== undefined) return known[2]
-  if (bytes.some(isControl)) return 'application/octet-stream'
-  if (/^\s*(?:<!doctype html|<html|<head|<body)/i.test(text)) return 'text/html; charset=utf-8'
-  return /^\s*<svg/i.test(text) ? 'image/svg+xml' : 'text/plain; charset=utf-8'
+  if (bytes.some(isControl)) return UNKNOWN
+  if (/^\s*(?:<!doctype html|<html|<head|<body)/i.test(text)) return 'text/html'
+  return /^\s*<svg/i.test(text) ? 'image/svg+xml' : 'text/plain'
 }
 
 /** Text has no control characters except tabs, ends of lines and pages, and escape. */

@@ -107,7 +107,7 @@ function register(
   // Not in the specification, but IPFS Cluster has it: `ipfs pin remote` sends a token, and no user and password.
   route('POST', '/token', async ({ request }) => ({
     status: 200,
-    body: userToken(senderOf(request.raw)?.user, basicAuthCredentials)
+    body: await userToken(senderOf(request.raw)?.user, basicAuthCredentials)
   }))
   app.get('/health', async (_request, reply) => send(reply, { status: 204 }))
 }

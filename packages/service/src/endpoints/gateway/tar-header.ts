@@ -1,0 +1,34 @@
+/** The headers of a TAR file. `tar.ts` loads this file with the first request. The named imports let the bundler leave out most of the library. */
+
+import { Header, Pax } from 'tar/core/raw'
+
+/** The largest number in the 11 octal digits of a header. UnixFS allows times that a `Date` cannot hold. */
+const MAX_MTIME_SECONDS = 8 ** 11 - 1
+
+interface TarEntry {
+  readonly path: string
+  readonly type: 'File' | 'Directory' | 'SymbolicLink'
+  readonly size?: number
+  /** The target of a symbolic link. */
+  readonly target?: string
+  readonly mode?: number | undefined
+  readonly mtimeSeconds: number
+}
+
+/** One header, after an extended one if a value does not fit into it. */
+export function* tarHeader({
+  path,
+  type,
+  size = 0,
+  target,
+  mode = 0o644,
+  mtimeSeconds
+}: TarEntry): Generator<Uint8Array> {
+  const extensible = { path, size, ...(target === undefined ? {} : { linkpath: target }) }
+  const mtime = new Date(Math.min(Math.max(0, mtimeSeconds), MAX_MTIME_SECONDS) * 1000)
+  const block = new Uint8Array(512)
+  // The mask removes setuid, setgid and the sticky bit.
+  const needsPax = new Header({ ...extensible, type, mode: mode & 0o777, uid: 0, gid: 0, mtime }).encode(block)
+  if (needsPax) yield new Pax(extensible).encode()
+  yield block
+}
