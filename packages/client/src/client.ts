@@ -1,8 +1,6 @@
-/**
- * The typed client, with one method for each route of the API. It builds requests from `api/routes.ts`, sends them through a transport, and
- * decodes responses and errors. Used by the command line, the dashboard and applications.
- */
+/** The typed client, with one method for each route of `api/routes.ts`. Used by the command line, the dashboard and applications. */
 
+import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
 import { defaultAddOptions } from './api/add-options.ts'
 import type {
@@ -15,8 +13,8 @@ import type {
   ServerReach
 } from './api/agent-codec.ts'
 import type { NodeCheck } from './api/check-codec.ts'
-import { classifyError, errorCodeHeader, errorCodes, staleHeader, streamErrorTrailer } from './api/error-codes.ts'
-import { ApiError, createApiError } from './api/errors.ts'
+import { errorCodes, staleHeader } from './api/error-codes.ts'
+import { ApiError } from './api/errors.ts'
 import type { EventType, ReceivedEvent } from './api/event-codec.ts'
 import type {
   Alert,
@@ -27,15 +25,14 @@ import type {
   RebalanceProgress
 } from './api/health-codec.ts'
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './api/identifiers.ts'
-import { type Codec, DecodeError, encodeJson, parseJson } from './api/json.ts'
+import { DecodeError } from './api/json.ts'
 import type { MirrorStatus } from './api/mirror-codec.ts'
-import { decodeLines, encodeLine, ndjsonType } from './api/ndjson.ts'
-import { errorBodyCodec } from './api/peer-codec.ts'
-import { pinOptionNames, pinRequestCodec } from './api/pin-many-codec.ts'
+import { ndjsonType } from './api/ndjson.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
-import { type InviteQuery, type LogQuery, type PinManyQuery, type Route, routes, routeTarget } from './api/routes.ts'
+import type { InviteQuery, LogQuery, PinManyQuery } from './api/route-parameters.ts'
+import { routes } from './api/routes.ts'
 import type {
   AddedOutput,
   AddOptions,
@@ -53,20 +50,12 @@ import type {
   PinType,
   TrackerStatus
 } from './api/types.ts'
+import type { WorkerStatus } from './api/worker-codec.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
+import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
-import {
-  type BodyPart,
-  type Endpoint,
-  RequestTimeoutError,
-  type Transport,
-  TransportError,
-  type TransportResponse
-} from './transport.ts'
-
-export interface AbortOptions {
-  readonly signal?: AbortSignal
-}
+import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
+import { TransportError } from './transport.ts'
 
 export interface LocalOptions extends AbortOptions {
   /** Return only the status on the peer that answers. @default false */
@@ -80,11 +69,6 @@ export interface StatusAllOptions extends LocalOptions {
   readonly cids?: readonly string[]
 }
 
-/** One pin of {@link QuorateClient.pinMany}. Options that are missing have their default. An item without any leaves a pin that exists as it is. */
-export interface PinManyItem extends Partial<Omit<PinOptions, 'pinUpdate'>> {
-  readonly cid: string
-}
-
 export interface AddCallOptions extends AbortOptions {
   /** Called with the number of content bytes sent so far. */
   readonly onUpload?: (sentBytes: number) => void
@@ -94,33 +78,6 @@ export interface AddCallOptions extends AbortOptions {
 const eventsPauseMs = 200
 const maxEventsPauseMs = 5_000
 
-/** Maximum size of an object or an error in a response. Larger ones are rejected. */
-const maxObjectBytes = 64 * 1024 * 1024
-const maxErrorBytes = 64 * 1024
-
-export interface QuorateClientInit {
-  /** In order of preference, at least one. */
-  readonly endpoints: readonly Endpoint[]
-  readonly transport: Transport
-  readonly headers: Readonly<Record<string, string>>
-  /** Asks this datacenter, through the peer. @default that of the peer */
-  readonly datacenter?: string | undefined
-  /** Time limit for a whole request, including streams. 0: no limit. */
-  readonly timeoutMs: number
-  /** How long a request may wait and try again after status 429. @default 0 */
-  readonly rateLimitWaitMs?: number | undefined
-  /** How long a request may try again while the peer is starting. @default 0 */
-  readonly startWaitMs?: number | undefined
-  /** Called for each request and response. Used by `--debug` of the command line. */
-  readonly log: ((line: string) => void) | undefined
-}
-
-interface Exchange {
-  readonly response: TransportResponse
-  /** Clears the timeout, and closes the connection if the body was not read completely. */
-  close(): void
-}
-
 /**
  * A client for the API of one or more peers of a cluster. If a peer cannot be reached, the client tries the next one. Methods that return an
  * `AsyncIterable` send the request when the iteration starts, and cancel it when the iteration stops.
@@ -129,45 +86,43 @@ interface Exchange {
  * {@link DecodeError} if the response is invalid, and the reason of the signal if it is aborted.
  */
 export class QuorateClient {
-  readonly #init: QuorateClientInit
-  /** Index of the endpoint that answered last. Less than `endpoints.length`. */
-  #current = 0
+  readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
-    this.#init = init
+    this.#send = new Requester(init)
   }
 
   /** Returns the identity of the peer, and the peers that it knows. */
   async id(options: AbortOptions = {}): Promise<PeerInfo> {
-    return await this.#object(routes.id, {}, {}, options)
+    return await this.#send.object(routes.id, {}, {}, options)
   }
 
   async version(options: AbortOptions = {}): Promise<string> {
-    return (await this.#object(routes.version, {}, {}, options)).version
+    return (await this.#send.object(routes.version, {}, {}, options)).version
   }
 
   /** Resolves if the peer answers. Needs no credentials. */
   async health(options: AbortOptions = {}): Promise<void> {
-    await this.#nothing(routes.health, {}, {}, options)
+    await this.#send.nothing(routes.health, {}, {}, options)
   }
 
   /** Resolves if the peer can read and write pins. Needs no credentials. @throws {ApiError} `not-ready` with what it waits for */
   async ready(options: AbortOptions = {}): Promise<void> {
-    await this.#object(routes.healthReady, {}, {}, options)
+    await this.#send.object(routes.healthReady, {}, {}, options)
   }
 
   /** Lists all members. For an unreachable member, `error` is set and most other fields are empty. */
   peers(options: AbortOptions = {}): AsyncGenerator<PeerInfo> {
-    return this.#stream(routes.peers, {}, {}, options)
+    return this.#send.stream(routes.peers, {}, {}, options)
   }
 
   async peerAdd(peer: string, options: AbortOptions = {}): Promise<PeerInfo> {
-    return await this.#object(routes.peerAdd, {}, {}, options, { peerId: parsePeerId(peer) })
+    return await this.#send.object(routes.peerAdd, {}, {}, options, { peerId: parsePeerId(peer) })
   }
 
   /** Removes a member. Also resolves if the peer is not a member. */
   async peerRemove(peer: string, options: AbortOptions = {}): Promise<void> {
-    await this.#nothing(routes.peerRemove, { peer: parsePeerId(peer) }, {}, options)
+    await this.#send.nothing(routes.peerRemove, { peer: parsePeerId(peer) }, {}, options)
   }
 
   /**
@@ -175,12 +130,12 @@ export class QuorateClient {
    * drain. Another call reports its progress again.
    */
   peerDrain(peer: string, options: AbortOptions = {}): AsyncGenerator<DrainProgress> {
-    return this.#stream(routes.peerDrain, { peer: parsePeerId(peer) }, {}, options)
+    return this.#send.stream(routes.peerDrain, { peer: parsePeerId(peer) }, {}, options)
   }
 
   /** Allows a drained peer to hold pins again. */
   async peerUndrain(peer: string, options: AbortOptions = {}): Promise<void> {
-    await this.#nothing(routes.peerUndrain, { peer: parsePeerId(peer) }, {}, options)
+    await this.#send.nothing(routes.peerUndrain, { peer: parsePeerId(peer) }, {}, options)
   }
 
   /**
@@ -188,12 +143,12 @@ export class QuorateClient {
    * rebalance, and another call continues it.
    */
   peersRebalance(options: AbortOptions = {}): AsyncGenerator<RebalanceProgress> {
-    return this.#stream(routes.peersRebalance, {}, {}, options)
+    return this.#send.stream(routes.peersRebalance, {}, {}, options)
   }
 
   /** Returns the Raft state of each member: its role, whether it votes, and its log position. For an unreachable member, `error` is set. */
   peersRaft(options: AbortOptions = {}): AsyncGenerator<RaftPeer> {
-    return this.#stream(routes.peersRaft, {}, {}, options)
+    return this.#send.stream(routes.peersRaft, {}, {}, options)
   }
 
   /**
@@ -205,12 +160,12 @@ export class QuorateClient {
    */
   async peersTransfer(to?: string, options: AbortOptions = {}): Promise<PeerIdString> {
     const query = { to: to === undefined ? undefined : parsePeerId(to) }
-    return (await this.#object(routes.peersTransfer, {}, query, options)).leader
+    return (await this.#send.object(routes.peersTransfer, {}, query, options)).leader
   }
 
   /** Describes the node that answers, also while it has no cluster yet. */
   async agent(options: AbortOptions = {}): Promise<AgentInfo> {
-    return await this.#object(routes.agent, {}, {}, options)
+    return await this.#send.object(routes.agent, {}, {}, options)
   }
 
   /**
@@ -219,22 +174,22 @@ export class QuorateClient {
    * @param options - `wan`: the servers of all datacenters instead
    */
   members(options: AbortOptions & { readonly wan?: boolean } = {}): AsyncGenerator<GroupMember> {
-    return this.#stream(routes.members, {}, { wan: options.wan ?? false }, options)
+    return this.#send.stream(routes.members, {}, { wan: options.wan ?? false }, options)
   }
 
   /** Lists the datacenters that the node knows: its own first, then by distance. */
   datacenters(options: AbortOptions = {}): AsyncGenerator<DatacenterInfo> {
-    return this.#stream(routes.datacenters, {}, {}, options)
+    return this.#send.stream(routes.datacenters, {}, {}, options)
   }
 
   /** Tries to reach the servers of all datacenters from the server that answers. */
   healthReachability(options: AbortOptions = {}): AsyncGenerator<ServerReach> {
-    return this.#stream(routes.healthReachability, {}, {}, options)
+    return this.#send.stream(routes.healthReachability, {}, {}, options)
   }
 
   /** Lets the nodes check each other's ports, and report their stalled pins. @param options - `local`: only the node that answers checks */
   healthChecks(options: AbortOptions & { readonly local?: boolean } = {}): AsyncGenerator<NodeCheck> {
-    return this.#stream(routes.healthChecks, {}, { local: options.local ?? false }, options)
+    return this.#send.stream(routes.healthChecks, {}, { local: options.local ?? false }, options)
   }
 
   /**
@@ -247,32 +202,32 @@ export class QuorateClient {
     addresses: readonly string[],
     options: AbortOptions & { readonly wan?: boolean } = {}
   ): Promise<JoinOutcome> {
-    return await this.#object(routes.join, {}, { addresses, wan: options.wan ?? false }, options)
+    return await this.#send.object(routes.join, {}, { addresses, wan: options.wan ?? false }, options)
   }
 
   /** The node that answers leaves permanently, and stops. */
   async leave(options: AbortOptions = {}): Promise<void> {
-    await this.#nothing(routes.leave, {}, {}, options)
+    await this.#send.nothing(routes.leave, {}, {}, options)
   }
 
   /** Returns a text with which one new machine can join the cluster: `quorate-service join <token>`. @param options - `expireInMs`: 15 minutes by default */
   async invite(options: AbortOptions & Partial<InviteQuery> = {}): Promise<Invitation> {
-    return await this.#object(routes.invite, {}, { expireInMs: options.expireInMs ?? 15 * 60_000 }, options)
+    return await this.#send.object(routes.invite, {}, { expireInMs: options.expireInMs ?? 15 * 60_000 }, options)
   }
 
   /** Declares that a failed node has left permanently. @param options - `prune` also removes it from the list */
   async forceLeave(name: string, options: AbortOptions & { readonly prune?: boolean } = {}): Promise<void> {
-    await this.#nothing(routes.forceLeave, { name }, { prune: options.prune ?? false }, options)
+    await this.#send.nothing(routes.forceLeave, { name }, { prune: options.prune ?? false }, options)
   }
 
   /** Returns a JSON Web Token for the user of `basicAuth`, which is valid until the password changes. */
   async userToken(options: AbortOptions = {}): Promise<string> {
-    return (await this.#object(routes.userToken, {}, {}, options)).token
+    return (await this.#send.object(routes.userToken, {}, {}, options)).token
   }
 
   /** Lists the access tokens of the cluster, without their secret parts. */
   tokens(options: AbortOptions = {}): AsyncGenerator<AccessToken> {
-    return this.#stream(routes.tokens, {}, {}, options)
+    return this.#send.stream(routes.tokens, {}, {}, options)
   }
 
   /** Creates an access token. Its `token` is not stored anywhere, and cannot be read again. */
@@ -280,17 +235,17 @@ export class QuorateClient {
     request: Pick<AccessTokenRequest, 'role'> & Partial<AccessTokenRequest>,
     options: AbortOptions = {}
   ): Promise<CreatedAccessToken> {
-    return await this.#object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
+    return await this.#send.object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
   }
 
   /** Makes an access token invalid. @param id - the `id` of the token, not its text */
   async tokenRevoke(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.#nothing(routes.tokenRevoke, { name: id }, {}, options)
+    await this.#send.nothing(routes.tokenRevoke, { name: id }, {}, options)
   }
 
   /** Yields the log lines of the node that answers, from now on. */
   log(options: AbortOptions & Partial<LogQuery> = {}): AsyncGenerator<LogLine> {
-    return this.#stream(routes.log, {}, { level: options.level ?? 'info' }, options)
+    return this.#send.stream(routes.log, {}, { level: options.level ?? 'info' }, options)
   }
 
   /**
@@ -308,7 +263,7 @@ export class QuorateClient {
     for (;;) {
       options.signal?.throwIfAborted()
       try {
-        const exchange = await this.#exchange(routes.events, {}, { types, after }, options)
+        const exchange = await this.#send.exchange(routes.events, {}, { types, after }, options)
         try {
           for await (const received of readEvents(exchange.response.body)) {
             pauseMs = 0
@@ -330,7 +285,7 @@ export class QuorateClient {
 
   /** Reads the configuration again. Returns the keys that changed. */
   async reload(options: AbortOptions = {}): Promise<ReloadOutcome> {
-    return await this.#object(routes.reload, {}, {}, options)
+    return await this.#send.object(routes.reload, {}, {}, options)
   }
 
   /**
@@ -344,7 +299,7 @@ export class QuorateClient {
     const { namespace, path } = pathOf(content)
     // Plain CIDs use the route for paths as well, because IPFS Cluster ignores `mode` on the other route.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
-    return await this.#object(route, { path }, { ...defaultPinOptions, ...pin }, options)
+    return await this.#send.object(route, { path }, { ...defaultPinOptions, ...pin }, options)
   }
 
   /**
@@ -357,7 +312,7 @@ export class QuorateClient {
     pins: Iterable<PinManyItem | string> | AsyncIterable<PinManyItem | string>,
     { merge = false, ...options }: AbortOptions & PinManyQuery = {}
   ): AsyncGenerator<PinAnswer> {
-    const exchange = await this.#exchange(routes.pinMany, {}, { merge }, options, {
+    const exchange = await this.#send.exchange(routes.pinMany, {}, { merge }, options, {
       contentType: ndjsonType,
       stream: encodePins(pins)
     })
@@ -368,17 +323,17 @@ export class QuorateClient {
   async unpin(content: string, options: AbortOptions = {}): Promise<Pin> {
     const { namespace, path } = pathOf(content)
     const route = { ipfs: routes.unpinIpfs, ipns: routes.unpinIpns, ipld: routes.unpinIpld }[namespace]
-    return await this.#object(route, { path }, {}, options)
+    return await this.#send.object(route, { path }, {}, options)
   }
 
   /** Lets nobody remove a pin until it is unprotected. @throws {PinNotFoundError} */
   async protect(cid: string, options: AbortOptions = {}): Promise<Pin> {
-    return await this.#object(routes.protect, { cid: parseCid(cid) }, {}, options)
+    return await this.#send.object(routes.protect, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Lets a protected pin be removed again. @throws {PinNotFoundError} */
   async unprotect(cid: string, options: AbortOptions = {}): Promise<Pin> {
-    return await this.#object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
+    return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Returns the pin of one CID. `stale` is true if the peer reached no quorum. @throws {PinNotFoundError} */
@@ -387,7 +342,7 @@ export class QuorateClient {
     options: AbortOptions & { readonly consistency?: Consistency } = {}
   ): Promise<{ pin: Pin; stale: boolean }> {
     const query = { consistency: options.consistency ?? 'default' }
-    const exchange = await this.#exchange(routes.allocation, { cid: parseCid(cid) }, query, options)
+    const exchange = await this.#send.exchange(routes.allocation, { cid: parseCid(cid) }, query, options)
     const pin = await readObjectAnswer(exchange, routes.allocation.answer.codec)
     return { pin, stale: exchange.response.header(staleHeader) === 'true' }
   }
@@ -397,12 +352,12 @@ export class QuorateClient {
     options: AbortOptions & { readonly filter?: Iterable<PinType>; readonly consistency?: Consistency } = {}
   ): AsyncGenerator<Pin> {
     const filter = options.filter === undefined ? undefined : new Set(options.filter)
-    return this.#stream(routes.allocations, {}, { filter, consistency: options.consistency ?? 'local' }, options)
+    return this.#send.stream(routes.allocations, {}, { filter, consistency: options.consistency ?? 'local' }, options)
   }
 
   /** Returns the status of one CID on every peer. It is `unpinned` everywhere if the CID is not in the pinset. */
   async status(cid: string, options: LocalOptions = {}): Promise<GlobalPinInfo> {
-    return await this.#object(routes.status, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
+    return await this.#send.object(routes.status, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
   }
 
   statusAll(options: StatusAllOptions = {}): AsyncGenerator<GlobalPinInfo> {
@@ -411,7 +366,7 @@ export class QuorateClient {
       filter: options.filter === undefined ? undefined : new Set(options.filter),
       cids: (options.cids ?? []).map(parseCid)
     }
-    return this.#stream(routes.statusAll, {}, query, options)
+    return this.#send.stream(routes.statusAll, {}, query, options)
   }
 
   /**
@@ -419,56 +374,61 @@ export class QuorateClient {
    * `after` until `next` is undefined.
    */
   async searchPins(search: Partial<PinSearch>, options: AbortOptions = {}): Promise<PinPage> {
-    return await this.#object(routes.search, {}, { ...defaultPinSearch, ...search }, options)
+    return await this.#send.object(routes.search, {}, { ...defaultPinSearch, ...search }, options)
   }
 
   /** Returns how many copies are in which state, over all peers. Takes no longer for more pins. */
   async statusCount(options: LocalOptions = {}): Promise<GlobalStatusCount> {
-    return await this.#object(routes.statusCount, {}, { local: options.local ?? false }, options)
+    return await this.#send.object(routes.statusCount, {}, { local: options.local ?? false }, options)
   }
 
   /** Retries failed pins at once, and returns their new status. */
   async recover(cid: string, options: LocalOptions = {}): Promise<GlobalPinInfo> {
-    return await this.#object(routes.recover, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
+    return await this.#send.object(routes.recover, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
   }
 
   recoverAll(options: LocalOptions = {}): AsyncGenerator<GlobalPinInfo> {
-    return this.#stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
+    return this.#send.stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
   }
 
   /** Runs garbage collection on the IPFS nodes. */
   async repoGc(options: LocalOptions = {}): Promise<GlobalRepoGc> {
-    return await this.#object(routes.repoGc, {}, { local: options.local ?? false }, options)
+    return await this.#send.object(routes.repoGc, {}, { local: options.local ?? false }, options)
   }
 
   /** Returns the connections between peers and IPFS nodes. */
   async healthGraph(options: AbortOptions = {}): Promise<ConnectGraph> {
-    return await this.#object(routes.healthGraph, {}, {}, options)
+    return await this.#send.object(routes.healthGraph, {}, {}, options)
   }
 
   /** Lists the current alerts of this peer, the newest first. */
   async healthAlerts(options: AbortOptions = {}): Promise<readonly Alert[]> {
-    return await this.#object(routes.healthAlerts, {}, {}, options)
+    return await this.#send.object(routes.healthAlerts, {}, {}, options)
   }
 
   /** Returns the traffic of this peer in the cluster network. */
   async healthBandwidth(options: AbortOptions = {}): Promise<BandwidthByProtocol> {
-    return await this.#object(routes.healthBandwidth, {}, {}, options)
+    return await this.#send.object(routes.healthBandwidth, {}, {}, options)
   }
 
   /** Lists the datacenters whose pins are copied to this one, and how far that is. */
   mirrors(options: AbortOptions = {}): AsyncGenerator<MirrorStatus> {
-    return this.#stream(routes.mirrors, {}, {}, options)
+    return this.#send.stream(routes.mirrors, {}, {}, options)
+  }
+
+  /** Lists the background work of the peer that answers. @throws {ApiError} `route-not-found` from a release before 0.4.0 */
+  workers(options: AbortOptions = {}): AsyncGenerator<WorkerStatus> {
+    return this.#send.stream(routes.workers, {}, {}, options)
   }
 
   /** Lists the names of the metrics that members report. */
   async metricNames(options: AbortOptions = {}): Promise<readonly string[]> {
-    return await this.#object(routes.metricNames, {}, {}, options)
+    return await this.#send.object(routes.metricNames, {}, {}, options)
   }
 
   /** Returns the latest value of a metric for each member. */
   async metrics(name: string, options: AbortOptions = {}): Promise<readonly PeerMetric[]> {
-    return await this.#object(routes.metrics, { name }, {}, options)
+    return await this.#send.object(routes.metrics, { name }, {}, options)
   }
 
   /**
@@ -489,266 +449,17 @@ export class QuorateClient {
     }
     const cidVersion = add.cidVersion ?? defaultAddOptions.cidVersion
     const query: AddOptions = { ...defaultAddOptions, rawLeaves: cidVersion > 0, ...add }
-    const exchange = await this.#exchange(routes.add, {}, query, options, {
+    const exchange = await this.#send.exchange(routes.add, {}, query, options, {
       contentType: `multipart/form-data; boundary=${boundary}`,
       stream: encodeMultipart(sources, boundary, onContent)
     })
     if (query.streamChannels) yield* readStreamAnswer(exchange, routes.add.answer.codec)
     else yield* await readObjectAnswer(exchange, routes.add.answer.arrayCodec)
   }
-
-  async #object<Params, Query, Body, T>(
-    route: Route<Params, Query, Body, { readonly kind: 'object'; readonly codec: Codec<T> }>,
-    params: Params,
-    query: Query,
-    options: AbortOptions,
-    body?: Body
-  ): Promise<T> {
-    const payload = route.bodyCodec === undefined || body === undefined ? undefined : jsonPayload(route.bodyCodec, body)
-    return await readObjectAnswer(await this.#exchange(route, params, query, options, payload), route.answer.codec)
-  }
-
-  async #nothing<Params, Query>(
-    route: Route<Params, Query, undefined, { readonly kind: 'none' }>,
-    params: Params,
-    query: Query,
-    options: AbortOptions
-  ): Promise<void> {
-    const exchange = await this.#exchange(route, params, query, options)
-    try {
-      await readText(exchange.response, maxErrorBytes)
-    } finally {
-      exchange.close()
-    }
-  }
-
-  async *#stream<Query, T>(
-    route: Route<Record<never, never>, Query, undefined, { readonly kind: 'stream'; readonly codec: Codec<T> }>,
-    params: Record<never, never>,
-    query: Query,
-    options: AbortOptions
-  ): AsyncGenerator<T> {
-    yield* readStreamAnswer(await this.#exchange(route, params, query, options), route.answer.codec)
-  }
-
-  /** Sends a request. Resolves with the response, unless this is an error. */
-  async #exchange<Params, Query, Body, A>(
-    route: Route<Params, Query, Body, A>,
-    params: Params,
-    query: Query,
-    options: AbortOptions,
-    payload?: Payload
-  ): Promise<Exchange> {
-    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, log, datacenter } = this.#init
-    const path = withDatacenter(routeTarget(route, params, query), datacenter)
-    const headers: Record<string, string> = { ...this.#init.headers }
-    if (payload !== undefined) headers['Content-Type'] = payload.contentType
-    const deadline = startDeadline(timeoutMs, `${route.method} ${path}`, options.signal)
-    let bodyTouched = false
-    let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
-    const isRepeatable = payload === undefined || payload.again !== undefined
-    let waitedMs = 0
-    // The answer of a health check is its result.
-    const startEndMs = performance.now() + (route.path === routes.healthReady.path ? 0 : startWaitMs)
-    try {
-      for (let attempt = 1; ; ) {
-        const endpoint = endpoints[this.#current % endpoints.length] as Endpoint
-        const target = (endpoint.prefix ?? '') + path
-        log?.(`${route.method} ${endpoint.origin}${target}`)
-        try {
-          const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
-          const response = await transport(body === undefined ? request : { ...request, body })
-          log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
-          if (response.status < 200 || response.status > 299) throw await readErrorAnswer(response)
-          return { response, close: deadline.close }
-        } catch (error) {
-          log?.(`${route.method} ${endpoint.origin}${target}: ${String(error)}`)
-          const awaitsStart = isStarting(error) && performance.now() + START_PAUSE_MS < startEndMs
-          const waitMs = awaitsStart ? START_PAUSE_MS : rateLimitPauseMs(error)
-          if (waitMs !== undefined && isRepeatable && (awaitsStart || waitedMs + waitMs <= rateLimitWaitMs)) {
-            waitedMs += waitMs
-            await pause(waitMs, deadline.signal)
-            deadline.signal.throwIfAborted()
-            body = payload?.again?.()
-            continue
-          }
-          // Try the next peer, unless a body that cannot be repeated was partly sent, or the time limit has passed.
-          const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
-          if (!another || bodyTouched) throw error
-          this.#current = (this.#current + 1) % endpoints.length
-          attempt++
-        }
-      }
-    } catch (error) {
-      deadline.close()
-      throw error
-    }
-  }
-}
-
-const START_PAUSE_MS = 1_000
-
-/** Whether the peer has changed nothing, and expects to answer soon. A peer that waits for other nodes asks for a longer pause. */
-const isStarting = (error: unknown): boolean =>
-  error instanceof ApiError &&
-  error.message.startsWith(errorCodes['not-ready'].message) &&
-  (error.retryAfterMs ?? Number.POSITIVE_INFINITY) <= START_PAUSE_MS
-
-/** How long to wait after an answer with status 429. Undefined for other errors. */
-function rateLimitPauseMs(error: unknown): number | undefined {
-  if (!(error instanceof ApiError) || error.code !== 'rate-limited') return undefined
-  // Requests that were refused together do not return together.
-  return Math.max(error.retryAfterMs ?? 0, 1000) + Math.random() * 250
-}
-
-/** Adds the parameter `dc`, which every route takes. */
-function withDatacenter(target: string, name: string | undefined): string {
-  return name === undefined ? target : `${target}${target.includes('?') ? '&' : '?'}dc=${encodeURIComponent(name)}`
-}
-
-// --- requests ---------------------------------------------------------------------------------------------------------------
-
-interface Payload {
-  readonly contentType: string
-  readonly stream: AsyncIterable<BodyPart>
-  /** Makes the stream again. Uploads cannot. */
-  readonly again?: () => AsyncIterable<BodyPart>
-}
-
-function jsonPayload<T>(codec: Codec<T>, body: T): Payload {
-  const text = encodeJson(codec.encode(body))
-  async function* once(): AsyncGenerator<BodyPart> {
-    yield new TextEncoder().encode(text)
-  }
-  return { contentType: 'application/json', stream: once(), again: once }
-}
-
-/** Characters of lines that are sent together. */
-const pinChunkLength = 32 * 1024
-
-async function* encodePins(
-  pins: Iterable<PinManyItem | string> | AsyncIterable<PinManyItem | string>
-): AsyncGenerator<BodyPart> {
-  const encoder = new TextEncoder()
-  let text = ''
-  for await (const pin of pins) {
-    if (typeof pin === 'string') text += `${pin}\n`
-    else {
-      const { cid, ...options } = pin
-      const stated = pinOptionNames.filter((name) => name in options)
-      text += encodeLine(pinRequestCodec, { cid: parseCid(cid), options: { ...defaultPinOptions, ...options }, stated })
-    }
-    if (text.length < pinChunkLength) continue
-    yield encoder.encode(text)
-    text = ''
-  }
-  yield encoder.encode(text)
-}
-
-async function* noteStart(source: AsyncIterable<BodyPart>, onStart: () => void): AsyncGenerator<BodyPart> {
-  onStart()
-  yield* source
 }
 
 function pathOf(content: string): { namespace: 'ipfs' | 'ipns' | 'ipld'; path: string } {
   const parts = parseContentPath(content.startsWith('/') ? content : `/ipfs/${parseCid(content)}`)
   // Normalized here, because a URL parser would interpret `..`.
   return { namespace: parts.namespace, path: formatContentPath(parts) }
-}
-
-/** A signal that aborts with the caller's signal or after `timeoutMs`. The caller must close it. */
-function startDeadline(
-  timeoutMs: number,
-  what: string,
-  outer: AbortSignal | undefined
-): { signal: AbortSignal; close(): void } {
-  const controller = new AbortController()
-  const onAbort = (): void => controller.abort(outer?.reason)
-  if (outer?.aborted) onAbort()
-  else outer?.addEventListener('abort', onAbort, { once: true })
-  let timer: ReturnType<typeof setTimeout> | undefined
-  if (timeoutMs > 0) {
-    const onTimeout = (): void => {
-      controller.abort(
-        new RequestTimeoutError(`${what} did not finish within ${timeoutMs} ms: context deadline exceeded`)
-      )
-    }
-    timer = setTimeout(onTimeout, timeoutMs)
-  }
-  const close = (): void => {
-    clearTimeout(timer)
-    outer?.removeEventListener('abort', onAbort)
-  }
-  return { signal: controller.signal, close }
-}
-
-/** Resolves early if the signal is aborted. */
-function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve) => {
-    const onAbort = (): void => {
-      clearTimeout(timer)
-      resolve()
-    }
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort)
-      resolve()
-    }, ms)
-    signal?.addEventListener('abort', onAbort, { once: true })
-    if (signal?.aborted === true) onAbort()
-  })
-}
-
-// --- answers ----------------------------------------------------------------------------------------------------------------
-
-/** Reads a body as text. @throws {DecodeError} if it exceeds the limit */
-async function readText(response: TransportResponse, maxBytes: number): Promise<string> {
-  const decoder = new TextDecoder()
-  let text = ''
-  let bytes = 0
-  for await (const chunk of response.body) {
-    bytes += chunk.byteLength
-    if (bytes > maxBytes) throw new DecodeError('the answer', `longer than ${maxBytes} bytes`)
-    text += decoder.decode(chunk, { stream: true })
-  }
-  return text + decoder.decode()
-}
-
-/** Converts an error response to an error. A body in an unknown format becomes the message. */
-async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
-  const { status } = response
-  const text = await readText(response, maxErrorBytes)
-  let answered = { code: status, message: text.trim() }
-  try {
-    const body = errorBodyCodec.decode(JSON.parse(text))
-    if (body.message !== '') answered = { code: body.code === 0 ? status : body.code, message: body.message }
-  } catch {
-    // The response may come from a proxy, or have no body.
-  }
-  const message = answered.message === '' ? `the peer answered with status ${status}` : answered.message
-  const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
-  const seconds = response.header('Retry-After') ?? ''
-  const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
-  return createApiError(code, message, { status: answered.code, retryAfterMs })
-}
-
-async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): Promise<T> {
-  try {
-    return codec.decode(parseJson(await readText(exchange.response, maxObjectBytes), 'the answer'))
-  } finally {
-    exchange.close()
-  }
-}
-
-async function* readStreamAnswer<T>(exchange: Exchange, codec: Codec<T>): AsyncGenerator<T> {
-  try {
-    yield* decodeLines(codec, exchange.response.body)
-    const { response } = exchange
-    const message = response.trailer(streamErrorTrailer)
-    if (message !== undefined && message !== '') {
-      const code = classifyError(500, message, response.trailer(errorCodeHeader) ?? null)
-      throw createApiError(code, message, { status: 500 })
-    }
-  } finally {
-    exchange.close()
-  }
 }

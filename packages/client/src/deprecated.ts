@@ -1,13 +1,14 @@
 /** Members of earlier releases that programs may still use, added to the present exports. Only `api/index.ts` imports this file. */
 
+import type { Route as PresentRoute } from './api/route.ts'
 import * as present from './api/routes.ts'
 
-export interface Route<Params, Query, Body, A> extends present.Route<Params, Query, Body, A> {
+export interface Route<Params, Query, Body, A> extends PresentRoute<Params, Query, Body, A> {
   /** @deprecated Use `role === 'none'`. */
   readonly open: boolean
 }
 
-type WithOpen<R> = R extends present.Route<infer P, infer Q, infer B, infer A> ? Route<P, Q, B, A> : never
+type WithOpen<R> = R extends PresentRoute<infer P, infer Q, infer B, infer A> ? Route<P, Q, B, A> : never
 
 export type Routes = { readonly [Name in keyof present.Routes]: WithOpen<present.Routes[Name]> }
 

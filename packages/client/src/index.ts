@@ -6,17 +6,16 @@
 
 export * from './api/index.ts'
 export {
-  type AbortOptions,
   type AddCallOptions,
   type LocalOptions,
-  type PinManyItem,
   QuorateClient,
-  type QuorateClientInit,
   type StatusAllOptions
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export { ClientConfigError } from './endpoint.ts'
 export type { AddContent, AddSource } from './multipart.ts'
 export * from './overview.ts'
+export type { PinManyItem } from './payloads.ts'
+export type { AbortOptions, QuorateClientInit } from './requester.ts'
 export { type BodyPart, type Endpoint, RequestTimeoutError, type Transport, TransportError } from './transport.ts'
 export * from './wait.ts'

@@ -69,6 +69,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: async () => (await import('./commands/mirrors.ts')).mirrors
   },
   {
+    name: 'workers',
+    describe: 'List the background work of the peer, with its progress and last error',
+    load: async () => (await import('./commands/workers.ts')).workers
+  },
+  {
     name: 'monitor',
     describe: 'Print new log lines of the peer',
     load: async () => (await import('./commands/monitor.ts')).monitor

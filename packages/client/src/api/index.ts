@@ -27,9 +27,29 @@ export { defaultPinOptions, pinOptionsQuery, readPinOptions, writePinOptions } f
 export { defaultPinSearch, pinPageCodec, pinSearchQuery } from './pin-search.ts'
 export type { QueryCodec } from './query.ts'
 export * from './raft-codec.ts'
-export * from './routes.ts'
+export * from './route.ts'
+export {
+  type AllocationsQuery,
+  type CidParams,
+  type ConsistencyQuery,
+  type EventsQuery,
+  type InviteQuery,
+  type JoinQuery,
+  type LocalQuery,
+  type LogQuery,
+  logLevels,
+  type MembersQuery,
+  type NameParams,
+  type PathParams,
+  type PeerParams,
+  type PinManyQuery,
+  type PruneQuery,
+  type StatusQuery,
+  type TransferQuery
+} from './route-parameters.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './text-encoding.ts'
 export * from './times.ts'
 export type * from './types.ts'
+export * from './worker-codec.ts'

@@ -2,13 +2,10 @@
  * Defines every route of the HTTP API with its types. Both the server and the client use these definitions, so they cannot disagree. Paths have the
  * syntax of fastify: `:name` matches one segment, and `*` the rest.
  *
- * Invalid parameters cause a {@link BadRequestError} with the message of IPFS Cluster, before anything is changed.
- *
  * @see https://ipfscluster.io/documentation/reference/api/
  */
 
 import {
-  type AccessRole,
   type AccessToken,
   type AccessTokenRequest,
   accessTokenCodec,
@@ -38,9 +35,7 @@ import {
   serverReachCodec
 } from './agent-codec.ts'
 import { type NodeCheck, nodeCheckCodec } from './check-codec.ts'
-import { parseDuration } from './durations.ts'
-import { BadRequestError } from './errors.ts'
-import { type ClusterEvent, clusterEventCodec, type EventType, eventTypes } from './event-codec.ts'
+import { type ClusterEvent, clusterEventCodec } from './event-codec.ts'
 import {
   type Alert,
   alertsCodec,
@@ -58,7 +53,6 @@ import {
   readyCodec,
   rebalanceProgressCodec
 } from './health-codec.ts'
-import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
 import type { Codec, JsonValue } from './json.ts'
 import { type MirrorStatus, mirrorCodec } from './mirror-codec.ts'
 import { peerAddCodec, peerInfoCodec, versionCodec } from './peer-codec.ts'
@@ -66,22 +60,48 @@ import { pinCodec } from './pin-codec.ts'
 import { pinAnswerCodec } from './pin-many-codec.ts'
 import { pinOptionsQuery } from './pin-options.ts'
 import { pinPageCodec, pinSearchQuery } from './pin-search.ts'
-import {
-  booleanParameter,
-  integerParameter,
-  listParameter,
-  parseParameter,
-  type QueryCodec,
-  textParameter
-} from './query.ts'
 import { type RaftLeader, type RaftPeer, raftLeaderCodec, raftPeerCodec } from './raft-codec.ts'
-import { formatPinTypeFilter, formatStatusFilter, parsePinTypeFilter, parseStatusFilter } from './status.ts'
+import type { AddAnswer, BytesAnswer, EventsAnswer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './route.ts'
+import {
+  type AllocationsQuery,
+  allocationsQuery,
+  type CidParams,
+  type ConsistencyQuery,
+  cidParams,
+  consistencyQuery,
+  type EventsQuery,
+  eventsQuery,
+  type InviteQuery,
+  inviteQuery,
+  type JoinQuery,
+  joinQuery,
+  type LocalQuery,
+  type LogQuery,
+  localQuery,
+  logQuery,
+  type MembersQuery,
+  membersQuery,
+  type NameParams,
+  type None,
+  nameParams,
+  noParams,
+  noQuery,
+  type PathParams,
+  type PeerParams,
+  type PinManyQuery,
+  type PruneQuery,
+  pathParams,
+  peerParams,
+  pinManyQuery,
+  pruneQuery,
+  type StatusQuery,
+  statusQuery,
+  type TransferQuery,
+  transferQuery
+} from './route-parameters.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from './status-codec.ts'
 import type {
-  AddedOutput,
   AddOptions,
-  CidString,
-  Consistency,
   GlobalPinInfo,
   GlobalRepoGc,
   GlobalStatusCount,
@@ -92,298 +112,9 @@ import type {
   PinOptions,
   PinPage,
   PinSearch,
-  PinType,
-  TrackerStatus,
   VersionInfo
 } from './types.ts'
-
-/** The path parameters from the router, percent-decoded. The part that `*` matches is called `*`. */
-export type RawParams = Readonly<Record<string, string | undefined>>
-
-export interface ParamsCodec<T> {
-  /** @throws {BadRequestError} when a parameter is invalid */
-  read(raw: RawParams): T
-  /** Returns the parameters for the path, before percent-encoding. */
-  write(params: T): RawParams
-}
-
-/** The answer is one JSON document with status 200. */
-export interface ObjectAnswer<T> {
-  readonly kind: 'object'
-  readonly codec: Codec<T>
-}
-/** The answer has one JSON document per line, the trailer `X-Stream-Error`, and status 200. Without items, the body is empty. */
-export interface StreamAnswer<T> {
-  readonly kind: 'stream'
-  readonly codec: Codec<T>
-}
-/** The answer is empty, with status 204. */
-export interface NoAnswer {
-  readonly kind: 'none'
-}
-/** The answer is a stream, or one array with `stream-channels=false`. */
-export interface AddAnswer {
-  readonly kind: 'add'
-  readonly codec: Codec<AddedOutput>
-  readonly arrayCodec: Codec<readonly AddedOutput[]>
-}
-/** The answer is the content of a file, with status 200. */
-export interface BytesAnswer {
-  readonly kind: 'bytes'
-}
-/** The answer is a stream of server-sent events that does not end. */
-export interface EventsAnswer<T> {
-  readonly kind: 'events'
-  readonly codec: Codec<T>
-}
-export type Answer =
-  | BytesAnswer
-  | EventsAnswer<unknown>
-  | ObjectAnswer<unknown>
-  | StreamAnswer<unknown>
-  | NoAnswer
-  | AddAnswer
-
-export interface Route<Params, Query, Body, A> {
-  readonly method: 'GET' | 'POST' | 'DELETE'
-  readonly path: string
-  readonly params: ParamsCodec<Params>
-  readonly query: QueryCodec<Query>
-  /** `json` bodies are read with `bodyCodec`. `multipart` and `ndjson` bodies are streams. The bodies of other routes are ignored. */
-  readonly body: 'none' | 'json' | 'multipart' | 'ndjson'
-  readonly bodyCodec: Codec<Body> | undefined
-  readonly answer: A
-  /** The role that the caller needs. `none`: everybody may call the route, without credentials. */
-  readonly role: AccessRole | 'none'
-}
-
-// --- parameters -------------------------------------------------------------------------------------------------------------
-
-type None = Record<never, never>
-const noParams: ParamsCodec<None> = { read: () => ({}), write: () => ({}) }
-const noQuery: QueryCodec<None> = { read: () => ({}), write: () => new URLSearchParams() }
-
-export interface CidParams {
-  readonly cid: CidString
-}
-const cidParams: ParamsCodec<CidParams> = {
-  read: (raw) => ({ cid: parseParameter(raw.cid ?? '', 'error decoding Cid', parseCid) }),
-  write: ({ cid }) => ({ cid })
-}
-
-export interface PeerParams {
-  readonly peer: PeerIdString
-}
-const peerParams: ParamsCodec<PeerParams> = {
-  read: (raw) => ({ peer: parseParameter(raw.peer ?? '', 'error decoding Peer ID', parsePeerId) }),
-  write: ({ peer }) => ({ peer })
-}
-
-export interface NameParams {
-  readonly name: string
-}
-const nameParams: ParamsCodec<NameParams> = {
-  read: (raw) => ({ name: raw.name ?? '' }),
-  write: ({ name }) => ({ name })
-}
-
-export interface PathParams {
-  /** The canonical path: `/ipfs/<cid>/a/b`, `/ipns/…` or `/ipld/…`. */
-  readonly path: string
-}
-
-/** There is one route for each namespace, because a router matches fixed words before parameters. */
-function pathParams(namespace: 'ipfs' | 'ipns' | 'ipld'): ParamsCodec<PathParams> {
-  return {
-    read: (raw) => ({
-      path: parseParameter(`/${namespace}/${raw['*'] ?? ''}`, 'error parsing path', (text) =>
-        formatContentPath(parseContentPath(text))
-      )
-    }),
-    write: ({ path }) => ({ '*': path.slice(namespace.length + 2) })
-  }
-}
-
-// --- queries ----------------------------------------------------------------------------------------------------------------
-
-export interface LocalQuery {
-  /** Ask only this peer. Only the exact word `true` enables this. */
-  readonly local: boolean
-}
-function readLocal(query: URLSearchParams): boolean {
-  return textParameter(query, 'local') === 'true'
-}
-const localQuery: QueryCodec<LocalQuery> = {
-  read: (query) => ({ local: readLocal(query) }),
-  write: ({ local }) => new URLSearchParams(local ? { local: 'true' } : {})
-}
-
-export interface PinManyQuery {
-  /** A pin that exists keeps the options that its line does not state. Otherwise, a line with options replaces all of them. @default false */
-  readonly merge?: boolean
-}
-const pinManyQuery: QueryCodec<PinManyQuery> = {
-  read: (query) => ({ merge: booleanParameter(query, 'merge', false) }),
-  write: ({ merge }) => new URLSearchParams(merge === true ? { merge: 'true' } : {})
-}
-
-export interface StatusQuery extends LocalQuery {
-  /** Undefined for all statuses. Ignored if `cids` is not empty. */
-  readonly filter: ReadonlySet<TrackerStatus> | undefined
-  /** The answer has one item for each CID, even for repeated ones. Empty for the whole pinset. */
-  readonly cids: readonly CidString[]
-}
-const statusQuery: QueryCodec<StatusQuery> = {
-  read: (query) => {
-    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
-    return {
-      local: readLocal(query),
-      filter: cids.length > 0 ? undefined : parseStatusFilter(textParameter(query, 'filter')),
-      cids
-    }
-  },
-  write: ({ local, filter, cids }) => {
-    const query = localQuery.write({ local })
-    if (filter !== undefined) query.set('filter', formatStatusFilter(filter))
-    if (cids.length > 0) query.set('cids', cids.join(','))
-    return query
-  }
-}
-
-export interface TransferQuery {
-  /** The new leader. Undefined for the voter that can take over first. */
-  readonly to: PeerIdString | undefined
-}
-const transferQuery: QueryCodec<TransferQuery> = {
-  read: (query) => {
-    const to = textParameter(query, 'to')
-    return { to: to === '' ? undefined : parseParameter(to, 'error decoding Peer ID', parsePeerId) }
-  },
-  write: ({ to }) => new URLSearchParams(to === undefined ? {} : { to })
-}
-
-export interface AllocationsQuery {
-  /** Undefined for all types. */
-  readonly filter: ReadonlySet<PinType> | undefined
-  /** `local` by default, because the list is long and rarely needs the latest write. */
-  readonly consistency: Consistency
-}
-const allocationsQuery: QueryCodec<AllocationsQuery> = {
-  read: (query) => ({
-    filter: parsePinTypeFilter(textParameter(query, 'filter')),
-    consistency: textParameter(query, 'consistency') === '' ? 'local' : consistencyQuery.read(query).consistency
-  }),
-  write: ({ filter, consistency }) => {
-    const query = new URLSearchParams({ filter: formatPinTypeFilter(filter) })
-    if (consistency !== 'local') query.set('consistency', consistency)
-    return query
-  }
-}
-
-export interface ConsistencyQuery {
-  readonly consistency: Consistency
-}
-const consistencyQuery: QueryCodec<ConsistencyQuery> = {
-  read: (query) => {
-    const text = textParameter(query, 'consistency') || 'default'
-    if (text === 'default' || text === 'linearizable' || text === 'local') return { consistency: text }
-    throw new BadRequestError(
-      `parameter consistency invalid: ${JSON.stringify(text.slice(0, 80))} is none of default, linearizable, local`
-    )
-  },
-  write: ({ consistency }) => new URLSearchParams(consistency === 'default' ? {} : { consistency })
-}
-
-export interface JoinQuery {
-  /** Host names, IP addresses or multiaddresses. At least one. */
-  readonly addresses: readonly string[]
-  /** Whether these are servers of other datacenters. */
-  readonly wan: boolean
-}
-const joinQuery: QueryCodec<JoinQuery> = {
-  read: (query) => {
-    const addresses = listParameter(query, 'addresses', 'error decoding address', (text) => text)
-    if (addresses.length > 64)
-      throw new BadRequestError(`parameter addresses invalid: ${addresses.length} are too many`)
-    return { addresses, wan: booleanParameter(query, 'wan', false) }
-  },
-  write: ({ addresses, wan }) => new URLSearchParams({ addresses: addresses.join(','), ...(wan && { wan: 'true' }) })
-}
-
-export interface MembersQuery {
-  /** The members of the wide-area pool: the servers of all datacenters. */
-  readonly wan: boolean
-}
-const membersQuery: QueryCodec<MembersQuery> = {
-  read: (query) => ({ wan: booleanParameter(query, 'wan', false) }),
-  write: ({ wan }) => new URLSearchParams(wan ? { wan: 'true' } : {})
-}
-
-export interface InviteQuery {
-  /** How long the invitation is valid. */
-  readonly expireInMs: number
-}
-const inviteQuery: QueryCodec<InviteQuery> = {
-  read: (query) => ({
-    expireInMs: parseParameter(textParameter(query, 'expire-in') || '15m', 'expire-in cannot be parsed', parseDuration)
-  }),
-  write: ({ expireInMs }) => new URLSearchParams({ 'expire-in': `${expireInMs}ms` })
-}
-
-export interface PruneQuery {
-  /** Also remove the node from the list. */
-  readonly prune: boolean
-}
-const pruneQuery: QueryCodec<PruneQuery> = {
-  read: (query) => ({ prune: booleanParameter(query, 'prune', false) }),
-  write: ({ prune }) => new URLSearchParams(prune ? { prune: 'true' } : {})
-}
-
-export const logLevels = ['debug', 'info', 'warn', 'error'] as const
-export interface LogQuery {
-  /** Lines below this level are omitted. */
-  readonly level: (typeof logLevels)[number]
-}
-const logQuery: QueryCodec<LogQuery> = {
-  read: (query) => {
-    const text = textParameter(query, 'level') || 'info'
-    const level = logLevels.find((known) => known === text)
-    if (level !== undefined) return { level }
-    throw new BadRequestError(
-      `parameter level invalid: ${JSON.stringify(text.slice(0, 80))} is none of ${logLevels.join(', ')}`
-    )
-  },
-  write: ({ level }) => new URLSearchParams({ level })
-}
-
-export interface EventsQuery {
-  /** Undefined for all types. `restored` is always sent. */
-  readonly types: ReadonlySet<EventType> | undefined
-  /** Changes of the pinset after this log index, which `id` of an event names. Undefined for those from now on. */
-  readonly after: number | undefined
-}
-const eventsQuery: QueryCodec<EventsQuery> = {
-  read: (query) => {
-    const names = new Set(listParameter(query, 'types', 'parameter types invalid', readEventType))
-    const after = integerParameter(query, 'after', -1)
-    if (after < -1) throw new BadRequestError(`parameter after invalid: ${after} is below 0`)
-    return { types: names.size === 0 ? undefined : (names as Set<EventType>), after: after === -1 ? undefined : after }
-  },
-  write: ({ types, after }) => {
-    const query = new URLSearchParams()
-    if (types !== undefined) query.set('types', [...types].join(','))
-    if (after !== undefined) query.set('after', String(after))
-    return query
-  }
-}
-
-function readEventType(text: string): EventType {
-  const type = eventTypes.find((known) => known === text)
-  if (type !== undefined) return type
-  throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is none of ${eventTypes.join(', ')}`)
-}
-
-// --- the table --------------------------------------------------------------------------------------------------------------
+import { type WorkerStatus, workerCodec } from './worker-codec.ts'
 
 const objectOf = <T>(codec: Codec<T>): ObjectAnswer<T> => ({ kind: 'object', codec })
 const streamOf = <T>(codec: Codec<T>): StreamAnswer<T> => ({ kind: 'stream', codec })
@@ -506,6 +237,8 @@ export interface Routes {
   readonly tokenRevoke: Route<NameParams, None, undefined, NoAnswer>
   /** How far this datacenter has copied the pins of others. Not part of IPFS Cluster's API. */
   readonly mirrors: Route<None, None, undefined, StreamAnswer<MirrorStatus>>
+  /** The background work of this peer. Not part of IPFS Cluster's API. */
+  readonly workers: Route<None, None, undefined, StreamAnswer<WorkerStatus>>
   /** A file from the IPFS node of this peer. Not part of IPFS Cluster's API. */
   readonly content: Route<PathParams, None, undefined, BytesAnswer>
 }
@@ -789,6 +522,8 @@ export const routes: Routes = {
     answer: nothing
   },
   mirrors: { ...plain, role: 'read', method: 'GET', path: '/mirrors', answer: streamOf(mirrorCodec) },
+  // Like the log, the errors may contain paths and addresses.
+  workers: { ...plain, role: 'admin', method: 'GET', path: '/workers', answer: streamOf(workerCodec) },
   content: {
     ...plain,
     role: 'read',
@@ -797,22 +532,4 @@ export const routes: Routes = {
     params: pathParams('ipfs'),
     answer: { kind: 'bytes' }
   }
-}
-
-/** The path and the query of a request, percent-encoded. Begins with `/`. */
-export function routeTarget<Params, Query, Body, A>(
-  route: Route<Params, Query, Body, A>,
-  params: Params,
-  query: Query
-): string {
-  const raw = route.params.write(params)
-  const path = route.path
-    .split('/')
-    .map((segment) => {
-      if (segment === '*') return (raw['*'] ?? '').toWellFormed().split('/').map(encodeURIComponent).join('/')
-      return segment.startsWith(':') ? encodeURIComponent(raw[segment.slice(1)] ?? '') : segment
-    })
-    .join('/')
-  const search = route.query.write(query).toString()
-  return search === '' ? path : `${path}?${search}`
 }

@@ -7,7 +7,8 @@
 
 import type { Codec, JsonValue } from '../api/json.ts'
 import { ndjsonType } from '../api/ndjson.ts'
-import { type Answer, type Routes, routes } from '../api/routes.ts'
+import type { Answer } from '../api/route.ts'
+import { type Routes, routes } from '../api/routes.ts'
 import { examples } from './examples.ts'
 import { routeNotes } from './route-notes.ts'
 

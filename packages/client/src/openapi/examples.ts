@@ -14,6 +14,7 @@ import type {
   PinInfoShort,
   PinPage
 } from '../api/types.ts'
+import type { WorkerStatus } from '../api/worker-codec.ts'
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 const peer = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
@@ -77,6 +78,15 @@ const count: GlobalStatusCount = {
   peerMap: { [peer]: { peername: 'machine1', copies: { pinned: 1 }, error: '' } }
 }
 
+const worker: WorkerStatus = {
+  name: 'repair',
+  state: 'idle',
+  detail: '3 moved',
+  progress: { done: 1200, total: 1200, unit: 'pins checked' },
+  finishedAtMs: Date.UTC(2026, 0, 1, 12, 1),
+  lastError: { message: 'not enough peers are available. Pins with too few copies: 3', atMs: Date.UTC(2026, 0, 1, 12) }
+}
+
 const raftPeer: RaftPeer = {
   id: peer,
   peername: 'machine1',
@@ -118,6 +128,7 @@ const event: ClusterEvent = { type: 'unpin', cid, name: pin.name }
 /** By the name of a route that answers with such an object. */
 export const examples = {
   id: peerInfo,
+  workers: worker,
   peers: peerInfo,
   peerAdd: peerInfo,
   peersRaft: raftPeer,

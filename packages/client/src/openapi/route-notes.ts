@@ -155,6 +155,11 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
       'How far this datacenter has [copied the pins of others](datacenters.md#mirrors). Not part of IPFS Cluster’s API.',
     parameters: none
   },
+  workers: {
+    meaning:
+      'The [background work](workers.md) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.',
+    parameters: none
+  },
   userToken: {
     meaning: 'Returns a JSON Web Token for the calling user. It is valid until the password of the user changes.',
     parameters: none

@@ -40,7 +40,8 @@ const NEEDS = new Map<string, Need | undefined>([
   ['/health/alerts', 'role'],
   ['/health/bandwidth', 'role'],
   ['/health/checks', 'role'],
-  ['/health/graph', 'role']
+  ['/health/graph', 'role'],
+  ['/workers', 'role']
 ])
 
 function needOf(path: string): Need | undefined {

@@ -1,4 +1,4 @@
-/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/mirrors`, which the leader measures. */
+/** Alerts, bandwidth, metrics and the graph of connections: `/health/…` and `/monitor/metrics`. Also `/workers`, and `/mirrors`, which the leader measures. */
 
 import { ApiError, routes } from '@quorate/client/api'
 import { MIRRORS_METRIC, mirrorsIn } from '../../../datacenters/mirrors/mirrors-metric.ts'
@@ -6,7 +6,8 @@ import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
 /** @param obstacle - why the peer is not ready; undefined if it is */
-export function healthRoutes(server: RouteServer, { health }: ClusterPeer, obstacle: () => string | undefined): void {
+export function healthRoutes(server: RouteServer, peer: ClusterPeer, obstacle: () => string | undefined): void {
+  const { health } = peer
   server.object(routes.healthReady, async () => {
     const reason = obstacle()
     if (reason !== undefined) throw new ApiError('not-ready', reason)
@@ -19,6 +20,9 @@ export function healthRoutes(server: RouteServer, { health }: ClusterPeer, obsta
   server.object(routes.metrics, async ({ params, signal }) => (await health.report(params.name, { signal })).metrics)
   server.stream(routes.healthChecks, async function* ({ query, signal }) {
     yield* (await health.checks?.(query, { signal })) ?? []
+  })
+  server.stream(routes.workers, async function* ({ signal }) {
+    yield* await peer.workers({ signal })
   })
   server.stream(routes.mirrors, async function* ({ signal }) {
     yield* mirrorsIn((await health.report(MIRRORS_METRIC, { signal })).metrics)

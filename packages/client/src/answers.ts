@@ -1,0 +1,71 @@
+/** Reads the answers of a peer: one object, a stream of them, or an error. */
+
+import { classifyError, errorCodeHeader, streamErrorTrailer } from './api/error-codes.ts'
+import { type ApiError, createApiError } from './api/errors.ts'
+import { type Codec, DecodeError, parseJson } from './api/json.ts'
+import { decodeLines } from './api/ndjson.ts'
+import { errorBodyCodec } from './api/peer-codec.ts'
+import type { TransportResponse } from './transport.ts'
+
+/** Maximum size of an object or an error in a response. Larger ones are rejected. */
+const maxObjectBytes = 64 * 1024 * 1024
+export const maxErrorBytes = 64 * 1024
+
+export interface Exchange {
+  readonly response: TransportResponse
+  /** Clears the timeout, and closes the connection if the body was not read completely. */
+  close(): void
+}
+
+/** Reads a body as text. @throws {DecodeError} if it exceeds the limit */
+export async function readText(response: TransportResponse, maxBytes: number): Promise<string> {
+  const decoder = new TextDecoder()
+  let text = ''
+  let bytes = 0
+  for await (const chunk of response.body) {
+    bytes += chunk.byteLength
+    if (bytes > maxBytes) throw new DecodeError('the answer', `longer than ${maxBytes} bytes`)
+    text += decoder.decode(chunk, { stream: true })
+  }
+  return text + decoder.decode()
+}
+
+/** Converts an error response to an error. A body in an unknown format becomes the message. */
+export async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
+  const { status } = response
+  const text = await readText(response, maxErrorBytes)
+  let answered = { code: status, message: text.trim() }
+  try {
+    const body = errorBodyCodec.decode(JSON.parse(text))
+    if (body.message !== '') answered = { code: body.code === 0 ? status : body.code, message: body.message }
+  } catch {
+    // The response may come from a proxy, or have no body.
+  }
+  const message = answered.message === '' ? `the peer answered with status ${status}` : answered.message
+  const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
+  const seconds = response.header('Retry-After') ?? ''
+  const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
+  return createApiError(code, message, { status: answered.code, retryAfterMs })
+}
+
+export async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): Promise<T> {
+  try {
+    return codec.decode(parseJson(await readText(exchange.response, maxObjectBytes), 'the answer'))
+  } finally {
+    exchange.close()
+  }
+}
+
+export async function* readStreamAnswer<T>(exchange: Exchange, codec: Codec<T>): AsyncGenerator<T> {
+  try {
+    yield* decodeLines(codec, exchange.response.body)
+    const { response } = exchange
+    const message = response.trailer(streamErrorTrailer)
+    if (message !== undefined && message !== '') {
+      const code = classifyError(500, message, response.trailer(errorCodeHeader) ?? null)
+      throw createApiError(code, message, { status: 500 })
+    }
+  } finally {
+    exchange.close()
+  }
+}

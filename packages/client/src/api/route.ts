@@ -1,0 +1,84 @@
+/** The shape of a route and of its answers, and the path and query of a request for it. `routes.ts` has the routes. */
+
+import type { AccessRole } from './access-codec.ts'
+import type { Codec } from './json.ts'
+import type { QueryCodec } from './query.ts'
+import type { AddedOutput } from './types.ts'
+
+/** The path parameters from the router, percent-decoded. The part that `*` matches is called `*`. */
+export type RawParams = Readonly<Record<string, string | undefined>>
+
+export interface ParamsCodec<T> {
+  /** @throws {BadRequestError} when a parameter is invalid */
+  read(raw: RawParams): T
+  /** Returns the parameters for the path, before percent-encoding. */
+  write(params: T): RawParams
+}
+
+/** The answer is one JSON document with status 200. */
+export interface ObjectAnswer<T> {
+  readonly kind: 'object'
+  readonly codec: Codec<T>
+}
+/** The answer has one JSON document per line, the trailer `X-Stream-Error`, and status 200. Without items, the body is empty. */
+export interface StreamAnswer<T> {
+  readonly kind: 'stream'
+  readonly codec: Codec<T>
+}
+/** The answer is empty, with status 204. */
+export interface NoAnswer {
+  readonly kind: 'none'
+}
+/** The answer is a stream, or one array with `stream-channels=false`. */
+export interface AddAnswer {
+  readonly kind: 'add'
+  readonly codec: Codec<AddedOutput>
+  readonly arrayCodec: Codec<readonly AddedOutput[]>
+}
+/** The answer is the content of a file, with status 200. */
+export interface BytesAnswer {
+  readonly kind: 'bytes'
+}
+/** The answer is a stream of server-sent events that does not end. */
+export interface EventsAnswer<T> {
+  readonly kind: 'events'
+  readonly codec: Codec<T>
+}
+export type Answer =
+  | BytesAnswer
+  | EventsAnswer<unknown>
+  | ObjectAnswer<unknown>
+  | StreamAnswer<unknown>
+  | NoAnswer
+  | AddAnswer
+
+export interface Route<Params, Query, Body, A> {
+  readonly method: 'GET' | 'POST' | 'DELETE'
+  readonly path: string
+  readonly params: ParamsCodec<Params>
+  readonly query: QueryCodec<Query>
+  /** `json` bodies are read with `bodyCodec`. `multipart` and `ndjson` bodies are streams. The bodies of other routes are ignored. */
+  readonly body: 'none' | 'json' | 'multipart' | 'ndjson'
+  readonly bodyCodec: Codec<Body> | undefined
+  readonly answer: A
+  /** The role that the caller needs. `none`: everybody may call the route, without credentials. */
+  readonly role: AccessRole | 'none'
+}
+
+/** The path and the query of a request, percent-encoded. Begins with `/`. */
+export function routeTarget<Params, Query, Body, A>(
+  route: Route<Params, Query, Body, A>,
+  params: Params,
+  query: Query
+): string {
+  const raw = route.params.write(params)
+  const path = route.path
+    .split('/')
+    .map((segment) => {
+      if (segment === '*') return (raw['*'] ?? '').toWellFormed().split('/').map(encodeURIComponent).join('/')
+      return segment.startsWith(':') ? encodeURIComponent(raw[segment.slice(1)] ?? '') : segment
+    })
+    .join('/')
+  const search = route.query.write(query).toString()
+  return search === '' ? path : `${path}?${search}`
+}

@@ -1,0 +1,203 @@
+/** Sends the request of a route: chooses the peer, keeps the time limit, and tries again where that is safe. */
+
+import {
+  type Exchange,
+  maxErrorBytes,
+  readErrorAnswer,
+  readObjectAnswer,
+  readStreamAnswer,
+  readText
+} from './answers.ts'
+import { errorCodes } from './api/error-codes.ts'
+import { ApiError } from './api/errors.ts'
+import type { Codec } from './api/json.ts'
+import { type Route, routeTarget } from './api/route.ts'
+import { routes } from './api/routes.ts'
+import { jsonPayload, type Payload } from './payloads.ts'
+import { type BodyPart, type Endpoint, RequestTimeoutError, type Transport, TransportError } from './transport.ts'
+
+export interface AbortOptions {
+  readonly signal?: AbortSignal
+}
+
+export interface QuorateClientInit {
+  /** In order of preference, at least one. */
+  readonly endpoints: readonly Endpoint[]
+  readonly transport: Transport
+  readonly headers: Readonly<Record<string, string>>
+  /** Asks this datacenter, through the peer. @default that of the peer */
+  readonly datacenter?: string | undefined
+  /** Time limit for a whole request, including streams. 0: no limit. */
+  readonly timeoutMs: number
+  /** How long a request may wait and try again after status 429. @default 0 */
+  readonly rateLimitWaitMs?: number | undefined
+  /** How long a request may try again while the peer is starting. @default 0 */
+  readonly startWaitMs?: number | undefined
+  /** Called for each request and response. Used by `--debug` of the command line. */
+  readonly log: ((line: string) => void) | undefined
+}
+
+export class Requester {
+  readonly #init: QuorateClientInit
+  /** Index of the endpoint that answered last. Less than `endpoints.length`. */
+  #current = 0
+
+  constructor(init: QuorateClientInit) {
+    this.#init = init
+  }
+
+  async object<Params, Query, Body, T>(
+    route: Route<Params, Query, Body, { readonly kind: 'object'; readonly codec: Codec<T> }>,
+    params: Params,
+    query: Query,
+    options: AbortOptions,
+    body?: Body
+  ): Promise<T> {
+    const payload = route.bodyCodec === undefined || body === undefined ? undefined : jsonPayload(route.bodyCodec, body)
+    return await readObjectAnswer(await this.exchange(route, params, query, options, payload), route.answer.codec)
+  }
+
+  async nothing<Params, Query>(
+    route: Route<Params, Query, undefined, { readonly kind: 'none' }>,
+    params: Params,
+    query: Query,
+    options: AbortOptions
+  ): Promise<void> {
+    const exchange = await this.exchange(route, params, query, options)
+    try {
+      await readText(exchange.response, maxErrorBytes)
+    } finally {
+      exchange.close()
+    }
+  }
+
+  async *stream<Query, T>(
+    route: Route<Record<never, never>, Query, undefined, { readonly kind: 'stream'; readonly codec: Codec<T> }>,
+    params: Record<never, never>,
+    query: Query,
+    options: AbortOptions
+  ): AsyncGenerator<T> {
+    yield* readStreamAnswer(await this.exchange(route, params, query, options), route.answer.codec)
+  }
+
+  /** Sends a request. Resolves with the response, unless this is an error. */
+  async exchange<Params, Query, Body, A>(
+    route: Route<Params, Query, Body, A>,
+    params: Params,
+    query: Query,
+    options: AbortOptions,
+    payload?: Payload
+  ): Promise<Exchange> {
+    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, log, datacenter } = this.#init
+    const path = withDatacenter(routeTarget(route, params, query), datacenter)
+    const headers: Record<string, string> = { ...this.#init.headers }
+    if (payload !== undefined) headers['Content-Type'] = payload.contentType
+    const deadline = startDeadline(timeoutMs, `${route.method} ${path}`, options.signal)
+    let bodyTouched = false
+    let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
+    const isRepeatable = payload === undefined || payload.again !== undefined
+    let waitedMs = 0
+    // The answer of a health check is its result.
+    const startEndMs = performance.now() + (route.path === routes.healthReady.path ? 0 : startWaitMs)
+    try {
+      for (let attempt = 1; ; ) {
+        const endpoint = endpoints[this.#current % endpoints.length] as Endpoint
+        const target = (endpoint.prefix ?? '') + path
+        log?.(`${route.method} ${endpoint.origin}${target}`)
+        try {
+          const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
+          const response = await transport(body === undefined ? request : { ...request, body })
+          log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
+          if (response.status < 200 || response.status > 299) throw await readErrorAnswer(response)
+          return { response, close: deadline.close }
+        } catch (error) {
+          log?.(`${route.method} ${endpoint.origin}${target}: ${String(error)}`)
+          const awaitsStart = isStarting(error) && performance.now() + START_PAUSE_MS < startEndMs
+          const waitMs = awaitsStart ? START_PAUSE_MS : rateLimitPauseMs(error)
+          if (waitMs !== undefined && isRepeatable && (awaitsStart || waitedMs + waitMs <= rateLimitWaitMs)) {
+            waitedMs += waitMs
+            await pause(waitMs, deadline.signal)
+            deadline.signal.throwIfAborted()
+            body = payload?.again?.()
+            continue
+          }
+          // Try the next peer, unless a body that cannot be repeated was partly sent, or the time limit has passed.
+          const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
+          if (!another || bodyTouched) throw error
+          this.#current = (this.#current + 1) % endpoints.length
+          attempt++
+        }
+      }
+    } catch (error) {
+      deadline.close()
+      throw error
+    }
+  }
+}
+
+const START_PAUSE_MS = 1_000
+
+/** Whether the peer has changed nothing, and expects to answer soon. A peer that waits for other nodes asks for a longer pause. */
+const isStarting = (error: unknown): boolean =>
+  error instanceof ApiError &&
+  error.message.startsWith(errorCodes['not-ready'].message) &&
+  (error.retryAfterMs ?? Number.POSITIVE_INFINITY) <= START_PAUSE_MS
+
+/** How long to wait after an answer with status 429. Undefined for other errors. */
+function rateLimitPauseMs(error: unknown): number | undefined {
+  if (!(error instanceof ApiError) || error.code !== 'rate-limited') return undefined
+  // Requests that were refused together do not return together.
+  return Math.max(error.retryAfterMs ?? 0, 1000) + Math.random() * 250
+}
+
+/** Adds the parameter `dc`, which every route takes. */
+function withDatacenter(target: string, name: string | undefined): string {
+  return name === undefined ? target : `${target}${target.includes('?') ? '&' : '?'}dc=${encodeURIComponent(name)}`
+}
+
+async function* noteStart(source: AsyncIterable<BodyPart>, onStart: () => void): AsyncGenerator<BodyPart> {
+  onStart()
+  yield* source
+}
+
+/** A signal that aborts with the caller's signal or after `timeoutMs`. The caller must close it. */
+function startDeadline(
+  timeoutMs: number,
+  what: string,
+  outer: AbortSignal | undefined
+): { signal: AbortSignal; close(): void } {
+  const controller = new AbortController()
+  const onAbort = (): void => controller.abort(outer?.reason)
+  if (outer?.aborted) onAbort()
+  else outer?.addEventListener('abort', onAbort, { once: true })
+  let timer: ReturnType<typeof setTimeout> | undefined
+  if (timeoutMs > 0) {
+    const onTimeout = (): void => {
+      controller.abort(
+        new RequestTimeoutError(`${what} did not finish within ${timeoutMs} ms: context deadline exceeded`)
+      )
+    }
+    timer = setTimeout(onTimeout, timeoutMs)
+  }
+  const close = (): void => {
+    clearTimeout(timer)
+    outer?.removeEventListener('abort', onAbort)
+  }
+  return { signal: controller.signal, close }
+}
+
+/** Resolves early if the signal is aborted. */
+export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const onAbort = (): void => {
+      clearTimeout(timer)
+      resolve()
+    }
+    const timer = setTimeout(() => {
+      signal?.removeEventListener('abort', onAbort)
+      resolve()
+    }, ms)
+    signal?.addEventListener('abort', onAbort, { once: true })
+    if (signal?.aborted === true) onAbort()
+  })
+}

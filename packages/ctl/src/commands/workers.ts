@@ -1,0 +1,44 @@
+/** `workers`: lists the background work of the peer. Not a command of `ipfs-cluster-ctl`. */
+
+import { ApiError, type WorkerStatus, workerCodec } from '@quorate/client'
+import type { Command } from '../command-table.ts'
+import { printColumns } from '../consul.ts'
+import { layoutRelativeTime } from '../layout.ts'
+
+const TOO_OLD =
+  'this peer does not list its workers: that needs Quorate 0.4.0 or later. `quorate-ctl id` shows its version'
+
+function row({ name, state, detail, progress, finishedAtMs, lastError }: WorkerStatus): string[] {
+  const ago = (ms: number): string => layoutRelativeTime(ms, Date.now())
+  const total = progress?.total === undefined ? '' : ` of ${progress.total}`
+  return [
+    name,
+    state,
+    progress === undefined ? '-' : `${progress.done}${total} ${progress.unit}`,
+    finishedAtMs === undefined ? '-' : ago(finishedAtMs),
+    detail || '-',
+    lastError === undefined ? '-' : `${ago(lastError.atMs)}: ${lastError.message}`
+  ]
+}
+
+export const workers: Command = {
+  options: {},
+  operands: { usage: '', min: 0, max: 0 },
+  run: async (_args, context) => {
+    const found: WorkerStatus[] = []
+    try {
+      for await (const worker of context.client.workers({ signal: context.signal })) found.push(worker)
+    } catch (cause) {
+      if (cause instanceof ApiError && cause.code === 'route-not-found')
+        throw new ApiError(cause.code, TOO_OLD, { cause })
+      throw cause
+    }
+    await printColumns(
+      context,
+      workerCodec,
+      found,
+      ['Worker', 'State', 'Progress', 'Finished', 'Detail', 'Last error'],
+      row
+    )
+  }
+}
