@@ -183,7 +183,7 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
   'no-leader': {
     status: 500,
     retryable: true,
-    meaning: 'There was no leader in time for a write, because no majority of the peers is connected.',
+    meaning: 'There was no leader in time for a write, because no majority of the servers is connected.',
     message: 'timed out waiting for leader: context deadline exceeded',
     pattern: /^timed out waiting for leader/
   },
