@@ -363,9 +363,9 @@ export interface Agent {
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
   /** Lets one new machine join the cluster without its secret. @param validMs - how long the invitation is valid */
   invite(validMs: number): Invitation
-  /** Leaves the cluster for good, and stops this process. @throws {LastPeerError} */
+  /** Leaves the cluster permanently, and stops this process. @throws {LastPeerError} */
   leave(options?: AbortOptions): Promise<void>
-  /** Declares that a failed node has left for good. A server loses its vote. @param options - `prune` also removes it from the list of members */
+  /** Declares that a failed node has left permanently. A server loses its vote. @param options - `prune` also removes it from the list of members */
   forceLeave(name: string, options: { readonly prune: boolean }, call?: AbortOptions): Promise<void>
   /** The log of this process from now on. */
   log(level: LogQuery['level'], options: AbortOptions): AsyncIterable<LogLine>

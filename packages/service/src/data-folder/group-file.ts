@@ -5,7 +5,7 @@
  *   When the data is moved to a backup, the file moves with it.
  * - `membership.json` says whether this peer is a member or was removed. It stays when the consensus data is moved or lost. A member
  *   without data then rejoins under a new name, and a removed peer does not start. Neither forms a new cluster (`plan.ts` decides).
- * - `raft/promise.json` says which new cluster this server has promised to form (`founding.ts`), until it has done so.
+ * - `raft/promise.json` says which new cluster this server has promised to form (`bootstrap-expect.ts`), until it has done so.
  *
  * The files have a checksum, and are replaced atomically and synced. `group.json` also has a copy, which is used if the file is damaged or
  * missing, because nothing else says which cluster the data belongs to. `membership.json` has no copy: an operator deletes it to start a new cluster.

@@ -1,11 +1,11 @@
-/** A state that was begun anew is not shown to the tracker before it has come to where the others are. */
+/** A state that is being rebuilt is not shown to the tracker before it has come to where the others are. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { stateCaughtUp } from '../../src/agent/server/catch-up.ts'
 import { hang, named } from '../consensus/fakes.ts'
 
-describe('a state that was begun anew', () => {
+describe('a state that is being rebuilt', () => {
   it('is waited for while no leader answers', async () => {
     let asked = 0
     const readBarrier = async () => {

@@ -739,7 +739,7 @@ describe('garbage collection', () => {
       { peer: 'c', peername: 'c-name', keys: [], error: 'no route' }
     ])
     assert.deepEqual(timeouts, [true, true])
-    assert.equal(reports, 1, 'this peer reports its free space anew')
+    assert.equal(reports, 1, 'this peer reports its free space again')
     assert.equal((await collect(peer.content.repoGc({ local: true }))).length, 1)
   })
 })

@@ -16,13 +16,18 @@ describe('a server that is asked to form a cluster', () => {
     ['accepts', { round: 2 }, 'agrees', { answer: 'accepted', promise: { round: 3, accepted: proposal } }],
     ['says so again', { round: 3, accepted: proposal }, 'never', { answer: 'accepted' }],
     [
-      'refuses for good while it has accepted another',
+      'refuses permanently while it has accepted another',
       { round: 2, accepted: other },
       'agrees',
       { answer: 'refused', promise: { round: 3, accepted: other } }
     ],
     ['refuses a round that it has refused before', { round: 3 }, 'agrees', { answer: 'refused' }],
-    ['refuses for good when there is a cluster', { round: 0 }, 'never', { answer: 'refused', promise: { round: 3 } }],
+    [
+      'refuses permanently when there is a cluster',
+      { round: 0 },
+      'never',
+      { answer: 'refused', promise: { round: 3 } }
+    ],
     ['decides nothing while it does not know all servers', { round: 0 }, 'later', { answer: 'undecided' }]
   ]
   for (const [fact, promise, opinion, expected] of rows)

@@ -136,7 +136,7 @@ const rows: [fact: string, found: Partial<Found>, plan: object | RegExp][] = [
     rejoin('it is old')
   ],
   [
-    'a member whose data was set aside in an earlier run comes back',
+    'a member whose data was backed up in an earlier run comes back',
     { group: { ...named, quarantined: 'it was old' }, logIsEmpty: false, membership: member },
     rejoin('it was old')
   ],

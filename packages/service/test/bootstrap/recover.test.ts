@@ -1,4 +1,4 @@
-/** A cluster made anew from the folder of one peer. */
+/** A new cluster from the folder of one peer. */
 
 import assert from 'node:assert/strict'
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
@@ -131,7 +131,7 @@ describe('a recovery', () => {
       await raft.propose(encodeOperation({ kind: 'pin', pin: testPin(100) }))
     })
     assert.equal(pinCount, 4)
-    // What is kept aside is whole: the old cluster could go on from it.
+    // The backup is complete: the old cluster could go on from it.
     const old = { ...peer, folder: `${peer.dataFolder}.old.0`, dataFolder: `${peer.dataFolder}.old.0` }
     assert.equal((await examine(old)).pinCount, 3)
   })

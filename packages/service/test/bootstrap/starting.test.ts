@@ -214,7 +214,7 @@ describe('a start', () => {
     assert.deepEqual([start.group.name, start.bootstrap?.voters, start.forming], [undefined, ['b', 'me'], true])
   })
 
-  it('that forms a cluster keeps data aside of which nothing says whose it is', async (context) => {
+  it('that forms a cluster backs up data of an unknown cluster', async (context) => {
     const here = await world(context)
     await writeData(here.raftFolder, newGroup('c', 'me'))
     for (const name of ['group.json', 'group-copy.json']) await rm(join(here.raftFolder, name))
@@ -270,7 +270,7 @@ describe('a start', () => {
     assert.deepEqual(await readMembership(here.config.folder), { clusterId: 'c', state: 'member' })
   })
 
-  it('of a peer that comes back keeps its old data aside, and touches nothing before it is let in', async (context) => {
+  it('of a peer that comes back backs up its old data, and touches nothing before it is let in', async (context) => {
     const here = await world(context, { connected: ['b'] })
     const old = bootstrapGroup('c')
     await writeData(here.raftFolder, old)

@@ -97,7 +97,7 @@ export class PeerLink {
     this.#wake?.()
   }
 
-  /** Ends the link for good. Sends the waiting data if this is possible within a short time. */
+  /** Ends the link permanently. Sends the waiting data if this is possible within a short time. */
   async stop(): Promise<void> {
     if (this.#stopped.signal.aborted) return
     const up = this.#up

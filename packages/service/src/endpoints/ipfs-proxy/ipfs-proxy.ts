@@ -129,8 +129,8 @@ function register(
         // As in Kubo, so that a link in a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
           throw new ApiError('method-not-allowed', `commands need the method POST, not ${request.method}`)
-        const obstacle = parts.notReady()
-        if (obstacle !== undefined) throw new ApiError('not-ready', obstacle)
+        const reason = parts.notReady()
+        if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
         if (extracted !== undefined) reply.headers(await extracted.read())
         await send(reply, await found.run({ ...found, request: request.raw, signal }), signal)

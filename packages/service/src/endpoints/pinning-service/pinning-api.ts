@@ -87,8 +87,8 @@ function register(
       url,
       handler: async (request, reply) => {
         stopping.throwIfAborted()
-        const obstacle = parts.notReady()
-        if (obstacle !== undefined) throw new ApiError('not-ready', obstacle)
+        const reason = parts.notReady()
+        if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (method === 'GET') markIfStale(reply, parts)
         return send(reply, await run({ request, signal: requestSignal(reply, stopping, parts) }))
       }

@@ -21,7 +21,7 @@ export interface Candidate {
   readonly isFull: boolean
   /** The same text for peers that share the values of all tags. */
   readonly zone: string
-  /** Whether it has sent a sign of life that is still valid. */
+  /** Whether it has sent a `ping` metric that is still valid. */
   readonly isHeard: boolean
   /** Whether it answers now. A metric stays valid for a while after its peer has failed. */
   readonly isAlive: boolean
