@@ -11,8 +11,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
 import type { IpfsConnector } from '../../../packages/ipfs/src/connector.ts'
-import { startClient } from '../../../packages/service/src/agent/client/parts.ts'
+import { openClientParts } from '../../../packages/service/src/agent/client/parts.ts'
 import { Endpoints } from '../../../packages/service/src/agent/listeners/endpoints.ts'
+import { startRole } from '../../../packages/service/src/agent/start-role.ts'
 import { findServers } from '../../../packages/service/src/bootstrap/find-servers.ts'
 import { defaultDocument } from '../../../packages/service/src/config/document.ts'
 import { readDocument } from '../../../packages/service/src/config/load.ts'
@@ -59,21 +60,26 @@ async function startOne(name: string): Promise<AsyncDisposable> {
   const endpoints = parts.use(new Endpoints({ config, id: network.id, version, logger }))
   await endpoints.serveNode(undefined)
   const client = parts.use(
-    await startClient({
-      config,
-      network,
-      pool,
-      endpoints,
-      clusterId: found.clusterId,
-      servers: found.peers,
-      joined: false,
-      version,
-      stats: false,
-      logger,
-      signal,
-      onServers: ignore,
-      onRemoved: ignore,
-      startIpfs: async () => ({
+    await startRole(
+      { config, options: { stats: false }, network, pool, endpoints, version, logger },
+      (ipfs, roleParts) =>
+        openClientParts(
+          {
+            config,
+            network,
+            pool,
+            logger,
+            clusterId: found.clusterId,
+            servers: found.peers,
+            joined: false,
+            signal,
+            onServers: ignore,
+            onRemoved: ignore
+          },
+          ipfs,
+          roleParts
+        ),
+      async () => ({
         connector,
         swarm: new SwarmKeeper({ connector, logger: silent }, 0),
         counts: () => {
@@ -82,9 +88,9 @@ async function startOne(name: string): Promise<AsyncDisposable> {
         started: Promise.resolve(),
         [Symbol.asyncDispose]: async () => undefined
       })
-    })
+    )
   )
-  await client.connected()
+  await client.parts.waitReady(signal)
   return parts.move()
 }
 

@@ -1,15 +1,16 @@
-/** Runs a node from the opening of its network to its end: gossip, other datacenters, reloads, and then its role. Called by `run.ts`. */
+/** Step 1 of a start: opens the cluster network, gossip, the link to other datacenters and the listeners. The node has no cluster yet. */
 
 import type { PrivateKey } from '@libp2p/interface'
-import type { AbortOptions } from '@quorate/base'
+import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { BadRequestError, type PeerInfo, type ReloadOutcome } from '@quorate/client/api'
+import type { PeerInfo } from '@quorate/client/api'
 import { BootstrapExpect } from '../bootstrap/bootstrap-expect.ts'
 import { wasMember } from '../bootstrap/own-cluster.ts'
-import { serverCountWarning } from '../bootstrap/server-count.ts'
+import { firstServerCount, serverCountWarning } from '../bootstrap/server-count.ts'
 import { isClient, startMode } from '../bootstrap/start-mode.ts'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
-import { changedKeys } from '../config/compare.ts'
+import type { RunDaemonOptions } from '../config/daemon-options.ts'
+import type { ServiceConfig } from '../config/schema.ts'
 import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
 import { openApiWarning } from '../http/open-apis.ts'
 import { autoJoin } from '../members/auto-join.ts'
@@ -19,40 +20,48 @@ import { withPeerId } from '../network/address-book.ts'
 import { type Network, openNetwork } from '../network/network.ts'
 import { RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'
-import { runClient } from './client/role.ts'
-import type { Context, Outcome } from './context.ts'
+import type { Endpoints } from './listeners/endpoints.ts'
 import { LocalAgent } from './node/local-agent.ts'
+import { createReloader } from './node/reload.ts'
 import { WideAreaLink } from './node/wide-area-link.ts'
-import { readConfig } from './process/read-config.ts'
 import type { Hangups } from './process/signals.ts'
-import { runServer } from './server/role.ts'
 
-/** Keys of which `reload` uses the new value at once. */
-const RELOADED_KEYS: ReadonlySet<string> = new Set([
-  'cluster.peer_addresses',
-  'cluster.retry_join',
-  'services',
-  'checks'
-])
-
-/** What the whole process shares. */
-interface Process {
+/** What `run.ts` prepares once for the whole process. */
+export interface Daemon {
+  readonly config: ServiceConfig
+  readonly options: RunDaemonOptions
   readonly privateKey: PrivateKey
   readonly version: string
+  readonly endpoints: Endpoints
+  readonly logger: (component: string) => Logger
   readonly followers: LogFollowers
-  /** To stop the process in order. */
+  /** Stops the process in order. */
   readonly stopping: AbortController
   readonly hangups: Hangups
 }
 
-export async function runNode(
-  base: Omit<
-    Context,
-    'network' | 'peerstore' | 'peerstorePeers' | 'pool' | 'bootstrapExpect' | 'setStep' | 'announceWaiting'
-  >,
-  { privateKey, version, followers, stopping, hangups }: Process
-): Promise<Outcome> {
-  const { config, options, endpoints, logger } = base
+export interface OpenNode
+  extends AsyncDisposable,
+    Pick<Daemon, 'config' | 'options' | 'version' | 'endpoints' | 'logger'> {
+  readonly role: 'server' | 'client'
+  readonly network: Network
+  readonly peerstore: PeerstoreFile
+  /** The IDs in `peer_addresses` and in the peerstore. */
+  readonly peerstorePeers: readonly string[]
+  /** The nodes that this one knows by gossip. */
+  readonly pool: Pool
+  readonly wideArea: WideAreaLink
+  readonly bootstrapExpect: BootstrapExpect
+  readonly agent: LocalAgent
+  /** Aborts with the reason when the node gives up joining other nodes. */
+  readonly joinFailed: AbortSignal
+  /** Aborts with `joinFailed`, or when the daemon is told to stop. */
+  readonly stop: AbortSignal
+}
+
+/** What was opened is closed again if a part fails. The listeners stay open, because they belong to the process. */
+export async function openNode(daemon: Daemon): Promise<OpenNode> {
+  const { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups } = daemon
   const log = logger('service')
   const peerstore = new PeerstoreFile(config.cluster.peerstoreFile)
   await using parts = new AsyncDisposableStack()
@@ -85,7 +94,7 @@ export async function runNode(
   const wideArea = new WideAreaLink(
     { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort },
     options,
-    base.stop
+    stopping.signal
   )
   parts.defer(() => wideArea.close())
   if (role === 'server') await wideArea.open()
@@ -102,30 +111,14 @@ export async function runNode(
   })
   parts.defer(() => pool.close())
   const isMember = await wasMember(config)
-  const { bootstrapExpect: expect, initPeerset } = config.consensus.raft
-  // A member may have more servers than its options say. A peer without any of these options may get them by `--bootstrap`.
-  const first = mode === 'single' ? 1 : expect || (initPeerset.length > 0 ? new Set([...initPeerset, id]).size : 0)
-  const tooFew = role === 'server' && !isMember ? serverCountWarning(first) : undefined
+  // A member may have more servers than its options say.
+  const tooFew = role === 'server' && !isMember ? serverCountWarning(firstServerCount(config, mode, id)) : undefined
   if (tooFew !== undefined) log.warn(tooFew)
-  const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, parts)
+  // A stack of its own, because the link may add to it after `parts` has been moved.
+  const linkParts = parts.use(new AsyncDisposableStack())
+  const { datacenters, failed: wideAreaFailed } = await wideArea.connect(network, pool, isMember, linkParts)
   let joining: Joining | undefined
-  let inUse = config
-  const reload = async ({ signal = base.stop }: AbortOptions): Promise<ReloadOutcome> => {
-    const next = await readConfig(options, signal).catch((error: unknown) => {
-      throw new BadRequestError(errorMessage(error), { cause: error })
-    })
-    const changed = changedKeys(inUse, next)
-    const { peerAddresses, retryJoin } = next.cluster
-    const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
-    await network.addressBook.addOperatorAddresses(peerAddresses.filter(isNew))
-    joining?.setRetryJoin(retryJoin)
-    const { services, checks } = next
-    endpoints.registry.configure({ services, checks })
-    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin } }
-    log.info({ changed }, 'read the configuration again')
-    const isApplied = (key: string): boolean => RELOADED_KEYS.has(key)
-    return { applied: changed.filter(isApplied), needRestart: changed.filter((key) => !isApplied(key)) }
-  }
+  const { reload, current } = createReloader(daemon, network, (retryJoin) => joining?.setRetryJoin(retryJoin))
   hangups.use(() => void reload({}).catch((error: unknown) => log.error(`cannot reload: ${errorMessage(error)}`)))
   parts.defer(() => hangups.use(undefined))
   const agent = new LocalAgent(
@@ -142,32 +135,27 @@ export async function runNode(
   )
   parts.use(await endpoints.serveNode({ agent, info: () => describeNode(network, pool, version) }))
   // Not earlier, because a member refuses nodes of other clusters only once it has read its data.
-  joining = parts.adopt(keepJoined(pool, inUse.cluster, logger('cluster'), isMember), (running) => running.stop())
+  joining = parts.adopt(keepJoined(pool, current().cluster, logger('cluster'), isMember), (running) => running.stop())
   if (config.cluster.autoJoin) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
-  const failed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
-  const stop = AbortSignal.any([base.stop, failed])
-  const context = {
-    ...base,
-    stop,
+  const joinFailed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
+  const opened = parts.move()
+  return {
+    config,
+    options,
+    version,
+    endpoints,
+    logger,
+    role,
     network,
     peerstore,
     peerstorePeers,
     pool,
+    wideArea,
     bootstrapExpect,
-    setStep: (step: string) => endpoints.setStep(step),
-    announceWaiting: () => logger('cluster').info({ api: endpoints.apiAddresses }, 'listening, but not ready yet')
-  }
-  let outcome: Outcome | undefined
-  try {
-    outcome = await (role === 'client' ? runClient : runServer)(context, agent, version)
-    failed.throwIfAborted()
-    return outcome
-  } catch (error) {
-    failed.throwIfAborted()
-    throw error
-  } finally {
-    if (outcome === undefined || 'exitCode' in outcome) await endpoints[Symbol.asyncDispose]()
-    if (base.stop.aborted) await Promise.all([pool.leave(), wideArea.leave()])
+    agent,
+    joinFailed,
+    stop: AbortSignal.any([stopping.signal, joinFailed]),
+    [Symbol.asyncDispose]: () => opened.disposeAsync()
   }
 }
 

@@ -1,13 +1,7 @@
 /**
- * Runs a daemon from start to shutdown. The `daemon` command calls this and exits with its result. After it has locked and prepared the folder, a
- * process starts in four steps:
- *
- * 1. It opens the network (`run-node.ts`) and the listeners (`endpoints.ts`).
- * 2. It joins the members: `plan.ts` decides how, and `starting.ts` does it.
- * 3. It starts its role (`run-server.ts` or `run-client.ts`).
- * 4. It becomes ready (`ready.ts`).
- *
- * If the peer learns that its data is outdated or incomplete, it repeats these steps without that data. The listeners stay open.
+ * Runs a daemon from start to shutdown. The `daemon` command calls this and exits with its result. This locks and prepares the folder, and
+ * `run-node.ts` starts the node in four steps. If a server learns that its data is outdated or incomplete, it repeats these steps without that
+ * data. The listeners stay open meanwhile.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -30,11 +24,12 @@ import { LogFollowers } from '../telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../telemetry/logger.ts'
 import { packageVersion } from '../version.ts'
 import { Endpoints } from './listeners/endpoints.ts'
-import { runNode } from './open-node.ts'
+import type { Daemon } from './open-node.ts'
 import { openDevFolder } from './process/dev-folder.ts'
 import { writePidFile } from './process/pid-file.ts'
 import { readConfig } from './process/read-config.ts'
 import { Hangups, hookSignals } from './process/signals.ts'
+import { runNode } from './run-node.ts'
 
 /**
  * Runs a daemon until it is told to stop, is removed, or cannot go on.
@@ -93,16 +88,11 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using _reserve = keepReserve(options.folder, log, stopping.signal)
 
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
+    const { privateKey } = identity
+    const daemon: Daemon = { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups }
     let lost: string | undefined
     for (;;) {
-      const context = { config, options, logger, endpoints, lost, stop: stopping.signal }
-      const outcome = await runNode(context, {
-        privateKey: identity.privateKey,
-        version,
-        followers,
-        stopping,
-        hangups
-      })
+      const outcome = await runNode(daemon, lost)
       if ('exitCode' in outcome) return outcome.exitCode
       lost = outcome.lost
     }

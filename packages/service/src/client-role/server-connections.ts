@@ -1,28 +1,26 @@
 /** Keeps a client connected to all servers, and tells when they or their addresses change. Used by `agent/client/parts.ts`. */
 
 import type { PeerIdString } from '@quorate/client/api'
+import type { ServerAddresses } from '../members/pool.ts'
 import type { AddressBook } from '../network/address-book.ts'
-
-/** A server as the client remembers it. */
-export interface KnownServer {
-  readonly id: PeerIdString
-  readonly addresses: readonly string[]
-}
 
 export class ServerConnections {
   readonly #addressBook: Pick<AddressBook, 'keepConnected'>
-  readonly #onChange: (servers: readonly KnownServer[]) => void
+  readonly #onChange: (servers: readonly ServerAddresses[]) => void
   readonly #keepers = new Map<PeerIdString, AbortController>()
   /** The servers of the last update, as text. */
   #known = ''
 
-  constructor(addressBook: Pick<AddressBook, 'keepConnected'>, onChange: (servers: readonly KnownServer[]) => void) {
+  constructor(
+    addressBook: Pick<AddressBook, 'keepConnected'>,
+    onChange: (servers: readonly ServerAddresses[]) => void
+  ) {
     this.#addressBook = addressBook
     this.#onChange = onChange
   }
 
   /** Every server chooses peers for new pins, so each needs the metrics of this client. */
-  update(servers: readonly KnownServer[]): void {
+  update(servers: readonly ServerAddresses[]): void {
     const ids = new Set(servers.map(({ id }) => id))
     for (const [id, keeper] of this.#keepers) {
       if (ids.has(id)) continue

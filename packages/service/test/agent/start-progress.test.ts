@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http'
 import { describe, it } from 'node:test'
 import type { PeerInfo } from '@quorate/client/api'
 import { currentParts } from '../../src/agent/listeners/current-parts.ts'
-import { type Role, StartProgress } from '../../src/agent/listeners/start-progress.ts'
+import { type ServedRole, StartProgress } from '../../src/agent/listeners/start-progress.ts'
 import type { Agent } from '../../src/ports.ts'
 
 function setUp(waitingFor = '') {
@@ -18,8 +18,8 @@ function setUp(waitingFor = '') {
   return { progress, closing, socket: request.socket, request: request as IncomingMessage }
 }
 
-const role = (peername: string): Role =>
-  ({ refusal: () => undefined, peer: { info: async () => ({ peername }) } }) as unknown as Role
+const role = (peername: string): ServedRole =>
+  ({ refusal: () => undefined, peer: { info: async () => ({ peername }) } }) as unknown as ServedRole
 
 describe('a request during the start', () => {
   it('waits until the role runs', async () => {

@@ -6,7 +6,7 @@ import { createClient } from '@quorate/client'
 import { defaultPinOptions, type Pin, type PinOptions } from '@quorate/client/api'
 import { ClusterTokens } from '../../src/access/cluster-tokens.ts'
 import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
-import { createNode, type NodeInit } from '../../src/agent/shared/peer.ts'
+import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
 import { defaultDocument } from '../../src/config/document.ts'
 import { readDocument } from '../../src/config/load.ts'
 import { objectAt } from '../../src/config/schema.ts'
@@ -85,22 +85,46 @@ it('a node pins what a client asks for, in a process without consensus', async (
   const monitor = createMetricStore({ members: () => members.ids() })
   await using endpoints = new Endpoints({ config, id: 'a', version: '1', logger })
   await endpoints.serveNode(undefined)
-  const node = createNode({
-    registry: endpoints.registry,
-    config,
-    network: {
-      id: 'a',
-      rpc: rpc.asPeerRpc,
-      connected: () => new Set(['a']),
-      bandwidth: () => ({}),
-      libp2p: { getMultiaddrs: () => [] }
-    } as unknown as NodeInit['network'],
-    members,
-    servers: {} as Servers,
-    pins,
-    clusterId: 'cluster',
-    ownPins: pins,
-    ipfs: {
+  const network = {
+    id: 'a',
+    rpc: rpc.asPeerRpc,
+    connected: () => new Set(['a']),
+    bandwidth: () => ({}),
+    libp2p: { getMultiaddrs: () => [] }
+  } as unknown as StartRoleComponents['network']
+  const pool = { setWaitingFor: () => undefined }
+  await using _running = await startRole(
+    { config, options: { stats: false }, network, pool, endpoints, version: '1', logger },
+    async () => ({
+      sources: {
+        clusterId: 'cluster',
+        members,
+        servers: {} as Servers,
+        pins,
+        ownPins: pins,
+        holdsPins: true,
+        monitor,
+        report: async () => ({ alerts: [], names: [], metrics: [] }),
+        missingCopiesCount: () => undefined,
+        leader: () => 'a',
+        mover: () => assert.fail('not used')
+      },
+      api: {
+        servicesOf: () => undefined,
+        tokens: new ClusterTokens({
+          records: () => new Map(),
+          create: () => assert.fail('not used'),
+          revoke: () => assert.fail('not used')
+        }),
+        notReady: () => undefined,
+        refusal: () => undefined
+      },
+      raft: undefined,
+      serverIds: () => ['a'],
+      start: () => undefined,
+      waitReady: async () => ({})
+    }),
+    async () => ({
       connector,
       swarm: new SwarmKeeper({ connector, logger: silent }, 0),
       counts: () => {
@@ -108,33 +132,8 @@ it('a node pins what a client asks for, in a process without consensus', async (
       },
       started: Promise.resolve(),
       [Symbol.asyncDispose]: async () => undefined
-    },
-    monitor,
-    report: async () => ({ alerts: [], names: [], metrics: [] }),
-    missingCopiesCount: () => undefined,
-    leader: () => 'a',
-    mover: () => assert.fail('not used'),
-    version: '1',
-    logger
-  })
-  pins.follow((change) => node.tracker.onChange(change))
-  endpoints.serveRole({
-    peer: node.peer,
-    events: node.events,
-    servicesOf: () => undefined,
-    pins,
-    tokens: new ClusterTokens({
-      records: () => new Map(),
-      create: () => assert.fail('not used'),
-      revoke: () => assert.fail('not used')
-    }),
-    connector,
-    leader: () => 'a',
-    notReady: () => undefined,
-    ipfsFailure: () => undefined,
-    refusal: () => undefined
-  })
-  await using _running = await node.start()
+    })
+  )
 
   const port = endpoints.apiAddresses[0]?.split('/').at(-1)
   const client = createClient({ baseUrl: `http://127.0.0.1:${port}` })

@@ -1,34 +1,33 @@
 /**
- * Starts a client on an open network: the IPFS node, the link to the servers, the pin tracker, and the endpoints. A client has neither consensus nor
- * the pinset, and asks a server instead (`clients/`). `run-client.ts` calls this once the client has joined.
+ * Creates the parts that only a client has. It has neither consensus nor the pinset, and asks a server instead (`client-role/`).
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
+import type { Logger } from '@quorate/base'
 import { retry } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
 import { ClusterTokens } from '../../access/cluster-tokens.ts'
+import type { ClientBootstrap } from '../../bootstrap/client.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { RemoteServers } from '../../client-role/remote-servers.ts'
-import { type KnownServer, ServerConnections } from '../../client-role/server-connections.ts'
+import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { WriteSession } from '../../consensus/write-session.ts'
-import type { Pool } from '../../members/pool.ts'
+import type { Pool, ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import type { Network } from '../../network/network.ts'
-import type { Agent, Member, PinRecordReader, StoredToken } from '../../ports.ts'
+import type { ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { encodeTokenRecord } from '../../state/access-token.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
-import type { Endpoints } from '../listeners/endpoints.ts'
-import { type IpfsNode, startIpfsNode } from '../shared/ipfs-node.ts'
-import { serveMetrics } from '../shared/metrics.ts'
-import { createNode } from '../shared/peer.ts'
+import { aborted } from '../process/signals.ts'
+import type { RoleParts } from '../role.ts'
+import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { noteMembers } from '../shared/swarm-news.ts'
 
 /** A write waits for a leader, and is then committed. */
@@ -38,53 +37,29 @@ const REJOIN_PAUSE_MS = 5_000
 /** A server that has just started answers only once it has the state of the cluster. */
 const JOIN_MS = 120_000
 
-export interface ClientInit {
+export interface ClientInit extends ClientBootstrap {
   readonly config: ServiceConfig
   readonly network: Network
   /** The nodes that this one knows by gossip. */
   readonly pool: Pool
-  readonly agent?: Agent
-  readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
-  readonly clusterId: string
-  /** The servers that the client knows from its join or its last run. */
-  readonly servers: readonly KnownServer[]
-  /** Whether this peer is a client already. Otherwise it joins now. */
-  readonly joined: boolean
-  readonly version: string
-  /** Serves metrics, even if the configuration does not enable them. */
-  readonly stats: boolean
   readonly logger: (component: string) => Logger
   /** Ends the start. */
   readonly signal: AbortSignal
   /** Called when the servers or their addresses have changed. */
-  readonly onServers: (servers: readonly KnownServer[]) => void
+  readonly onServers: (servers: readonly ServerAddresses[]) => void
   /** A leader has confirmed that this peer is not a client of the cluster any more. */
   readonly onRemoved: () => void
-  /** @default as the configuration says */
-  readonly startIpfs?: () => Promise<IpfsNode>
 }
 
-/** A client that runs. */
-export interface Client extends AsyncDisposable {
-  /** Removes a member, after its pins have moved to others if it is alive. */
-  remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
-  /** The servers that it knows. */
-  servers(): readonly PeerIdString[]
-  /** The server in use. */
-  server(): PeerIdString | undefined
-  /** Why its IPFS node does not answer; undefined if it does. */
-  ipfsFailure(): string | undefined
-  /** Resolves when a server answers for the first time. */
-  connected(): Promise<void>
-}
-
-/** What was started is stopped again if a part fails. */
-export async function startClient(init: ClientInit): Promise<Client> {
+/** @param parts - stops what this starts */
+export async function openClientParts(
+  init: ClientInit,
+  ipfs: IpfsNode,
+  parts: AsyncDisposableStack
+): Promise<RoleParts> {
   const { config, network, logger } = init
   const { rpc } = network
   const holdsPins = config.cluster.pinContent
-  await using parts = new AsyncDisposableStack()
-  const ipfs = parts.use(await (init.startIpfs ?? (() => startIpfsNode(config, logger('ipfs'))))())
   const { members, servers, link, onMembers } = await followMembers(init, ipfs, parts)
   const seen = new Seen()
   const changes = new ChangeFeed(0)
@@ -92,58 +67,49 @@ export async function startClient(init: ClientInit): Promise<Client> {
   const managed = new RemoteServers({ rpc, link }, writeTimeoutMs(config))
   answerMembership(init, members)
 
-  const monitor = createMetricStore({ members: () => members.ids() })
+  const report: ClusterHealth['report'] = (metric, options = {}) =>
+    link.ask('read the health of the cluster', options, (server, signal) =>
+      rpc.call(server, rpcMethods.health.report, metric === undefined ? {} : { metric }, { signal })
+    )
+  const services = new FollowedServices(report, logger('services'))
   let wasRemoved = false
-  const node = createNode({
-    config,
-    network,
-    clusterId: init.clusterId,
-    agent: init.agent,
-    members,
-    servers: managed,
-    isRemoved: () => wasRemoved,
-    pins,
-    ownPins: holdsPins ? pins.own() : noPins,
-    holdsPins,
-    ipfs,
-    monitor,
-    registry: init.endpoints.registry,
-    report: (metric, options = {}) =>
-      link.ask('read the health of the cluster', options, (server, signal) =>
-        rpc.call(server, rpcMethods.health.report, metric === undefined ? {} : { metric }, { signal })
-      ),
-    missingCopiesCount: () => undefined,
-    leader: () => seen.leader,
-    followPins: createFollowPins({ rpc, link }),
-    mover: (options) => managed.rebalance(options),
-    version: init.version,
-    logger
-  })
-  const services = new FollowedServices(
-    (metric, options) => node.peer.health.report(metric, options),
-    logger('services')
-  )
-  let tokens: ReadonlyMap<string, StoredToken> | undefined
-  parts.use(
-    await serveMetrics(init, {
-      raft: undefined,
-      pinset: pins,
-      tracker: node.tracker,
-      monitor,
-      ipfsCounts: ipfs.counts,
-      members: () => members.ids(),
-      connected: () => network.connected()
-    })
-  )
   let hasStarted = false
+  let tokens: ReadonlyMap<string, StoredToken> | undefined
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
-  parts.use(
-    init.endpoints.serveRole({
-      peer: node.peer,
-      events: node.events,
+  const follower = new Follower({
+    rpc,
+    link,
+    seen,
+    changes,
+    logger: logger('cluster'),
+    onMembers,
+    onTokens: (list) => {
+      tokens = new Map(list.map((token) => [token.id, token]))
+    },
+    onRefused: async (server, signal) => {
+      wasRemoved ||= await isRemoved(init, server, signal)
+      if (wasRemoved) init.onRemoved()
+    }
+  })
+  return {
+    sources: {
+      clusterId: init.clusterId,
+      members,
+      servers: managed,
+      isRemoved: () => wasRemoved,
+      pins,
+      ownPins: holdsPins ? pins.own() : noPins,
+      holdsPins,
+      monitor: createMetricStore({ members: () => members.ids() }),
+      report,
+      missingCopiesCount: () => undefined,
+      leader: () => seen.leader,
+      followPins: createFollowPins({ rpc, link }),
+      mover: (options) => managed.rebalance(options)
+    },
+    api: {
       servicesOf: services.valueOf,
       refreshServices: services.refresh,
-      pins,
       asksServer: true,
       tokens: new ClusterTokens({
         records: () => tokens,
@@ -161,46 +127,26 @@ export async function startClient(init: ClientInit): Promise<Client> {
           tokens &&= new Map([...tokens].filter(([other]) => other !== id))
         }
       }),
-      connector: ipfs.connector,
-      leader: () => seen.leader,
       notReady,
-      refusal: notReady,
-      ipfsFailure: () => ipfs.swarm.failure()
-    })
-  )
-  if (holdsPins) parts.defer(pins.follow((change) => node.tracker.onChange(change)))
-  const follower = new Follower({
-    rpc,
-    link,
-    seen,
-    changes,
-    logger: logger('cluster'),
-    onMembers,
-    onTokens: (list) => {
-      tokens = new Map(list.map((token) => [token.id, token]))
+      refusal: notReady
     },
-    onRefused: async (server, signal) => {
-      wasRemoved ||= await isRemoved(init, server, signal)
-      if (wasRemoved) init.onRemoved()
+    raft: undefined,
+    serverIds: servers,
+    connect() {
+      follower.start()
+      parts.defer(() => follower.stop())
+      parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
+    },
+    async start() {
+      hasStarted = true
+      await services.start()
+      parts.defer(() => services.stop())
+    },
+    async waitReady(signal) {
+      await Promise.race([follower.connected(), aborted(signal)])
+      signal.throwIfAborted()
+      return { role: 'client', server: link.server() }
     }
-  })
-  follower.start()
-  parts.defer(() => follower.stop())
-  parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
-  await ipfs.started
-  parts.use(await node.start())
-  hasStarted = true
-  await services.start()
-  parts.defer(() => services.stop())
-
-  const running = parts.move()
-  return {
-    remove: (peer, options) => node.peer.peers.remove(peer, options),
-    servers,
-    server: () => link.server(),
-    ipfsFailure: () => ipfs.swarm.failure(),
-    connected: () => follower.connected(),
-    [Symbol.asyncDispose]: () => running.disposeAsync()
   }
 }
 
@@ -328,7 +274,7 @@ const noPins: PinRecordReader = {
 }
 
 /** A server that has not answered in this run. */
-const unseenServer = ({ id, addresses }: KnownServer): FollowedMember => ({
+const unseenServer = ({ id, addresses }: ServerAddresses): FollowedMember => ({
   id,
   addresses,
   peername: '',

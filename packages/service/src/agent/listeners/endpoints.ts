@@ -14,7 +14,7 @@ import { createRestApi } from '../../endpoints/rest/rest-api.ts'
 import type { AnswerRequest } from '../../ports.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
-import { type OpenNode, type Role, StartProgress } from './start-progress.ts'
+import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
 
 export interface EndpointsInit {
   readonly config: ServiceConfig
@@ -59,7 +59,7 @@ export class Endpoints implements AsyncDisposable {
    * @returns to be disposed before the network of the node closes
    * @throws {Error} if the REST API cannot listen
    */
-  async serveNode(node: OpenNode | undefined): Promise<Disposable> {
+  async serveNode(node: ServedNode | undefined): Promise<Disposable> {
     this.#progress.setNode(node)
     if (!this.#isOpen) await this.#open()
     for (const [api, answer] of this.#inside) node?.agent.datacenters.answerWith(api, answer)
@@ -67,7 +67,7 @@ export class Endpoints implements AsyncDisposable {
   }
 
   /** Answers for this server or client. @returns to be disposed before the role stops. This ends its running requests */
-  serveRole(role: Role): Disposable {
+  serveRole(role: ServedRole): Disposable {
     this.#progress.setRole(role)
     return { [Symbol.dispose]: () => this.#progress.setRole(undefined) }
   }
@@ -91,7 +91,7 @@ export class Endpoints implements AsyncDisposable {
     const { agent } = parts
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {
-      const rest = { ...parts, logger: logger('restapi'), obstacle: () => this.#progress.obstacle() }
+      const rest = { ...parts, logger: logger('restapi'), obstacle: () => this.#progress.healthProblem() }
       const api = createRestApi({ ...rest, gateway: () => gatewayUrl(config, gatewayAddresses[0]) }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())

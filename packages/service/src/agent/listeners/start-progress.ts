@@ -19,14 +19,14 @@ const SLOW_RETRY_MS = 5_000
 const LOOK_INTERVAL_MS = 20
 
 /** A node whose network is open. */
-export interface OpenNode {
+export interface ServedNode {
   readonly agent: Agent
   /** Describes the node while it has no role. */
   readonly info: () => PeerInfo
 }
 
 /** A server or a client that runs. */
-export interface Role {
+export interface ServedRole {
   readonly peer: ClusterPeer
   readonly events: ClusterEvents
   /** What another node has published about its services, as `informers/services.ts` writes it. */
@@ -51,9 +51,9 @@ export interface Role {
 
 export class StartProgress implements StartGate {
   readonly #closing: AbortSignal
-  #node: OpenNode | undefined
+  #node: ServedNode | undefined
   #isNetworkOpen = true
-  #role: Role | undefined
+  #role: ServedRole | undefined
   #roleEnded = new AbortController()
   #step = 'it is starting'
   #stepSinceMs = performance.now()
@@ -64,11 +64,11 @@ export class StartProgress implements StartGate {
   }
 
   /** The latest one, also while the network is opened again. */
-  get node(): OpenNode | undefined {
+  get node(): ServedNode | undefined {
     return this.#node
   }
 
-  get role(): Role | undefined {
+  get role(): ServedRole | undefined {
     return this.#role
   }
 
@@ -79,13 +79,13 @@ export class StartProgress implements StartGate {
   }
 
   /** @param node - undefined: the network closes */
-  setNode(node: OpenNode | undefined): void {
+  setNode(node: ServedNode | undefined): void {
     this.#node = node ?? this.#node
     this.#isNetworkOpen = node !== undefined
   }
 
   /** @param role - undefined: the role ends, and its running requests with it */
-  setRole(role: Role | undefined): void {
+  setRole(role: ServedRole | undefined): void {
     this.#role = role
     this.setStep(role === undefined ? 'it is starting again' : 'it is starting')
     if (role !== undefined) return
@@ -96,7 +96,7 @@ export class StartProgress implements StartGate {
   }
 
   /** @throws {ApiError} `not-ready` if no role runs */
-  requireRole(): Role {
+  requireRole(): ServedRole {
     if (this.#role === undefined) throw this.#refusal(this.#notStarted())
     return this.#role
   }
@@ -109,7 +109,7 @@ export class StartProgress implements StartGate {
   }
 
   /** Why the peer cannot read and write pins now. */
-  obstacle(): string | undefined {
+  healthProblem(): string | undefined {
     if (this.#role === undefined) return this.#notStarted()
     const { notReady, leader, ipfsFailure } = this.#role
     const reason = notReady()

@@ -29,11 +29,11 @@ export interface LocalAgentComponents {
   readonly stop: () => void
 }
 
-/** What a server in a cluster does in addition. */
-export interface ServerActions {
-  /** This server gives up its vote, and its process ends. */
+/** What a member of a cluster does in addition. */
+export interface MemberActions {
+  /** This node leaves the cluster, and its process ends. */
   leave(options: AbortOptions): Promise<void>
-  /** A member that does not run loses its vote. */
+  /** Removes a member that does not run. */
   remove(peer: PeerIdString, options: AbortOptions): Promise<void>
 }
 
@@ -41,7 +41,7 @@ export class LocalAgent implements Agent {
   readonly #parts: LocalAgentComponents
   readonly #mode: StartMode
   /** Undefined while this node is in no cluster. */
-  #server: ServerActions | undefined
+  #member: MemberActions | undefined
 
   constructor(components: LocalAgentComponents, mode: StartMode) {
     this.#parts = components
@@ -52,8 +52,8 @@ export class LocalAgent implements Agent {
     return this.#parts.datacenters
   }
 
-  setServer(server: ServerActions | undefined): void {
-    this.#server = server
+  setMemberActions(actions: MemberActions | undefined): void {
+    this.#member = actions
   }
 
   info(): AgentInfo {
@@ -102,7 +102,7 @@ export class LocalAgent implements Agent {
 
   async leave(options: AbortOptions = {}): Promise<void> {
     const { pool, stop } = this.#parts
-    if (this.#server !== undefined) return await this.#server.leave(options)
+    if (this.#member !== undefined) return await this.#member.leave(options)
     this.#refuseWhileStarting()
     await pool.leave({ ...options, permanent: true })
     stop()
@@ -116,7 +116,7 @@ export class LocalAgent implements Agent {
       throw new ApiError('bad-request', `node '${name}' is alive: stop it with \`quorate-ctl leave\` there`)
     }
     this.#refuseWhileStarting()
-    await this.#server?.remove(member.id, call)
+    await this.#member?.remove(member.id, call)
     pool.gossip.forceLeave(member.name, options)
   }
 
@@ -130,7 +130,7 @@ export class LocalAgent implements Agent {
 
   /** A member that starts cannot change the voters yet. Only a node that waits for a cluster acts by gossip alone. */
   #refuseWhileStarting(): void {
-    if (this.#server === undefined && this.#parts.pool.waitingFor() === '')
+    if (this.#member === undefined && this.#parts.pool.waitingFor() === '')
       throw new ApiError('not-ready', 'this peer is not ready yet: it is starting')
   }
 }

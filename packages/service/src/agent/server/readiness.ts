@@ -1,6 +1,6 @@
 /**
  * Decides when a peer is READY: it is a voter, there is a leader with a majority, and the replicated state contains everything that was
- * committed before. `start-peer.ts` waits for this. Until then the API answers with the reason. A voter that is restarted and finds no
+ * committed before. Until then the API answers with the reason. A voter that is restarted and finds no
  * leader answers from its own state instead, as it would if it had lost the majority while it ran.
  */
 
@@ -66,7 +66,7 @@ export class Readiness {
   }
 
   /** What keeps the peers from electing a leader, and what to do. Empty if this peer knows nothing of it. */
-  obstacle(): string {
+  electionProblem(): string {
     return this.#parts.isOlderCopy() ? RESTORED : ''
   }
 
@@ -133,7 +133,7 @@ export class Readiness {
     const { raft, connected } = this.#parts
     const { config, leader } = raft.status()
     if (leader === undefined) {
-      return `there is no leader. ${describeQuorum(config, connected())}${this.obstacle()}`
+      return `there is no leader. ${describeQuorum(config, connected())}${this.electionProblem()}`
     }
     return config.voters.includes(this.#init.name)
       ? `the leader is ${nameOfPeer(peerOf(leader))}, this peer is still loading the state.`

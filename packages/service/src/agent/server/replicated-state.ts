@@ -1,6 +1,6 @@
 /**
- * Starts the parts that only a server has: the replicated state, consensus and membership. The rest of the process uses them only through
- * the returned `Server`. Called by `start-peer.ts`.
+ * Opens the replicated state of a server, with consensus and membership. The rest of the process uses them only through the returned
+ * `ReplicatedState`.
  */
 
 import { Deadline } from '@quorate/base'
@@ -15,7 +15,7 @@ import { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { nameIn } from '../../data-folder/group-file.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import { answerStrangers } from '../../members/introductions.ts'
-import { type MembershipLoss, MembershipWatch } from '../../members/membership-watch.ts'
+import { MembershipWatch } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
 import { RaftMembers } from '../../members/raft-members.ts'
 import { knowNames } from '../../peer-names.ts'
@@ -26,6 +26,7 @@ import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
+import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
 import { finishImport } from './finish-import.ts'
@@ -37,21 +38,18 @@ const CLUSTER_ID_TIMEOUT_MS = 5_000
 /** How long a list waits for the newest changes, before this peer sends what it has. */
 const PINSET_TIMEOUT_MS = 1_000
 
-export interface ServerInit extends RaftNodeInit {
+export interface ReplicatedStateInit extends RaftNodeInit {
   /** The start fails after this time without a leader; undefined: no limit. */
   readonly readyTimeoutMs: number | undefined
   /** The peer cannot go on as it is. Called once, or more often if several things come together. */
-  readonly onEnd: (end: PeerEnd) => void
+  readonly onEnd: (end: RoleEnd) => void
   /** Knows the nodes around this one. */
   readonly agent: Agent
   /** Chooses the peers of a pin that does not go everywhere. */
   readonly allocate: AllocatePin
 }
 
-/** Why a peer ended: it was removed, its data must not be used any more, or its consensus halted. */
-export type PeerEnd = MembershipLoss | { readonly type: 'halted'; readonly reason: string }
-
-export interface Server extends AsyncDisposable {
+export interface ReplicatedState extends AsyncDisposable {
   readonly members: RaftMembers
   readonly servers: Servers
   readonly pins: Pins
@@ -74,7 +72,7 @@ export interface Server extends AsyncDisposable {
 }
 
 /** What was started is stopped again if a part fails. */
-export async function startServer(init: ServerInit): Promise<Server> {
+export async function openReplicatedState(init: ReplicatedStateInit): Promise<ReplicatedState> {
   const { config, network, group, logger } = init
   const { id } = network
   await using parts = new AsyncDisposableStack()
@@ -93,7 +91,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
   const { raft } = node
   raft.on('halt', ({ reason }) => init.onEnd({ type: 'halted', reason }))
   parts.defer(resetMissingDigest(raft, state, logger('consensus')))
-  const begunAnew = state.appliedIndex() === 0 && raft.status().lastIndex > 0
+  const isRebuilt = state.appliedIndex() === 0 && raft.status().lastIndex > 0
 
   const { membership, consensus } = startConsensus(init, node, state, parts)
   const records = startMembership(init, node, { state, changes, membership, consensus }, parts)
@@ -158,7 +156,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
     readiness,
     expiry,
     stateComplete: async () => {
-      if (begunAnew) await stateCaughtUp(raft, node.starting)
+      if (isRebuilt) await stateCaughtUp(raft, node.starting)
     },
     finishImport: (signal) =>
       finishImport(
@@ -166,10 +164,11 @@ export async function startServer(init: ServerInit): Promise<Server> {
         signal
       ),
     announce: () => records.start(),
-    answerClients: (parts) =>
+    answerClients: ({ monitor, peer }) =>
       answerClients(
         {
-          ...parts,
+          monitor,
+          peer,
           rpc: network.rpc,
           raft,
           consensus,
@@ -191,7 +190,7 @@ export async function startServer(init: ServerInit): Promise<Server> {
 
 /** Lets this peer propose changes, and gives the network the test for members. */
 function startConsensus(
-  { config, network, group, logger }: ServerInit,
+  { config, network, group, logger }: ReplicatedStateInit,
   { raft, transport, grants }: RaftNode,
   state: PinsetState,
   parts: AsyncDisposableStack
@@ -237,7 +236,7 @@ interface ConsensusParts {
 
 /** Watches whether this peer is still a member, and answers peers that are none yet. */
 function startMembership(
-  init: ServerInit,
+  init: ReplicatedStateInit,
   node: RaftNode,
   { state, membership, consensus }: ConsensusParts,
   parts: AsyncDisposableStack

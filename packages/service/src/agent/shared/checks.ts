@@ -5,10 +5,13 @@ import { Checks } from '../../monitor/checks.ts'
 import { PortChecks } from '../../monitor/port-checks.ts'
 import { PortProbe } from '../../network/port-probe.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
-import type { NodeInit } from './peer.ts'
+import type { IpfsNode } from './ipfs-node.ts'
+import type { PeerComponents, PeerSources } from './peer.ts'
 
 export function createChecks(
-  { network: { id, rpc }, members, agent, ipfs: { swarm, connector }, monitor }: NodeInit,
+  { network: { id, rpc }, agent }: PeerComponents,
+  { swarm, connector }: IpfsNode,
+  { members, monitor }: PeerSources,
   tracker: Pick<LocalPinTracker, 'stalledPins'>
 ): Checks {
   const ports = new PortChecks({

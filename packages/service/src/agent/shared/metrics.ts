@@ -8,17 +8,17 @@ import type { MetricsServerComponents } from '../../endpoints/metrics/metrics-se
 export interface MetricsInit {
   readonly config: ServiceConfig
   readonly network: { readonly id: PeerIdString }
-  /** Serves metrics, even if the configuration does not enable them. */
-  readonly stats: boolean
+  /** `stats`: serves metrics, even if the configuration does not enable them. */
+  readonly options: { readonly stats: boolean }
   readonly logger: (component: string) => Logger
 }
 
 /** @returns undefined if they are not enabled */
 export async function serveMetrics(
-  { config, network, stats, logger }: MetricsInit,
+  { config, network, options, logger }: MetricsInit,
   observed: Omit<MetricsServerComponents, 'logger'>
 ): Promise<AsyncDisposable | undefined> {
-  if (!stats && !config.observations.metrics.enableStats) return undefined
+  if (!options.stats && !config.observations.metrics.enableStats) return undefined
   const { MetricsServer } = await import('../../endpoints/metrics/metrics-server.ts')
   const metrics = new MetricsServer(
     { ...observed, logger: logger('metrics') },

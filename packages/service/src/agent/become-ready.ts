@@ -1,0 +1,28 @@
+/** Step 4 of a start: the node waits until its role can answer, and logs that it is READY. */
+
+import type { OpenNode } from './open-node.ts'
+import type { RunningRole } from './start-role.ts'
+
+/**
+ * Also resolves when the signal aborts.
+ *
+ * @throws {StartError} when the node does not become ready in time
+ */
+export async function becomeReady(
+  { network, endpoints, logger }: OpenNode,
+  { parts, ipfs }: RunningRole,
+  signal: AbortSignal
+): Promise<void> {
+  const log = logger('cluster')
+  log.info({ api: endpoints.apiAddresses, swarm: network.libp2p.getMultiaddrs().map(String) }, 'listening')
+  try {
+    const fields = await parts.waitReady(signal)
+    const failure = ipfs.swarm.failure()
+    const pinsWait =
+      failure === undefined ? '' : `, but its IPFS node does not answer, and pins wait for it: ${failure}`
+    log.info(fields, `** Quorate is READY **${pinsWait}`)
+    parts.onReady?.()
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
+}

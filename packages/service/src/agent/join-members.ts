@@ -1,0 +1,32 @@
+/** Step 2 of a start: the node finds its cluster, or forms one. `bootstrap/` does the work. */
+
+import { bootstrapClient } from '../bootstrap/client.ts'
+import type { BootstrapContext } from '../bootstrap/context.ts'
+import { bootstrapServer } from '../bootstrap/server.ts'
+import { clientRole } from './client/role.ts'
+import type { OpenNode } from './open-node.ts'
+import type { Outcome, Role } from './role.ts'
+import { concludeRemoval, serverRole } from './server/role.ts'
+
+/** @returns the role to start, or the outcome if a server finds that it was removed or has lost data */
+export async function joinMembers(node: OpenNode, lost: string | undefined): Promise<Role | Outcome> {
+  const { endpoints, logger } = node
+  const context: BootstrapContext = {
+    config: node.config,
+    options: node.options,
+    network: node.network,
+    peerstore: node.peerstore,
+    peerstorePeers: node.peerstorePeers,
+    pool: node.pool,
+    bootstrapExpect: node.bootstrapExpect,
+    setStep: (step) => endpoints.setStep(step),
+    announceWaiting: () => logger('cluster').info({ api: endpoints.apiAddresses }, 'listening, but not ready yet'),
+    logger,
+    lost,
+    stop: node.stop
+  }
+  if (node.role === 'client') return clientRole(node, await bootstrapClient(context))
+  const found = await bootstrapServer(context)
+  if (found.type === 'removed') return await concludeRemoval(node, found.clusterId)
+  return found.type === 'lost' ? { lost: found.reason } : serverRole(node, found)
+}

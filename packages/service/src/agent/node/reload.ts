@@ -1,0 +1,49 @@
+/** `quorate-ctl reload` and SIGHUP: reads the configuration again, and applies the keys that can change while the node runs. */
+
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
+import { changedKeys } from '../../config/compare.ts'
+import type { ServiceConfig } from '../../config/schema.ts'
+import type { Network } from '../../network/network.ts'
+import type { Daemon } from '../open-node.ts'
+import { readConfig } from '../process/read-config.ts'
+
+/** Keys of which `reload` uses the new value at once. */
+const RELOADED_KEYS: ReadonlySet<string> = new Set([
+  'cluster.peer_addresses',
+  'cluster.retry_join',
+  'services',
+  'checks'
+])
+
+export interface Reloader {
+  readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
+  /** The configuration with the keys that were reloaded so far. */
+  readonly current: () => ServiceConfig
+}
+
+export function createReloader(
+  { config, options, endpoints, logger, stopping }: Daemon,
+  network: Network,
+  setRetryJoin: (addresses: readonly string[]) => void
+): Reloader {
+  const log = logger('service')
+  let inUse = config
+  const reload = async ({ signal = stopping.signal }: AbortOptions): Promise<ReloadOutcome> => {
+    const next = await readConfig(options, signal).catch((error: unknown) => {
+      throw new BadRequestError(errorMessage(error), { cause: error })
+    })
+    const changed = changedKeys(inUse, next)
+    const { peerAddresses, retryJoin } = next.cluster
+    const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
+    await network.addressBook.addOperatorAddresses(peerAddresses.filter(isNew))
+    setRetryJoin(retryJoin)
+    const { services, checks } = next
+    endpoints.registry.configure({ services, checks })
+    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin } }
+    log.info({ changed }, 'read the configuration again')
+    const isApplied = (key: string): boolean => RELOADED_KEYS.has(key)
+    return { applied: changed.filter(isApplied), needRestart: changed.filter((key) => !isApplied(key)) }
+  }
+  return { reload, current: () => inUse }
+}

@@ -1,0 +1,53 @@
+/** The life cycle of a node, which is the same for a server and a client: four steps to start, and a shutdown in the reverse order. */
+
+import { becomeReady } from './become-ready.ts'
+import { joinMembers } from './join-members.ts'
+import { type Daemon, type OpenNode, openNode } from './open-node.ts'
+import type { Outcome } from './role.ts'
+import { RoleSupervisor } from './role-supervisor.ts'
+import { startRole } from './start-role.ts'
+
+/**
+ * @param lost - why the existing data must not be used, from the outcome of the previous run in this process
+ * @throws {StartError} when the node cannot start or go on
+ */
+export async function runNode(daemon: Daemon, lost: string | undefined): Promise<Outcome> {
+  // 1. Open the network and the listeners.
+  await using node = await openNode(daemon)
+  return await leaveGossipAfter(daemon, node, async () => {
+    // 2. Join the members.
+    const role = await joinMembers(node, lost)
+    if (!('open' in role)) return role
+    const supervisor = new RoleSupervisor(node, role)
+    try {
+      // 3. Start the role.
+      const running = await startRole(node, (ipfs, parts) => role.open(ipfs, parts, supervisor))
+      supervisor.adopt(running)
+      // 4. Become ready.
+      await becomeReady(node, running, supervisor.signal)
+      await supervisor.untilEnd(running)
+    } catch (error) {
+      const outcome = role.onError(error, supervisor)
+      if (outcome !== undefined) return outcome
+    } finally {
+      await supervisor.stop()
+    }
+    return await role.conclude(supervisor.end)
+  })
+}
+
+/** Closes the listeners unless the node starts again, and tells the other nodes if it was told to stop. A failed join replaces any other outcome. */
+async function leaveGossipAfter(daemon: Daemon, node: OpenNode, run: () => Promise<Outcome>): Promise<Outcome> {
+  let outcome: Outcome | undefined
+  try {
+    outcome = await run()
+    node.joinFailed.throwIfAborted()
+    return outcome
+  } catch (error) {
+    node.joinFailed.throwIfAborted()
+    throw error
+  } finally {
+    if (outcome === undefined || 'exitCode' in outcome) await node.endpoints[Symbol.asyncDispose]()
+    if (daemon.stopping.signal.aborted) await Promise.all([node.pool.leave(), node.wideArea.leave()])
+  }
+}

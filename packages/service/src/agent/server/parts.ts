@@ -1,0 +1,207 @@
+/** Creates the parts that only a server has: the replicated state, allocation, alerts, and the background workers of a leader. */
+
+import { flushCompileCache } from 'node:module'
+import type { BackgroundWorker, Logger } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import type { JoinedServer } from '../../bootstrap/server.ts'
+import { ownRaftState } from '../../consensus/leadership.ts'
+import { removeClientFile } from '../../data-folder/client-file.ts'
+import { type Group, writeMembership } from '../../data-folder/group-file.ts'
+import { Mirrors } from '../../datacenters/mirrors/mirrors.ts'
+import { roleOfDatacenter } from '../../datacenters/policy.ts'
+import { FarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
+import type { RaftMembers } from '../../members/raft-members.ts'
+import { Alerts } from '../../monitor/alerts.ts'
+import { createLostWritesInformer } from '../../monitor/informers/lost-writes.ts'
+import { SERVICES_METRIC } from '../../monitor/informers/services.ts'
+import { createMetricStore, type MetricStore } from '../../monitor/metric-store.ts'
+import type { Network } from '../../network/network.ts'
+import { Candidates } from '../../pins/allocation/candidates.ts'
+import { Repair } from '../../pins/placement/repair.ts'
+import type { OpenNode } from '../open-node.ts'
+import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
+import type { IpfsNode } from '../shared/ipfs-node.ts'
+import { repinGraceMs } from '../shared/peer.ts'
+import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
+
+/** Before the members are known. */
+const NO_PEERS: readonly PeerIdString[] = []
+
+/** @param parts - stops what this starts */
+export async function openServerParts(
+  node: OpenNode,
+  joined: JoinedServer,
+  control: RoleControl,
+  ipfs: IpfsNode,
+  parts: AsyncDisposableStack
+): Promise<RoleParts> {
+  const { config, network, agent, logger } = node
+  const { group } = joined
+  let members: RaftMembers | undefined
+  const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
+  const isAlive = answersNow(network, monitor)
+  const candidates = new Candidates(
+    { monitor, members: () => members?.holders() ?? NO_PEERS, connected: () => network.connected(), isAlive },
+    config.allocator.balanced.allocateBy
+  )
+  let isRemoved = false
+  const onEnd = (end: RoleEnd): void => {
+    isRemoved ||= end.type === 'removed'
+    control.finish(end)
+  }
+  const server = parts.use(
+    await openReplicatedState({
+      config,
+      network,
+      agent,
+      logger,
+      group,
+      nodeStart: joined.nodeStart,
+      bootstrap: joined.bootstrap,
+      knownPeers: joined.knownPeers,
+      peerstorePeers: node.peerstorePeers.filter((id) => id !== network.id),
+      readyTimeoutMs: joined.forming ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
+      signal: control.signal,
+      onEnd,
+      allocate: (request) => candidates.allocate(request)
+    })
+  )
+  members = server.members
+
+  const repair = createRepair(node, server, candidates, isAlive)
+  const leader = (): PeerIdString | undefined => server.consensus.leader()
+  const alerts = new Alerts({
+    id: network.id,
+    members,
+    monitor,
+    isAlive,
+    leader,
+    obstacle: () => server.readiness.electionProblem(),
+    logger: logger('alerts')
+  })
+  const mirrors = new Mirrors(
+    {
+      members,
+      pins: server.pins,
+      raft: server.raft,
+      monitor,
+      datacenters: agent.datacenters,
+      unpinUnchanged: (pin, options) => server.consensus.logUnpinUnchanged(pin, options),
+      logger: logger('mirrors')
+    },
+    config.cluster.mirrors
+  )
+  const farNodes = new FarNodes({
+    datacenters: agent.datacenters,
+    isLeader: () => server.raft.status().role === 'leader',
+    mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
+    known: ipfs.swarm
+  })
+  // The background workers of a server. `quorate-ctl workers` lists them.
+  const workers: readonly BackgroundWorker[] = [repair, server.expiry, mirrors]
+  return {
+    sources: {
+      clusterId: group.clusterId,
+      members,
+      servers: server.servers,
+      pins: server.pins,
+      ownPins: server.ownPins,
+      holdsPins: true,
+      pinset: server.pinset,
+      isRemoved: () => isRemoved,
+      informers: [
+        farNodes.informer(),
+        mirrors.informer(),
+        createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
+      ],
+      monitor,
+      report: async (metric) => ({
+        alerts: alerts.list(),
+        names: monitor.names(),
+        metrics: metric === undefined ? [] : monitor.latest(metric)
+      }),
+      missingCopiesCount: () => repair.missingCopiesCount(),
+      leader,
+      mover: {
+        move: (cid, from, to, options) => server.consensus.reallocate(cid, from, to, options),
+        zones: () =>
+          config.allocator.balanced.allocateBy
+            .map((name) => monitor.latest(name))
+            .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
+      }
+    },
+    api: {
+      servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
+      tokens: server.tokens,
+      ownRaft: () => ownRaftState(server.raft.status()),
+      notReady: () => server.readiness.reason(),
+      refusal: () => server.readiness.refusal()
+    },
+    raft: server.raft,
+    serverIds: () => server.consensus.peers(),
+    stateComplete: () => server.stateComplete(),
+    start(peer) {
+      alerts.start()
+      parts.defer(() => alerts.stop())
+      server.announce()
+      server.answerClients({ monitor, peer: peer.api })
+      for (const worker of workers) parts.use(peer.workers.run(worker))
+      void farNodes.start()
+      parts.defer(() => farNodes.stop())
+    },
+    async waitReady(signal) {
+      await server.readiness.wait({ signal })
+      await server.finishImport(signal)
+      await writeMembership(config.folder, { clusterId: group.clusterId, state: 'member' })
+      await removeClientFile(config.folder)
+      return { peers: server.consensus.peers().length, leader: leader() ?? 'none' }
+    },
+    onReady() {
+      flushCompileCache()
+      remindOfAwaited(group, server, logger('cluster'))
+    }
+  }
+}
+
+/** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */
+function answersNow(network: Pick<Network, 'id' | 'connected'>, monitor: MetricStore): (peer: PeerIdString) => boolean {
+  return (peer) => peer === network.id || (network.connected().has(peer) && monitor.current('ping', peer) !== undefined)
+}
+
+/** Moves pins away from peers that are gone, while this peer leads. */
+function createRepair(
+  { config, logger }: OpenNode,
+  { members, pins, raft, consensus }: ReplicatedState,
+  candidates: Candidates,
+  isAlive: (peer: PeerIdString) => boolean
+): Repair {
+  return new Repair(
+    {
+      members,
+      pinset: pins,
+      follow: (listener) => pins.follow(listener),
+      isLeader: () => raft.status().role === 'leader',
+      isAlive,
+      choose: (pin, lost) =>
+        candidates.allocate({
+          pin: { ...pin, replicationFactorMin: 0 },
+          existing: pin,
+          userAllocations: [],
+          excluded: lost
+        }),
+      reallocate: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
+      logger: logger('repair')
+    },
+    repinGraceMs(config)
+  )
+}
+
+/** After a recovery from this peer, lists the peers that have not rejoined yet. */
+function remindOfAwaited({ awaited = [] }: Group, { consensus }: ReplicatedState, log: Logger): void {
+  const missing = awaited.filter((id) => !consensus.peers().includes(id))
+  if (missing.length === 0) return
+  log.warn(
+    { missing },
+    'this cluster was recovered, and these peers have not rejoined yet: start each with --bootstrap <address of a member>'
+  )
+}

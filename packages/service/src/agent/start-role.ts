@@ -1,0 +1,69 @@
+/** Step 3 of a start: creates what every node has (IPFS node, tracker, API, metrics) around the parts of its role, and starts it all. */
+
+import type { RunDaemonOptions } from '../config/daemon-options.ts'
+import type { Pool } from '../members/pool.ts'
+import type { ClusterPeer } from '../ports.ts'
+import type { Endpoints } from './listeners/endpoints.ts'
+import type { RoleParts } from './role.ts'
+import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
+import { serveMetrics } from './shared/metrics.ts'
+import { createPeer, type PeerComponents } from './shared/peer.ts'
+
+/** What this step needs of the open node. */
+export interface StartRoleComponents extends PeerComponents {
+  readonly options: Pick<RunDaemonOptions, 'stats'>
+  readonly pool: Pick<Pool, 'setWaitingFor'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
+}
+
+export interface RunningRole extends AsyncDisposable {
+  readonly parts: RoleParts
+  readonly api: ClusterPeer
+  readonly ipfs: IpfsNode
+}
+
+/** The parts stop in the reverse order of this function, also if one of them fails to start. */
+export async function startRole(
+  node: StartRoleComponents,
+  openRole: (ipfs: IpfsNode, parts: AsyncDisposableStack) => Promise<RoleParts>,
+  startIpfs = startIpfsNode
+): Promise<RunningRole> {
+  const { config, network, endpoints, logger } = node
+  await using parts = new AsyncDisposableStack()
+  // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
+  const ipfs = parts.use(await startIpfs(config, logger('ipfs')))
+  const role = await openRole(ipfs, parts)
+  const { pins, members, monitor, leader, holdsPins } = role.sources
+  const peer = createPeer(node, ipfs, role.sources)
+  parts.use(
+    await serveMetrics(node, {
+      raft: role.raft,
+      pinset: pins,
+      tracker: peer.tracker,
+      monitor,
+      ipfsCounts: ipfs.counts,
+      members: () => members.ids(),
+      connected: () => network.connected()
+    })
+  )
+  node.pool.setWaitingFor('')
+  parts.use(
+    endpoints.serveRole({
+      ...role.api,
+      peer: peer.api,
+      events: peer.events,
+      pins,
+      leader,
+      connector: ipfs.connector,
+      ipfsFailure: () => ipfs.swarm.failure()
+    })
+  )
+  if (holdsPins) parts.defer(pins.follow((change) => peer.tracker.onChange(change)))
+  role.connect?.()
+  await ipfs.started
+  await role.stateComplete?.()
+  parts.use(await peer.start())
+  await role.start(peer)
+  const running = parts.move()
+  return { parts: role, api: peer.api, ipfs, [Symbol.asyncDispose]: () => running.disposeAsync() }
+}
