@@ -1,6 +1,6 @@
 /**
  * The server's side of the clients: lets them join, reads and changes the pinset for them, and streams the changes that concern them. Clients have
- * neither consensus nor the pinset (`remote-pins.ts` and `follower.ts` run there). Registered by `agent/shared/peer.ts`.
+ * neither consensus nor the pinset (`remote-pins.ts` and `follower.ts` run there). Registered by `agent/server/replicated-state.ts`.
  *
  * A client names the log index that it has seen, and the server answers once it has applied it. So a client that changes to another server never
  * reads an older state. It numbers its writes in a session that belongs to it alone, so a write that it repeats at another server is applied once.

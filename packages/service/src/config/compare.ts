@@ -1,4 +1,4 @@
-/** Finds the changes in a configuration that was read again. Called by `agent/run.ts` for `quorate-ctl reload`. */
+/** Finds the changes in a configuration that was read again. Called by `agent/node/reload.ts` for `quorate-ctl reload`. */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceConfig } from './schema.ts'

@@ -1,6 +1,6 @@
 /**
  * Joins nodes with the same secret and the same `cluster.auto_join_name` without any address (`cluster.auto_join`): those that multicast DNS finds on the local network, and those that announce
- * themselves in the DHT of the IPFS network (`rendezvous.ts`). Called by `agent/run.ts`.
+ * themselves in the DHT of the IPFS network (`rendezvous.ts`). Called by `agent/open-node.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

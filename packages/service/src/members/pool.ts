@@ -1,5 +1,5 @@
 /**
- * The nodes that found each other by gossip: servers and clients, whether or not they have a cluster yet. Opened by `agent/run.ts` right after the
+ * The nodes that found each other by gossip: servers and clients, whether or not they have a cluster yet. Opened by `agent/open-node.ts` right after the
  * network, and closed with it.
  *
  * Each node tells the others which cluster it is in. Nodes of two clusters refuse each other, because their pinsets cannot be merged.

@@ -3,7 +3,7 @@
  * other end of the authenticated connection. Its time to live starts when it arrives.
  *
  * Each informer runs again after half of its time to live, or sooner after a failure. New members get all current metrics at once. Called by
- * `start-peer.ts`.
+ * `agent/shared/peer.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,6 +1,6 @@
 /**
  * The network of a peer: its libp2p host, the address book and calls to other peers. It works before the peer belongs to a cluster, because
- * joining needs it. `run.ts` opens it first and closes it last. `start-peer.ts` starts the other parts on top of it.
+ * joining needs it. `agent/open-node.ts` opens it first and closes it last.
  */
 
 import { join } from 'node:path'

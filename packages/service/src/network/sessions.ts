@@ -3,7 +3,7 @@
  * has a random session ID, new at each start. A third peer that is connected to both asks every connection of that peer ID for its session
  * (`/quorate/session/1`, a 16-byte answer) and sees two different ones.
  *
- * A session ID begins with the time of the start, so that the daemon that started later is the one to stop (`agent/run.ts`).
+ * A session ID begins with the time of the start, so that the daemon that started later is the one to stop (`members/duplicate-identities.ts`).
  */
 
 import { randomBytes } from 'node:crypto'

@@ -1,4 +1,4 @@
-/** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. Called by `run-node.ts`. */
+/** Connects this node with other datacenters: as a member of the wide-area pool, or through a server that is one. */
 
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'

@@ -1,7 +1,7 @@
 /**
  * Waits until a replicated state that started empty is rebuilt from the log. This happens after the old state was damaged, for example by a
  * loss of power. The log is applied again once a leader says which entries are committed. Until then pins are missing in the state, and the
- * tracker must not run, because it would unpin them from the IPFS node. Called by `server.ts`.
+ * tracker must not run, because it would unpin them from the IPFS node.
  */
 
 import { retry } from '@quorate/base'

@@ -1,4 +1,4 @@
-/** Decides what a server does with a state that does not match its checksums, and what it tells the operator. Used by `server.ts` and `run.ts`. */
+/** Decides what a server does with a state that does not match its checksums, and what it tells the operator. */
 
 import { inspectGroup } from '@quorate/raft'
 import { seedOf } from '../../data-folder/group-file.ts'

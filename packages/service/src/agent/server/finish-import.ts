@@ -1,4 +1,4 @@
-/** Brings the pins that `quorate-service state import` left in the folder into the cluster. Called by `server.ts` before the peer says that it is READY. */
+/** Brings the pins that `quorate-service state import` left in the folder into the cluster. This happens before the peer says that it is READY. */
 
 import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'

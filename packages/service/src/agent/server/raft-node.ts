@@ -1,4 +1,4 @@
-/** Opens the consensus data of a server and takes part in consensus. Called by `server.ts`. */
+/** Opens the consensus data of a server and takes part in consensus. */
 
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'

@@ -1,4 +1,4 @@
-/** Creates the checks that a node makes for `doctor` and `add`. Called by `start-peer.ts`. */
+/** Creates the checks that a node makes for `doctor` and `add`. */
 
 import { FAR_NODES_METRIC, readFarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
 import { Checks } from '../../monitor/checks.ts'

@@ -1,4 +1,4 @@
-/** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. Called by `start-peer.ts`. */
+/** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. */
 
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'

@@ -1,4 +1,4 @@
-/** Serves the metrics of a server or client, as long as it runs. Called by `start-peer.ts` and `start-client.ts`. */
+/** Serves the metrics of a server or client, as long as it runs. */
 
 import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'

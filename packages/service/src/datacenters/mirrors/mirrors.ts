@@ -1,6 +1,6 @@
 /**
  * Runs a `Mirror` for each datacenter that the configuration names, while this server leads. The other servers learn through a metric how far it is:
- * the next leader continues there, and every server can tell. Called by `agent/shared/peer.ts`.
+ * the next leader continues there, and every server can tell. Called by `agent/server/parts.ts`.
  */
 
 import { Activity, type BackgroundWorker, type Logger, type WorkerStatus } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
  * Serves the metrics of a peer to Prometheus, as configured in `observations.metrics`. It uses plain HTTP without authentication, and
- * therefore listens on loopback by default. Created by `agent/shared/peer.ts`.
+ * therefore listens on loopback by default. Created by `agent/shared/metrics.ts`.
  *
  * Most values are read at each request. Only the pins by status are counted every `reporting_interval`, because that takes longer.
  *

@@ -1,6 +1,6 @@
 /**
  * Allocates pins to the members (`allocate.ts`), and counts the copies that each has got since it measured its disk. Otherwise, all pins of a burst
- * would go to the peer that had the most free space before the burst. Used by `agent/shared/peer.ts`.
+ * would go to the peer that had the most free space before the burst. Used by `agent/server/parts.ts`.
  */
 
 import type { PeerIdString, Pin } from '@quorate/client/api'
