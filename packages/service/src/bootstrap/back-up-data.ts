@@ -11,12 +11,12 @@ import type { ServiceConfig } from '../config/schema.ts'
 import { PROMISE_FILE, readGroup } from '../data-folder/group-file.ts'
 import { moveFolder } from '../data-folder/move-folder.ts'
 import { folderLayout } from '../data-folder/paths.ts'
-import { backupFolder, moveAsideRaft } from '../data-folder/raft-folder.ts'
+import { backUpRaft, backupFolder } from '../data-folder/raft-folder.ts'
 
 /** @returns the folder of the backup; undefined if there was no data */
 export async function backUpData(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
   const raft = config.consensus.raft
-  const backup = await moveAsideRaft(raft.dataFolder, raft.backupsRotate)
+  const backup = await backUpRaft(raft.dataFolder, raft.backupsRotate)
   if (backup === undefined) return await moveStrayData(config, log)
   await moveInto(backup, config)
   log?.info({ backup }, 'moved the old data to a backup')
@@ -33,7 +33,7 @@ export async function moveStrayData(config: ServiceConfig, log?: Logger): Promis
   if (!(await exists(state)) && !(await exists(tracker)) && (await isEmpty(raft.dataFolder))) return undefined
   await mkdir(raft.dataFolder, { recursive: true, mode: 0o700 })
   await moveInto(raft.dataFolder, config)
-  const backup = await moveAsideRaft(raft.dataFolder, raft.backupsRotate)
+  const backup = await backUpRaft(raft.dataFolder, raft.backupsRotate)
   log?.warn({ backup }, 'found data that belongs to no known cluster, and moved it to a backup')
   return backup
 }

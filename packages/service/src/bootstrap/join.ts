@@ -55,7 +55,7 @@ export interface JoinInit {
   readonly signal: AbortSignal
 }
 
-const NOT_A_SERVER = 'that peer lets nobody join, because it is a client, or not in a cluster itself yet'
+const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not in a cluster itself yet'
 
 /**
  * @throws {StartError} when no peer agrees; the message lists each address with the reason

@@ -36,7 +36,7 @@ import {
 } from '../data-folder/group-file.ts'
 import { moveFolder, syncAll } from '../data-folder/move-folder.ts'
 import { folderLayout } from '../data-folder/paths.ts'
-import { moveAsideRaft } from '../data-folder/raft-folder.ts'
+import { backUpRaft } from '../data-folder/raft-folder.ts'
 import { StartError } from '../errors.ts'
 import type { PinsetReader } from '../ports.ts'
 import { openPinsetState } from '../state/pinset-state.ts'
@@ -180,7 +180,7 @@ export async function finish({ folder, dataFolder, backupsRotate }: RecoverFolde
         await mkdir(dataFolder, { recursive: true, mode: 0o700 })
         await moveFolder(state, join(dataFolder, 'state'))
       }
-      await moveAsideRaft(dataFolder, backupsRotate)
+      await backUpRaft(dataFolder, backupsRotate)
       await rename(newState, state)
     }
     await moveFolder(newRaft, dataFolder)

@@ -186,7 +186,7 @@ export interface ImportArguments {
 
 /**
  * @returns the exit code: always 0, also if the user declined
- * @throws {SyntaxError} if an allocation is not a peer ID. Nobody would hold the pins
+ * @throws {SyntaxError} if an allocation is not a peer ID. No peer would hold the pins
  */
 export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')

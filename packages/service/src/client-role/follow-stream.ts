@@ -7,7 +7,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
-import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../datacenters/remote-ipfs-nodes.ts'
 import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
 import type { Members, PeerMonitor, Pins, PinsetChange } from '../ports.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
@@ -17,6 +16,7 @@ import type { OpResult } from '../state/ops.ts'
 import { encodePin } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { approximateBytes } from '../state/recent-list.ts'
+import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../swarm/remote-metrics.ts'
 import { concerns } from '../tracker/decide.ts'
 
 /** How often a client hears from its server. Without it, the client changes to another server. */
@@ -29,7 +29,7 @@ const MAX_WAITING_BYTES = 16 * 1024 * 1024
 /** Approximate size of the pins in one row. */
 const ROW_BYTES = 64 * 1024
 /** A client accepts 256 addresses for a member, and a member has up to 64 itself. */
-const MAX_FAR_ADDRESSES = 192
+const MAX_REMOTE_ADDRESSES = 192
 
 type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
 type RowMembers = NonNullable<Row['members']>
@@ -198,7 +198,7 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
     if (performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
     checkedMs = performance.now()
     // From the latest leader, because clients get no metrics.
-    const [far, readers] = [FAR_NODES_METRIC, FAR_READERS_METRIC].map((name) =>
+    const [remote, readers] = [REMOTE_NODES_METRIC, REMOTE_READERS_METRIC].map((name) =>
       members
         .ids()
         .flatMap((id) => monitor.lastOf(name, id) ?? [])
@@ -206,7 +206,8 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
         .at(-1)
     )
     const next = members.list().map((member) => {
-      const farAddresses = far?.peer === member.id ? readFarNodes(far.value).slice(0, MAX_FAR_ADDRESSES) : []
+      const farAddresses =
+        remote?.peer === member.id ? readRemoteMetric(remote.value).slice(0, MAX_REMOTE_ADDRESSES) : []
       return {
         ...member,
         tags: { ...member.tags },
@@ -214,7 +215,7 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
         // Clients of older releases know only this list.
         ipfsAddresses: [...ipfsAddressesIn(monitor.lastOf('ping', member.id)?.value ?? ''), ...farAddresses],
         ...(farAddresses.length > 0 && { farAddresses }),
-        ...(readers?.peer === member.id && { farReaders: [...readFarNodes(readers.value)] })
+        ...(readers?.peer === member.id && { farReaders: [...readRemoteMetric(readers.value)] })
       }
     })
     const nextText = JSON.stringify(next)

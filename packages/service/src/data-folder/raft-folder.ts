@@ -48,7 +48,7 @@ export const backupFolder = (dataFolder: string, number = 0): string => `${dataF
  * @param backupsRotate how many backups to keep, at least 1
  * @returns the path of the backup; undefined if there was nothing to move
  */
-export async function moveAsideRaft(dataFolder: string, backupsRotate: number): Promise<string | undefined> {
+export async function backUpRaft(dataFolder: string, backupsRotate: number): Promise<string | undefined> {
   const names = await namesIn(dataFolder)
   if (names.length === 0) return undefined
   // Disk space that the log reserves (`openDiskReserve`). A backup does not need it.

@@ -9,10 +9,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import type { Datacenters, Informer } from '../ports.ts'
+import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../swarm/remote-metrics.ts'
 import { nodeIn } from '../swarm/swarm-keeper.ts'
 
-export const FAR_NODES_METRIC = 'far_nodes'
-export const FAR_READERS_METRIC = 'far_readers'
 const METRIC_TTL_MS = 10_000
 
 /** Where a server tells the IDs of the IPFS nodes of its datacenter, as a JSON array. Releases up to 0.2.0 do not. */
@@ -34,10 +33,7 @@ const MAX_READERS = 1100
 
 const idsSchema = z.array(z.string().regex(/^[0-9A-Za-z]{1,56}$/))
 
-/** Reads one of the metrics. Members are trusted to write them as below. */
-export const readFarNodes = (value = '[]'): readonly string[] => JSON.parse(value) as string[]
-
-export interface FarNodesComponents {
+export interface RemoteIpfsNodesComponents {
   readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client' | 'request' | 'answerWith'>
   readonly isLeader: () => boolean
   /** Whether a datacenter may read here. */
@@ -56,13 +52,13 @@ interface Found {
   idsAtMs: number
 }
 
-export class FarNodes {
-  readonly #parts: FarNodesComponents
+export class RemoteIpfsNodes {
+  readonly #parts: RemoteIpfsNodesComponents
   readonly #stopping = new AbortController()
   /** By datacenter. Undefined until this leader has asked all of them once. */
   #found: ReadonlyMap<string, Found> | undefined
 
-  constructor(components: FarNodesComponents) {
+  constructor(components: RemoteIpfsNodesComponents) {
     this.#parts = components
   }
 
@@ -129,7 +125,7 @@ export class FarNodes {
   /** The metrics of the leader. */
   informer(): Informer {
     return {
-      name: FAR_NODES_METRIC,
+      name: REMOTE_NODES_METRIC,
       ttlMs: METRIC_TTL_MS,
       measure: async () => {
         if (this.#found === undefined) return []
@@ -139,8 +135,8 @@ export class FarNodes {
         // An empty list ends the permissions that the members remember.
         const hasReaders = this.#found.size > 0 || this.#parts.known.readers().length > 0
         return [
-          ...(addresses.length > 0 ? [metricOf(FAR_NODES_METRIC, addresses)] : []),
-          ...(hasReaders ? [metricOf(FAR_READERS_METRIC, readers)] : [])
+          ...(addresses.length > 0 ? [metricOf(REMOTE_NODES_METRIC, addresses)] : []),
+          ...(hasReaders ? [metricOf(REMOTE_READERS_METRIC, readers)] : [])
         ]
       }
     }

@@ -37,17 +37,17 @@ export interface AlertsComponents {
   readonly isAlive: (peer: PeerIdString) => boolean
   readonly leader: () => PeerIdString | undefined
   /** What keeps the peers from electing one, and what to do. Empty if it is unknown. */
-  readonly obstacle: () => string
+  readonly electionProblem: () => string
   readonly logger: Logger
   /** @default the system's */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
 }
 
 /** Returns all current problems. */
-export function findProblems({ id, members, monitor, isAlive, leader, obstacle }: AlertsComponents): Problem[] {
+export function findProblems({ id, members, monitor, isAlive, leader, electionProblem }: AlertsComponents): Problem[] {
   const problems: Problem[] = []
   if (leader() === undefined)
-    problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${obstacle()}` })
+    problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
   for (const peer of members.ids()) {
     if (!isAlive(peer)) {
       problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })

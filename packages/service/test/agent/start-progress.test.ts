@@ -19,7 +19,7 @@ function setUp(waitingFor = '') {
 }
 
 const role = (peername: string): ServedRole =>
-  ({ refusal: () => undefined, peer: { info: async () => ({ peername }) } }) as unknown as ServedRole
+  ({ refusal: () => undefined, peer: { peers: { info: async () => ({ peername }) } } }) as unknown as ServedRole
 
 describe('a request during the start', () => {
   it('waits until the role runs', async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { moveAsideRaft, refuseForeignRaft } from '../../src/data-folder/raft-folder.ts'
+import { backUpRaft, refuseForeignRaft } from '../../src/data-folder/raft-folder.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
 
 async function fill(folder: string, name: string): Promise<void> {
@@ -23,11 +23,11 @@ describe('backing up consensus data', () => {
     const raft = join(folder, 'raft')
     for (const name of ['a', 'b', 'c']) {
       await fill(raft, name)
-      assert.equal(await moveAsideRaft(raft, 3), `${raft}.old.0`)
+      assert.equal(await backUpRaft(raft, 3), `${raft}.old.0`)
     }
     assert.deepEqual(await contents(folder), { 'raft.old.0': 'c', 'raft.old.1': 'b', 'raft.old.2': 'a' })
     await fill(raft, 'd')
-    await moveAsideRaft(raft, 3)
+    await backUpRaft(raft, 3)
     assert.deepEqual(await contents(folder), { 'raft.old.0': 'd', 'raft.old.1': 'c', 'raft.old.2': 'b' })
   })
 
@@ -36,20 +36,20 @@ describe('backing up consensus data', () => {
     const raft = join(folder, 'raft')
     for (const name of ['a', 'b']) {
       await fill(raft, name)
-      await moveAsideRaft(raft, 3)
+      await backUpRaft(raft, 3)
     }
     await fill(raft, 'c')
     // Simulates a crash after the first backup was renamed.
     await rename(`${raft}.old.1`, `${raft}.old.2`)
-    await moveAsideRaft(raft, 3)
+    await backUpRaft(raft, 3)
     assert.deepEqual(await contents(folder), { 'raft.old.0': 'c', 'raft.old.1': 'b', 'raft.old.2': 'a' })
   })
 
   it('does nothing if there is no data', async (context) => {
     const raft = join(await temporaryFolder(context), 'raft')
-    assert.equal(await moveAsideRaft(raft, 3), undefined)
+    assert.equal(await backUpRaft(raft, 3), undefined)
     await mkdir(raft)
-    assert.equal(await moveAsideRaft(raft, 3), undefined)
+    assert.equal(await backUpRaft(raft, 3), undefined)
   })
 })
 

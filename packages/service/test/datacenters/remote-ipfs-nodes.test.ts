@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { streamOf } from '../../../ipfs/test/blocks.ts'
-import { FarNodes, type FarNodesComponents } from '../../src/datacenters/remote-ipfs-nodes.ts'
+import { RemoteIpfsNodes, type RemoteIpfsNodesComponents } from '../../src/datacenters/remote-ipfs-nodes.ts'
 
 it('the leader tells the IPFS nodes of the datacenters in which it may read, and of those that may read here', async () => {
   const asked: string[] = []
@@ -25,9 +25,9 @@ it('the leader tells the IPFS nodes of the datacenters in which it may read, and
       })()
     },
     answerWith: () => undefined
-  } as unknown as FarNodesComponents['datacenters']
+  } as unknown as RemoteIpfsNodesComponents['datacenters']
   const values = async (isLeader: boolean): Promise<unknown[]> => {
-    const nodes = new FarNodes({
+    const nodes = new RemoteIpfsNodes({
       datacenters,
       isLeader: () => isLeader,
       mayRead: (name) => name !== 'barred',

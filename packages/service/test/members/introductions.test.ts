@@ -227,7 +227,7 @@ describe('a joiner', () => {
     )
     await assert.rejects(
       failing,
-      /tcp\/2: that peer lets nobody join, because it is a client, or not in a cluster itself yet/
+      /tcp\/2: that peer accepts no joins, because it is a client, or not in a cluster itself yet/
     )
   })
 

@@ -18,7 +18,7 @@ function setUp() {
     monitor,
     isAlive: (peer) => alive.has(peer),
     leader: () => situation.leader,
-    obstacle: () => ' Perhaps there is a majority of old copies.',
+    electionProblem: () => ' Perhaps there is a majority of old copies.',
     logger,
     clock
   })

@@ -91,7 +91,7 @@ export class Endpoints implements AsyncDisposable {
     const { agent } = parts
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {
-      const rest = { ...parts, logger: logger('restapi'), obstacle: () => this.#progress.healthProblem() }
+      const rest = { ...parts, logger: logger('restapi'), healthProblem: () => this.#progress.healthProblem() }
       const api = createRestApi({ ...rest, gateway: () => gatewayUrl(config, gatewayAddresses[0]) }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())

@@ -9,7 +9,7 @@ import { removeClientFile } from '../../data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../data-folder/group-file.ts'
 import { Mirrors } from '../../datacenters/mirrors/mirrors.ts'
 import { roleOfDatacenter } from '../../datacenters/policy.ts'
-import { FarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
+import { RemoteIpfsNodes } from '../../datacenters/remote-ipfs-nodes.ts'
 import type { RaftMembers } from '../../members/raft-members.ts'
 import { Alerts } from '../../monitor/alerts.ts'
 import { createLostWritesInformer } from '../../monitor/informers/lost-writes.ts'
@@ -76,7 +76,7 @@ export async function openServerParts(
     monitor,
     isAlive,
     leader,
-    obstacle: () => server.readiness.electionProblem(),
+    electionProblem: () => server.readiness.electionProblem(),
     logger: logger('alerts')
   })
   const mirrors = new Mirrors(
@@ -91,7 +91,7 @@ export async function openServerParts(
     },
     config.cluster.mirrors
   )
-  const farNodes = new FarNodes({
+  const remoteNodes = new RemoteIpfsNodes({
     datacenters: agent.datacenters,
     isLeader: () => server.raft.status().role === 'leader',
     mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
@@ -110,7 +110,7 @@ export async function openServerParts(
       pinset: server.pinset,
       isRemoved: () => isRemoved,
       informers: [
-        farNodes.informer(),
+        remoteNodes.informer(),
         mirrors.informer(),
         createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
       ],
@@ -146,8 +146,8 @@ export async function openServerParts(
       server.announce()
       server.answerClients({ monitor, peer: peer.api })
       for (const worker of workers) parts.use(peer.workers.run(worker))
-      void farNodes.start()
-      parts.defer(() => farNodes.stop())
+      void remoteNodes.start()
+      parts.defer(() => remoteNodes.stop())
     },
     async waitReady(signal) {
       await server.readiness.wait({ signal })

@@ -1,9 +1,9 @@
 /** Creates the checks that a node makes for `doctor` and `add`. */
 
-import { FAR_NODES_METRIC, readFarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
 import { Checks } from '../../monitor/checks.ts'
 import { PortChecks } from '../../monitor/port-checks.ts'
 import { PortProbe } from '../../network/port-probe.ts'
+import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../swarm/remote-metrics.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import type { PeerComponents, PeerSources } from './peer.ts'
@@ -19,7 +19,7 @@ export function createChecks(
     members,
     gossiped: () => agent?.members() ?? [],
     wideArea: () => agent?.datacenters.members() ?? [],
-    farNodes: () => monitor.latest(FAR_NODES_METRIC).flatMap(({ value }) => readFarNodes(value)),
+    farNodes: () => monitor.latest(REMOTE_NODES_METRIC).flatMap(({ value }) => readRemoteMetric(value)),
     swarm,
     connector,
     probe: new PortProbe()

@@ -2,8 +2,8 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { FollowedMember } from '../../client-role/client-members.ts'
-import { FAR_NODES_METRIC, FAR_READERS_METRIC, readFarNodes } from '../../datacenters/remote-ipfs-nodes.ts'
 import { ipfsAddressesIn } from '../../monitor/informers/ping.ts'
+import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../../swarm/remote-metrics.ts'
 import type { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
 
 export function noteMetric(
@@ -12,8 +12,8 @@ export function noteMetric(
   { name, value }: { readonly name: string; readonly value: string }
 ): void {
   if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value))
-  else if (name === FAR_NODES_METRIC) swarm.setFar(readFarNodes(value))
-  else if (name === FAR_READERS_METRIC) swarm.setReaders(readFarNodes(value))
+  else if (name === REMOTE_NODES_METRIC) swarm.setFar(readRemoteMetric(value))
+  else if (name === REMOTE_READERS_METRIC) swarm.setReaders(readRemoteMetric(value))
 }
 
 export function noteMembers(swarm: SwarmKeeper, members: readonly FollowedMember[]): void {

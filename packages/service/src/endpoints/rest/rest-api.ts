@@ -61,7 +61,7 @@ export interface RestApiComponents extends Gated {
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
   /** Why the peer cannot do its work now, although it may answer. @default notReady */
-  readonly obstacle?: () => string | undefined
+  readonly healthProblem?: () => string | undefined
   /** The URL of the gateway, for links on the web page. Undefined if there is none. */
   readonly gateway?: () => string | undefined
 }
@@ -138,7 +138,7 @@ function register(
   pinManyRoute(server, parts.peer)
   addRoute(server, parts.peer)
   ipfsRoutes(server, parts.peer)
-  healthRoutes(server, parts.peer, parts.obstacle ?? parts.notReady)
+  healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
   if (parts.events !== undefined) eventRoutes(server, parts.events)

@@ -5,11 +5,11 @@ import { MIRRORS_METRIC, mirrorsIn } from '../../../datacenters/mirrors/mirrors-
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
-/** @param obstacle - why the peer is not ready; undefined if it is */
-export function healthRoutes(server: RouteServer, peer: ClusterPeer, obstacle: () => string | undefined): void {
+/** @param healthProblem - why the peer is not ready; undefined if it is */
+export function healthRoutes(server: RouteServer, peer: ClusterPeer, healthProblem: () => string | undefined): void {
   const { health } = peer
   server.object(routes.healthReady, async () => {
-    const reason = obstacle()
+    const reason = healthProblem()
     if (reason !== undefined) throw new ApiError('not-ready', reason)
     return { ready: true }
   })
