@@ -59,8 +59,3 @@ export class ConfigFolderError extends Error {
     this.code = code
   }
 }
-
-/** Like `errorMessage` of `@quorate/wire`, whose libraries would slow down commands such as `init`. */
-export function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
-}

@@ -8,12 +8,12 @@
 import { isAbsolute, join } from 'node:path'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
+import { errorMessage } from '@quorate/base'
 import { type AccessRole, accessRoles, formatDuration, parseDuration } from '@quorate/client/api'
 import * as z from 'zod'
 import { isHost, joinAddressFault } from './addresses/join-address.ts'
 import { isLookup, lookupFault, ONLY_LOCAL, splitJoinList } from './addresses/join-lookup.ts'
 import { peerIdOf } from './addresses/peer-address.ts'
-import { errorMessage } from './errors.ts'
 import type { Field, FieldContext, FieldOptions, JsonObject, JsonValue } from './field.ts'
 
 const isEmptyText = (value: JsonValue) => value === ''

@@ -8,7 +8,7 @@
 import type { PeerIdString } from '@quorate/client/api'
 import { ApiError } from '@quorate/client/api'
 import { RpcRemoteError } from '@quorate/wire'
-import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/methods.ts'
+import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/schemas.ts'
 
 /** The maximum size of one call, unless a single write is larger. */
 const MAX_CALL_BYTES = 1024 * 1024

@@ -29,8 +29,9 @@ import {
   type SessionStamp
 } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
-import { type ProposeOutcome, rpcMethods } from '../rpc/methods.ts'
+import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import type { ProposeOutcome } from '../rpc/schemas.ts'
 import {
   batchLimits,
   checkCommand,

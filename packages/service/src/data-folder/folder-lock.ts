@@ -12,7 +12,8 @@
 
 import { readFileSync, statSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
-import { ConfigFolderError, errorMessage } from '../config/errors.ts'
+import { errorMessage } from '@quorate/base'
+import { ConfigFolderError } from '../config/errors.ts'
 import { folderLayout } from './paths.ts'
 
 export interface FolderLock {

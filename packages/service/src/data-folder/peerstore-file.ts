@@ -6,9 +6,9 @@
  * stops, which deletes comments and the addresses of peers that were offline.
  */
 
+import { errorMessage } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { peerAddressFault } from '../config/addresses/peer-address.ts'
-import { errorMessage } from '../config/errors.ts'
 import { readTextFile } from '../config/files/text-file.ts'
 
 /** The first words of the marker. The daemon finds the marker by them, so that a later version can change the rest. */

@@ -10,8 +10,9 @@ import type { JoinAnswer, Membership } from '../consensus/membership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import { MAX_DUPLICATES, rpcMethods } from '../rpc/methods.ts'
+import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_DUPLICATES } from '../rpc/schemas.ts'
 import type { OpResult } from '../state/ops.ts'
 
 /** Time limit for the leader to confirm an answer about membership. */

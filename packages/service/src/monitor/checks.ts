@@ -11,8 +11,9 @@ import { errorMessage, retry } from '@quorate/base'
 import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Datacenters, Member, Members } from '../ports.ts'
-import { MAX_CHECKED_PEERS, MAX_STALLED_PINS, rpcMethods } from '../rpc/methods.ts'
+import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_CHECKED_PEERS, MAX_STALLED_PINS } from '../rpc/schemas.ts'
 import type { PortChecks } from './port-checks.ts'
 
 /** In a larger cluster, each run takes a sample of the clients. */

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Forwarder } from '../../src/consensus/forwarder.ts'
-import type { ProposeOutcome } from '../../src/rpc/methods.ts'
+import type { ProposeOutcome } from '../../src/rpc/schemas.ts'
 import { turn } from './fakes.ts'
 
 interface Call {

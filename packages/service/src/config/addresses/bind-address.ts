@@ -8,6 +8,7 @@
 
 import { isIP } from 'node:net'
 import {
+  errorMessage,
   isContainerBridge,
   isLinkLocalIp,
   isLoopbackIp,
@@ -16,7 +17,6 @@ import {
   machineAddresses
 } from '@quorate/base'
 import { StartError } from '../../errors.ts'
-import { errorMessage } from '../errors.ts'
 import type { ServiceConfig } from '../schema.ts'
 import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 

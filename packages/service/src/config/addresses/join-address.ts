@@ -6,7 +6,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '../errors.ts'
+import { errorMessage } from '@quorate/base'
 
 /** The port of the cluster network, if the address has none. */
 const CLUSTER_PORT = 9096

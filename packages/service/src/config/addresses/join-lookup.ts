@@ -5,7 +5,7 @@
  * An entry may contain secrets. Messages therefore name it by {@link lookupLabel}, and never quote it.
  */
 
-import { errorMessage } from '../errors.ts'
+import { errorMessage } from '@quorate/base'
 
 const ADDRESS_TYPES = ['private_v4', 'public_v4', 'public_v6'] as const
 /** The keys whose values may be shown. */

@@ -5,7 +5,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '../errors.ts'
+import { errorMessage } from '@quorate/base'
 
 /** The peer ID at the end of an address; undefined if there is no valid one. */
 export function peerIdOf(address: string): string | undefined {

@@ -2,10 +2,10 @@
 
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
+import { errorMessage } from '@quorate/base'
 import { StartError } from '../../errors.ts'
 import { fillTemplate } from '../addresses/address-template.ts'
 import { clientHosts } from '../addresses/bind-address.ts'
-import { errorMessage } from '../errors.ts'
 import type { ServiceConfig } from '../schema.ts'
 import type { Setting } from './consul-files.ts'
 

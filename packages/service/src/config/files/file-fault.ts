@@ -1,6 +1,6 @@
 /** Says in plain words why a file or folder that the operator has named cannot be used. */
 
-import { errorMessage } from '../errors.ts'
+import { errorMessage } from '@quorate/base'
 
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist',

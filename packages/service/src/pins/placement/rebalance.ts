@@ -12,7 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '../../ports.ts'
-import { MAX_PIN_SIZES } from '../../rpc/methods.ts'
+import { MAX_PIN_SIZES } from '../../rpc/schemas.ts'
 
 /** A disk is even if it differs from the average by less than this part of its size. */
 const TOLERANCE = 0.02

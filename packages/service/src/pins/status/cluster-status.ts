@@ -17,8 +17,9 @@ import type {
   TrackerStatus
 } from '@quorate/client/api'
 import type { ClusterHealth, CopyPage, Members, Pins, PinTracker, ReplicatedPinset } from '../../ports.ts'
-import { rpcMethods, type StatusPage } from '../../rpc/methods.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
 import type { CallOptions, PeerRpc } from '../../rpc/peer-rpc.ts'
+import type { StatusPage } from '../../rpc/schemas.ts'
 import { settledStatuses } from '../../tracker/decide.ts'
 import { nextOfSettled, nextOfSilentPeer } from '../../tracker/next-step.ts'
 import { holdersIn } from '../upload/copies.ts'

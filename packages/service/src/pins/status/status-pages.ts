@@ -5,7 +5,7 @@
 
 import { defaultPinOptions, type PeerIdString, type PinInfo, type PinInfoShort } from '@quorate/client/api'
 import type { CopyPage, ListedCopy, UnsettledCopy } from '../../ports.ts'
-import type { StatusPage } from '../../rpc/methods.ts'
+import type { StatusPage } from '../../rpc/schemas.ts'
 import { ByteReader, ByteWriter } from '../../state/byte-codec.ts'
 import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
 
