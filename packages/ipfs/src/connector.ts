@@ -130,8 +130,8 @@ export interface EmbeddedFeatures {
   setOwner(owner: PinOwner): void
   /** As of a few seconds ago. Undefined if the node announces nothing. */
   announceStatus(): AnnounceStatus | undefined
-  /** The background work of the node. */
-  workers?(options?: AbortOptions): Promise<readonly WorkerStatus[]>
+  /** The background work of the node. If the node does not answer, the states are `unknown`. */
+  workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }
 
 /** What only a Kubo daemon needs, because it takes long to list its pins. */

@@ -9,7 +9,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
+import type { Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
@@ -29,12 +29,14 @@ import { Network } from './network.ts'
 import { Announcer } from './routing/announcer.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore, COPY_SHARE } from './store/block-store.ts'
+import { COLLECT_AT, Collector } from './store/collector.ts'
 import { Garbage, type Hold } from './store/garbage.ts'
 import { NewLeaves } from './store/new-leaves.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
+import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
 
 /** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
@@ -43,10 +45,6 @@ const MAX_FETCHES = 320
 const PROGRESS_INTERVAL_MS = 50
 /** The number of blocks of an upload that are verified and written concurrently. */
 const CONCURRENT_PUTS = 16
-/** Garbage is collected when this part of the possible size of the repository is in use, as Kubo does by default. */
-const COLLECT_AT = 0.9
-/** If the repository stays that full, it must grow by this part before the next collection, because each one reads all pinned content. */
-const COLLECT_AGAIN_AFTER = 0.01
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
 /** The same while no other node is connected. */
@@ -55,8 +53,6 @@ const RESTORE_ALONE_TIMEOUT_MS = 1000
 const CHECK_AT_START_MS = 3000
 /** How long a garbage collection waits for that check, before it says why it cannot run. */
 const CHECK_BEFORE_COLLECTION_MS = 60_000
-/** The pause after an automatic collection has failed. */
-const COLLECT_RETRY_MS = 2000
 
 /** What the node needs from the program that uses it. */
 export interface NodeOwner {
@@ -83,6 +79,8 @@ export class EmbeddedNode {
   readonly #blocks: BlockStore
   readonly #pins: PinStore
   readonly #garbage: Garbage
+  readonly #collector: Collector
+  readonly #scrubber: Scrubber
   readonly #limit: RepoLimit
   readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
   readonly #newLeaves = new NewLeaves()
@@ -90,15 +88,7 @@ export class EmbeddedNode {
   #reserve: AsyncDisposable | undefined
   #network: Network | undefined
   #announcer: Announcer | undefined
-  /** The garbage collection that runs because the repository is nearly full. */
-  #collecting: Promise<void> | undefined
-  /** Why the last of these collections has failed. Undefined after a collection has succeeded. */
-  #collectFailure: { readonly reason: string; readonly atMs: number } | undefined
   #isIndexUnusable = false
-  /** True if pins or uploads were removed since the last collection began, so that another one may free space. */
-  #mayHaveGarbage = true
-  /** The size of the repository at the end of the last collection. */
-  #bytesAfterCollection = 0
   /** Pins that are being fetched. */
   #fetching = 0
 
@@ -121,6 +111,8 @@ export class EmbeddedNode {
       restore: (cid, signal) => this.#restore(cid, signal),
       missingPins: (signal) => this.#missingPins(signal)
     })
+    this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
+    this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     this.#upkeep = new Upkeep(
       {
         blocks: this.#blocks,
@@ -148,7 +140,8 @@ export class EmbeddedNode {
       await openIndex(this.#database, folder, this.#logger)
       this.#blocks.open()
       await this.#pins.open()
-      this.#upkeep.start(this.#init.scrubIntervalMs ?? 0)
+      this.#upkeep.start(() => this.#scrubber.start())
+      this.#collector.start()
       const keeper = {
         hold: () => this.#garbage.hold(),
         keep: (cid: CID, bytes: Uint8Array, hold: Hold) => this.#keep(cid, bytes, hold),
@@ -206,15 +199,26 @@ export class EmbeddedNode {
 
   /** Undefined if this node does not announce content. */
   get announceStatus(): AnnounceStatus | undefined {
-    return this.#announcer?.status
+    return this.#announcer?.counts
+  }
+
+  workers(): WorkerStatus[] {
+    const detail = this.#init.network === 'private' ? 'the network is private' : 'announce is none'
+    return [
+      this.#scrubber.status(),
+      this.#collector.status(),
+      this.#announcer?.status() ?? { name: 'announcing', state: 'off', detail }
+    ]
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
+    const collected = this.#collector.stop()
     await this.#upkeep.ended()
+    await this.#scrubber.stop()
     await this.#announcer?.stop()
     await this.#network?.stop()
-    await this.#collecting
+    await collected
     await this.#blocks.close()
     await this.#database.close()
     await this.#reserve?.[Symbol.asyncDispose]()
@@ -314,7 +318,7 @@ export class EmbeddedNode {
 
   async unpin(cid: CidString): Promise<void> {
     await this.#pins.delete(parseCid(cid))
-    this.#mayHaveGarbage = true
+    this.#collector.noteGarbage()
   }
 
   async *pinLs(): AsyncGenerator<PinLine> {
@@ -424,7 +428,7 @@ export class EmbeddedNode {
 
   #release(hold: Hold): void {
     this.#garbage.release(hold)
-    this.#mayHaveGarbage = true
+    this.#collector.noteGarbage()
   }
 
   async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {
@@ -443,16 +447,8 @@ export class EmbeddedNode {
     return (await resolvePath(path, (block, readSignal) => this.#read(block, readSignal), signal)).toString()
   }
 
-  async *repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
-    this.#mayHaveGarbage = false
-    try {
-      for await (const cid of this.#garbage.collect(signal)) yield { cid: cid.toString() }
-      this.#bytesAfterCollection = this.#blocks.bytes
-      this.#collectFailure = undefined
-    } catch (error) {
-      this.#mayHaveGarbage = true
-      throw error
-    }
+  repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
+    return this.#collector.collect(signal)
   }
 
   /** The proof that a collection needs. */
@@ -510,21 +506,14 @@ export class EmbeddedNode {
       return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
     }
     if (exceeds(COLLECT_AT)) {
-      const { repoSizeBytes, storageMaxBytes } = this.repoStat()
-      const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
-      const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
-      if (this.#mayHaveGarbage && isDue && (hasGrown || exceeds(1))) {
-        this.#collecting ??= this.#collect().finally(() => {
-          this.#collecting = undefined
-        })
-      }
+      const collecting = this.#collector.onNearlyFull(exceeds(1))
       // The collection needs the rest.
-      if (exceeds(1 - COPY_SHARE)) await this.#collecting
+      if (exceeds(1 - COPY_SHARE)) await collecting
     }
     if (exceeds(1)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()
       const why = storageMaxBytes === this.#init.storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
-      const failure = this.#collectFailure === undefined ? '' : `, and ${this.#collectFailure.reason}`
+      const failure = this.#collector.failure === undefined ? '' : `, and ${this.#collector.failure}`
       throw new IpfsRequestError(
         `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})${failure}`,
         'no-space'
@@ -540,25 +529,6 @@ export class EmbeddedNode {
     const isNew = await this.#blocks.put(cid, data)
     this.#net.exchange.stored(cid, data)
     return isNew
-  }
-
-  async #collect(): Promise<void> {
-    const { repoSizeBytes: bytesBefore, storageMaxBytes } = this.repoStat()
-    let blocks = 0
-    try {
-      for await (const _cid of this.repoGc(this.#stopped.signal)) blocks++
-      this.#logger.info(
-        { blocks, bytesBefore, bytes: this.#blocks.bytes, storageMaxBytes },
-        'collected garbage because the repository is nearly full'
-      )
-    } catch (error) {
-      this.#collectFailure = { reason: errorMessage(error), atMs: performance.now() }
-      if (!this.#stopped.signal.aborted)
-        this.#logger.error(
-          { error: (error as Error).message },
-          'cannot collect garbage, although the repository is nearly full'
-        )
-    }
   }
 
   async #restore(cid: CID, signal: AbortSignal): Promise<Uint8Array> {

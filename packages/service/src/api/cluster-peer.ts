@@ -45,6 +45,6 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower }),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
     content: new ContentOperations({ pins, connector, copies, sharded, status, holders, refuseFollower }, init),
-    workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers?.(options)) ?? [])]
+    workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
 }

@@ -12,8 +12,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
-import type { Logger } from '@quorate/base'
-import { retry, Semaphore } from '@quorate/base'
+import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import { Activity, retry, Semaphore } from '@quorate/base'
 import type { AnnounceStatus } from '../../connector.ts'
 import { closestTo, commonPrefixBits, isWithin, keyOfMultihash, multihashNear, withBitFlipped } from './key-space.ts'
 
@@ -70,14 +70,17 @@ interface Peer {
   readonly key: Uint8Array
 }
 
-export class Announcer {
+export class Announcer implements BackgroundWorker {
   readonly #components: AnnouncerComponents
   readonly #replication: number
   readonly #sweepIntervalMs: number
   readonly #firstRetryMs: number
   readonly #stopped = new AbortController()
+  readonly #activity = new Activity('announcing')
   readonly #slots = new Semaphore(CONCURRENT_PINS)
   #waitingPins = 0
+  /** Whether the last attempt to announce a new pin has failed. */
+  #isAddFailing = false
   /** Aborted if a new pin was left out since the last sweep began. The next sweep then follows without a pause. */
   #sweepNow = new AbortController()
   /**
@@ -86,7 +89,7 @@ export class Announcer {
    */
   #isLargeNetwork = false
   #running: Promise<void> | undefined
-  #status: AnnounceStatus = { announced: 0, failed: 0, sweepProgress: 0, lastSweepMs: 0 }
+  #counts: AnnounceStatus = { announced: 0, failed: 0, sweepProgress: 0, lastSweepMs: 0 }
 
   constructor(components: AnnouncerComponents, init: AnnouncerInit = {}) {
     this.#components = components
@@ -95,8 +98,8 @@ export class Announcer {
     this.#firstRetryMs = init.firstRetryMs ?? FIRST_RETRY_MS
   }
 
-  get status(): AnnounceStatus {
-    return this.#status
+  get counts(): AnnounceStatus {
+    return this.#counts
   }
 
   start(): void {
@@ -106,6 +109,14 @@ export class Announcer {
   async stop(): Promise<void> {
     this.#stopped.abort()
     await this.#running
+  }
+
+  /** The progress is that of the sweep. */
+  status(): WorkerStatus {
+    const status = this.#activity.status()
+    if (this.#waitingPins === 0) return status
+    const state = this.#isAddFailing ? 'failing' : status.state === 'idle' ? 'working' : status.state
+    return { ...status, state, detail: `new pins that wait: ${this.#waitingPins}` }
   }
 
   /** Announces a new pin in the background. */
@@ -131,7 +142,10 @@ export class Announcer {
       const peers = await this.#closestPeers(multihash, signal)
       const announced = await this.#announce([{ key: keyOfMultihash(multihash), multihash }], peers)
       if (announced === 0) throw new Error(`none of the ${peers.length} closest peers accepted the record`)
+      this.#isAddFailing = false
     } catch (error) {
+      this.#isAddFailing = true
+      this.#activity.noteError(error)
       if (!signal.aborted)
         this.#components.logger.debug({ error: (error as Error).message }, 'cannot announce a new pin yet')
       throw error
@@ -155,6 +169,7 @@ export class Announcer {
         retryMs = this.#firstRetryMs
       } catch (error) {
         if (signal.aborted) return
+        this.#activity.fail(error)
         // Logged at `info` for the first failure only.
         const level = retryMs === this.#firstRetryMs ? 'info' : 'debug'
         this.#components.logger[level]({ error: (error as Error).message }, 'cannot announce content to the DHT yet')
@@ -189,6 +204,9 @@ export class Announcer {
     }
     let count = 0
     for await (const _multihash of content()) count++
+    // It is not known how many blocks an interrupted sweep has left.
+    this.#activity.begin('blocks announced', partOf(next) === 0 ? count : undefined)
+    let refused = 0
     const slices = Math.max(1, Math.ceil(count / KEYS_IN_MEMORY))
     for (let slice = Math.floor(partOf(next) * slices); slice < slices; slice++) {
       const keys = await this.#slice(next, (slice + 1) / slices)
@@ -198,17 +216,21 @@ export class Announcer {
         const region = await this.#region(first.multihash)
         let end = at + 1
         while (end < keys.length && isWithin((keys[end] as Content).key, first.key, region.bits)) end++
-        await this.#announce(keys.slice(at, end), region.peers)
+        const announced = await this.#announce(keys.slice(at, end), region.peers)
+        this.#activity.advance(announced)
+        refused += end - at - announced
         at = end
         next = Buffer.from(keys[at]?.key ?? next)
-        this.#status = { ...this.#status, sweepProgress: partOf(next) }
+        this.#counts = { ...this.#counts, sweepProgress: partOf(next) }
         if (at < keys.length) await saveProgress({ startedAtMs, nextKey: next })
       }
       next = startOf((slice + 1) / slices)
     }
     await saveProgress({ startedAtMs, nextKey: undefined })
+    if (refused === 0) this.#activity.finish()
+    else this.#activity.fail(`no peer of the DHT accepted ${refused} of the records`)
     const lastSweepMs = Date.now() - startedAtMs
-    this.#status = { ...this.#status, sweepProgress: 1, lastSweepMs }
+    this.#counts = { ...this.#counts, sweepProgress: 1, lastSweepMs }
     if (count > 0)
       logger.info({ blocks: count, seconds: Math.round(lastSweepMs / 1000) }, 'announced content to the DHT')
   }
@@ -292,11 +314,11 @@ export class Announcer {
     await Promise.all(Array.from({ length: CONCURRENT_PEERS }, send))
     signal.throwIfAborted()
     const announced = isTaken.reduce((sum, taken) => sum + taken, 0)
-    const { status } = this
-    this.#status = {
-      ...status,
-      announced: status.announced + announced,
-      failed: status.failed + contents.length - announced
+    const { counts } = this
+    this.#counts = {
+      ...counts,
+      announced: counts.announced + announced,
+      failed: counts.failed + contents.length - announced
     }
     return announced
   }

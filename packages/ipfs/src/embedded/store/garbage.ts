@@ -12,7 +12,7 @@
  * not touched" are both synchronous, so they cannot interleave: a pin that visits B after its deletion finds it missing and fetches it.
  */
 
-import { Semaphore } from '@quorate/base'
+import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { inlineBytes, RAW } from '../../dag/cids.ts'
@@ -41,12 +41,18 @@ export class Garbage {
   readonly #components: GarbageComponents
   readonly #holds = new Set<Hold>()
   readonly #pinning = new Map<object, StoredPin>()
+  readonly #activity = new Activity('collection')
   readonly #one = new Semaphore(1)
   /** Blocks touched since the current collection began. Undefined if none runs. */
   #touched: MultihashSet | undefined
 
   constructor(components: GarbageComponents) {
     this.#components = components
+  }
+
+  /** Of the current or last collection. */
+  status(): WorkerStatus {
+    return this.#activity.status()
   }
 
   hold(): Hold {
@@ -85,15 +91,23 @@ export class Garbage {
     const done = await this.#one.acquire()
     try {
       signal.throwIfAborted()
+      this.#activity.begin('blocks deleted')
       const touched = new MultihashSet()
       this.#touched = touched
       const marked = await this.#mark(signal)
       const isNeeded = (multihash: Uint8Array): boolean =>
         marked.hasBytes(multihash) || touched.hasBytes(multihash) || this.#isHeld(multihash)
       for await (const multihash of this.#components.blocks.sweep(isNeeded, signal)) {
+        this.#activity.advance()
         yield CID.createV1(RAW, Digest.decode(multihash))
       }
+      this.#activity.finish()
+    } catch (error) {
+      if (!signal.aborted) this.#activity.fail(error)
+      throw error
     } finally {
+      // The caller may have cancelled the collection.
+      this.#activity.wait('idle', '')
       this.#touched = undefined
       done()
     }

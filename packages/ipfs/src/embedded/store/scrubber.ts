@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import { Activity, errorMessage } from '@quorate/base'
 import type { BlockStore } from './block-store.ts'
 import { cidOfKey } from './pack-search.ts'
 
@@ -31,12 +31,38 @@ interface Progress {
 export interface ScrubInit {
   readonly blocks: Pick<BlockStore, 'index' | 'verify' | 'commit'>
   readonly logger: Logger
-  /** From the end of a pass to the start of the next. */
+  /** From the end of a pass to the start of the next. 0: no scrub. */
   readonly intervalMs: number
 }
 
+export class Scrubber implements BackgroundWorker {
+  readonly #init: ScrubInit
+  readonly #activity = new Activity('scrub')
+  readonly #stopping = new AbortController()
+  #running: Promise<void> | undefined
+
+  constructor(init: ScrubInit) {
+    this.#init = init
+    if (init.intervalMs === 0) this.#activity.wait('off', 'scrub_interval is 0')
+    else this.#activity.wait('idle', 'it waits for the check of the store')
+  }
+
+  start(): void {
+    if (this.#init.intervalMs > 0) this.#running = scrub(this.#init, this.#activity, this.#stopping.signal)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#running
+  }
+
+  status(): WorkerStatus {
+    return this.#activity.status()
+  }
+}
+
 /** Runs until the signal aborts. Never rejects. */
-export async function scrub(init: ScrubInit, signal: AbortSignal): Promise<void> {
+async function scrub(init: ScrubInit, activity: Activity, signal: AbortSignal): Promise<void> {
   const { blocks, logger, intervalMs } = init
   while (!signal.aborted) {
     try {
@@ -47,26 +73,38 @@ export async function scrub(init: ScrubInit, signal: AbortSignal): Promise<void>
         await save(blocks, progress)
       }
       const waitMs = progress.after === '' ? progress.endedAtMs + intervalMs - Date.now() : 0
+      activity.wait('idle', `next pass at ${new Date(Date.now() + Math.max(0, waitMs)).toISOString().slice(0, 19)}Z`)
       await pause(waitMs, signal)
-      if (waitMs <= LONGEST_TIMER_MS) await pass(init, progress, signal)
+      if (waitMs <= LONGEST_TIMER_MS) await pass(init, progress, activity, signal)
     } catch (error) {
       if (signal.aborted) return
+      activity.fail(error)
       logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
       await pause(Math.min(intervalMs, 60_000), signal).catch(() => undefined)
     }
   }
 }
 
-async function pass({ blocks, logger }: ScrubInit, from: Progress, signal: AbortSignal): Promise<void> {
+async function pass(
+  { blocks, logger }: ScrubInit,
+  from: Progress,
+  activity: Activity,
+  signal: AbortSignal
+): Promise<void> {
   let { after } = from
   let damaged = 0
   let allowedAtMs = performance.now()
   let savedAtMs = allowedAtMs
+  activity.begin('blocks read')
   try {
     for await (const page of blocks.index.places(signal, after)) {
       for (const [key, place] of page) {
         const cid = cidOfKey(key)
-        if (cid !== undefined && blocks.verify(cid) === 'damaged') damaged++
+        if (cid !== undefined && blocks.verify(cid) === 'damaged') {
+          damaged++
+          activity.noteError(`block ${cid} is damaged`)
+        }
+        activity.advance()
         after = key
         const nowMs = performance.now()
         const readMs = (Math.max(place.bytes, LEAST_BYTES) * 1000) / BYTES_PER_SECOND
@@ -82,6 +120,7 @@ async function pass({ blocks, logger }: ScrubInit, from: Progress, signal: Abort
     throw error
   }
   await save(blocks, { endedAtMs: Date.now(), after: '' })
+  activity.finish()
   logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
 }
 

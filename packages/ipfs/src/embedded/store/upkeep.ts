@@ -1,6 +1,6 @@
 /**
- * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs, the scrub
- * (`scrubber.ts`), and after each loss of blocks the search for the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
+ * The background work that keeps the pins of the embedded node true: the check after a start (`store-check.ts`), a look at the sizes of the packs,
+ * and after each loss of blocks the search for the pins that needed them (`pin-audit.ts`). Those pins count as absent from then on, so the
  * owner reports them and fetches their blocks again. Started by `node.ts`.
  */
 
@@ -11,7 +11,6 @@ import { isDamage } from '@quorate/base/disk'
 import type { BlockStore } from './block-store.ts'
 import { isComplete } from './pin-audit.ts'
 import type { PinStore } from './pin-store.ts'
-import { scrub } from './scrubber.ts'
 import { type CheckListener, checkStore } from './store-check.ts'
 
 /** The sizes of this many packs, 64 GiB, are looked up in each interval. */
@@ -47,14 +46,13 @@ export class Upkeep {
     this.#signal = signal
   }
 
-  /** @param scrubIntervalMs - 0: no scrub */
-  start(scrubIntervalMs: number): void {
-    const { blocks, logger } = this.#parts
+  /** @param onChecked - called when the index agrees with the packs */
+  start(onChecked: () => void): void {
     this.#checking = this.#persist('compare the index with the packs', () => this.#check())
-    this.#loops = [this.#watch()]
-    if (scrubIntervalMs === 0) return
-    const scrubbing = this.#checking.then(() => scrub({ blocks, logger, intervalMs: scrubIntervalMs }, this.#signal))
-    this.#loops = [...this.#loops, scrubbing]
+    const checked = this.#checking.then(() => {
+      if (!this.#signal.aborted) onChecked()
+    })
+    this.#loops = [this.#watch(), checked]
   }
 
   /** Resolves when the check has ended, and the pins that lack blocks are known, or when the work was ended. */

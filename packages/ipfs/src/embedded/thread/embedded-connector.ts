@@ -4,7 +4,7 @@
  */
 
 import { Worker } from 'node:worker_threads'
-import type { AbortOptions, Logger } from '@quorate/base'
+import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type {
   AnnounceStatus,
@@ -63,6 +63,9 @@ const YOUNG_GENERATION_MB = 64
 /** A worker that has not stopped after this time is terminated. Pinned content is on disk in both cases. */
 const STOP_TIMEOUT_MS = 5000
 
+/** The list of background work is wanted most when the node hangs, so it has a short time limit. */
+const WORKERS_TIMEOUT_MS = 5000
+
 /** How the worker answers `pinLsMany`. Other letters mean that there is no pin. */
 const modeLetters: { readonly [letter: string]: PinMode | undefined } = { r: 'recursive', d: 'direct' }
 
@@ -84,6 +87,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   cat: 'cat',
   repoGc: 'repoGc',
   repoStat: 'repoStat',
+  workers: 'workers',
   swarmPeers: 'swarmPeers',
   connectSwarm: 'connectSwarm'
 }
@@ -389,6 +393,19 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   async repoStat(options?: AbortOptions): Promise<RepoStat> {
     return (await this.#ask(functions.repoStat, [], options)) as RepoStat
+  }
+
+  async workers(options?: AbortOptions): Promise<readonly WorkerStatus[]> {
+    try {
+      return (await this.#ask(functions.workers, [], options, WORKERS_TIMEOUT_MS)) as readonly WorkerStatus[]
+    } catch (error) {
+      options?.signal?.throwIfAborted()
+      return ['scrub', 'collection', 'announcing'].map((name) => ({
+        name,
+        state: 'unknown',
+        detail: errorMessage(error)
+      }))
+    }
   }
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {

@@ -90,6 +90,7 @@ const handlers = {
   cat: ([cid], call) => node.cat(cid as CidString, call.signal),
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),
+  workers: async () => node.workers(),
   swarmPeers: async () => node.swarmPeers(),
   connectSwarm: ([addresses, roles], call) =>
     node.connectSwarm(addresses as readonly MultiaddrString[], call.signal, roles as SwarmRoles | undefined)

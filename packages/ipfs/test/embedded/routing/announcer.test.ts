@@ -94,7 +94,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     await until('the sweep is complete', () => progress.saved !== undefined && progress.saved.nextKey === undefined)
     await announcer.stop()
     for (const multihash of contents.slice(0, 200)) dht.assertHas(multihash)
-    assert.equal(announcer.status.announced, contents.length)
+    assert.equal(announcer.counts.announced, contents.length)
     assert.ok(dht.lookups < 400, `${dht.lookups} lookups`)
     assert.ok(dht.calls < 4000, `${dht.calls} calls`)
   })
@@ -108,7 +108,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     first.start()
     await until('the network fails', () => dht.lookups >= 20)
     await first.stop()
-    const done = first.status.announced
+    const done = first.counts.announced
     assert.ok(done > 0 && done < contents.length)
 
     dht.failFrom = Number.POSITIVE_INFINITY
@@ -116,7 +116,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     second.start()
     await until('the sweep is complete', () => progress.saved?.nextKey === undefined)
     await second.stop()
-    assert.equal(second.status.announced, contents.length - done)
+    assert.equal(second.counts.announced, contents.length - done)
     for (const multihash of contents.slice(0, 200)) dht.assertHas(multihash)
   })
 
@@ -126,7 +126,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     announcer.start()
     const multihash = randomMultihash()
     announcer.add(multihash)
-    await until('it is announced', () => announcer.status.announced === 1)
+    await until('it is announced', () => announcer.counts.announced === 1)
     await announcer.stop()
     dht.assertHas(multihash)
   })
@@ -141,7 +141,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     announcer.add(multihash)
     await until('the lookup has failed', () => dht.lookups > 0)
     dht.failFrom = Number.POSITIVE_INFINITY
-    await until('it is announced', () => announcer.status.announced === 1)
+    await until('it is announced', () => announcer.counts.announced === 1)
     dht.assertHas(multihash)
   })
 
@@ -156,7 +156,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
     await new Promise(setImmediate)
     assert.equal(dht.lookups, 0)
     dht.isReachable = true
-    await until('it is announced', () => announcer.status.announced === 1)
+    await until('it is announced', () => announcer.counts.announced === 1)
   })
 
   it('announces thousands of pins that are made during a sweep', async (t) => {
@@ -216,7 +216,7 @@ describe('the announcer', { timeout: 120_000 }, () => {
       await until('the sweep is complete', () => progress.saved !== undefined && progress.saved.nextKey === undefined)
       await announcer.stop()
       assert.deepEqual(
-        { ...announcer.status, lastSweepMs: 0 },
+        { ...announcer.counts, lastSweepMs: 0 },
         { announced: 100, failed: 0, sweepProgress: 1, lastSweepMs: 0 }
       )
       for (const multihash of contents.slice(0, 3)) {

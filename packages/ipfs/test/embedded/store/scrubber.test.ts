@@ -5,7 +5,7 @@ import { afterEach, beforeEach, it } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
-import { scrub } from '../../../src/embedded/store/scrubber.ts'
+import { Scrubber } from '../../../src/embedded/store/scrubber.ts'
 import { randomBlock } from '../../blocks.ts'
 import { quiet, temporaryFolder } from '../embedded-node.ts'
 
@@ -45,7 +45,11 @@ async function run(count: number): Promise<string[]> {
       return store.verify(cid)
     }
   }
-  await scrub({ blocks, logger: quiet, intervalMs: DAY_MS }, stop.signal)
+  const scrubber = new Scrubber({ blocks, logger: quiet, intervalMs: DAY_MS })
+  const stopped = new Promise((resolve) => stop.signal.addEventListener('abort', () => resolve(scrubber.stop())))
+  scrubber.start()
+  await stopped
+  assert.equal(scrubber.status().progress?.done ?? 0, read.length)
   return read
 }
 
