@@ -31,6 +31,15 @@ const folders = [
 const entries = ['bin', 'index', 'deprecated']
 const shared = ['ports', 'errors', 'peer-names', 'version']
 
+const endpoints = ['endpoints', 'discovery/consul', 'discovery/dns']
+/** Further files that endpoints may import: interfaces, types, and helpers that reach the peer only through their arguments. */
+const forEndpoints = [
+  'discovery/catalog/(interfaces|snapshot|built-in|maintenance|revisions)',
+  'datacenters/(http-datacenters|pass-on|mirrors/mirrors-metric)',
+  'pins/requests/pin-request',
+  'state/(ops|recent-list)'
+]
+
 /** The packages that the sources of each package may import. */
 const packages = {
   service: ['dashboard', 'ipfs', 'raft', 'gossip', 'client', 'wire', 'base'],
@@ -65,6 +74,15 @@ export default {
       'A file that all folders share imports none of them.',
       { path: inFiles(shared) },
       { path: service, pathNot: inFiles(shared) }
+    ),
+    rule(
+      'endpoints-use-interfaces',
+      'An endpoint calls the rest of the peer through an interface, such as those of ports.ts. Only agent/ knows the classes behind them.',
+      { path: inFolders(endpoints) },
+      {
+        path: service,
+        pathNot: [inFolders([...endpoints, 'http', 'telemetry', 'config']), inFiles([...shared, ...forEndpoints])]
+      }
     ),
     ...Object.entries(packages).map(([name, below]) =>
       rule(

@@ -5,8 +5,6 @@
  * pinset itself, another kind of node can ask a server. The terms are those of IPFS Cluster.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Readable } from 'node:stream'
 import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type {
@@ -306,15 +304,6 @@ export interface PeerMonitor {
 
 // --- datacenters ------------------------------------------------------------------------------------------------------------
 
-/** A request of the REST API or of Consul's, for another datacenter. */
-export interface DatacenterRequest {
-  readonly method: string
-  /** Path and query. */
-  readonly target: string
-  readonly headers: Readonly<Record<string, string>>
-  readonly signal: AbortSignal
-}
-
 /** The datacenters that know each other (`datacenters/`). Work in this one never waits for another. */
 export interface Datacenters {
   /** The name of this one. */
@@ -326,14 +315,6 @@ export interface Datacenters {
    * Every method may reject with an {@link ApiError}: `unknown-datacenter`, `datacenter-unreachable`, `forbidden`.
    */
   client(name: string): QuorateClient
-  /**
-   * Sends any request to another datacenter.
-   *
-   * @param body - read only once a server is connected
-   * @returns the answer, also that of a failure there. Its body must be read or destroyed
-   * @throws {ApiError} `unknown-datacenter`, `datacenter-unreachable`
-   */
-  request(name: string, request: DatacenterRequest, body?: Readable): Promise<IncomingMessage>
   /** The servers of all datacenters, this one included. None on a client. */
   members(): readonly GroupMember[]
   /** Asks each other server of all datacenters. @throws {ApiError} if this node is not in the wide-area pool */
@@ -342,14 +323,7 @@ export interface Datacenters {
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
   /** Why the addresses of `retry_join` do not answer, while no other datacenter is known. Missing on a client. */
   joinErrors?(): JoinOutcome['errors']
-  /** Sets what answers the requests of other datacenters to one API. Before that, this one refuses them. */
-  answerWith(api: DatacenterApi, answer: AnswerRequest): void
 }
-
-/** `ipfs-nodes`: the IDs of the IPFS nodes of this datacenter. Every other datacenter may ask for them, so that it can let these nodes read. */
-export type DatacenterApi = 'rest' | 'consul' | 'ipfs-nodes'
-
-export type AnswerRequest = (request: IncomingMessage, response: ServerResponse) => void
 
 // --- this node --------------------------------------------------------------------------------------------------------------
 

@@ -34,7 +34,10 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
       )
     ],
     ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*-commands.ts`, /^ {4}'?([a-z/-]+)'?: (?:async |\w*\()/gm))],
-    ["Consul's HTTP API", names(find(`${endpoints}/consul/routes/*.ts`, /'((?:GET|PUT|DELETE) \/v1\/[^']+)':/g))],
+    [
+      "Consul's HTTP API",
+      names(find(`${endpoints}/../discovery/consul/routes/*.ts`, /'((?:GET|PUT|DELETE) \/v1\/[^']+)':/g))
+    ],
     ['service.json', names(specs.flatMap(({ path, shape }) => keysOf(shape, path.join('.'))))],
     [
       'Environment',

@@ -2,9 +2,9 @@
 
 import { Readable } from 'node:stream'
 import { QuorateClient, type Transport } from '@quorate/client'
-import type { Datacenters } from '../ports.ts'
+import type { HttpDatacenters } from './http-datacenters.ts'
 
-export function createDatacenterClient(name: string, ask: Datacenters['request']): QuorateClient {
+export function createDatacenterClient(name: string, ask: HttpDatacenters['request']): QuorateClient {
   const transport: Transport = async ({ method, target, headers, signal, body }) => {
     const answer = await ask(name, { method, target, headers, signal }, body && Readable.from(bytesOf(body)))
     return {

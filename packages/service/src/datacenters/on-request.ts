@@ -3,12 +3,12 @@
  * datacenter. Created by `agent/node/wide-area-link.ts`.
  */
 
-import type { Datacenters } from '../ports.ts'
+import type { HttpDatacenters } from './http-datacenters.ts'
 
-export function openOnRequest(closed: Datacenters, open: () => Promise<Datacenters>): Datacenters {
+export function openOnRequest(closed: HttpDatacenters, open: () => Promise<HttpDatacenters>): HttpDatacenters {
   let current = closed
   let opening: Promise<void> | undefined
-  const answers = new Map<Parameters<Datacenters['answerWith']>[0], Parameters<Datacenters['answerWith']>[1]>()
+  const answers = new Map<Parameters<HttpDatacenters['answerWith']>[0], Parameters<HttpDatacenters['answerWith']>[1]>()
   const switchOver = async (): Promise<void> => {
     current = await open()
     for (const [api, answer] of answers) current.answerWith(api, answer)

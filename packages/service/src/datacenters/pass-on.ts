@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { ApiError } from '@quorate/client/api'
 import { senderOf, whileAdmitted } from '../http/authenticate.ts'
 import { mayBeForwarded } from '../http/forwarded.ts'
-import type { Datacenters } from '../ports.ts'
+import type { HttpDatacenters } from './http-datacenters.ts'
 
 /** What another datacenter needs. The password and the cookies of the client stay here. */
 const requestHeaders = [
@@ -28,10 +28,10 @@ const connectionHeaders: ReadonlySet<string> = new Set(['connection', 'keep-aliv
  */
 const MAX_WAITING = 48
 /** The number of these requests by datacenter. */
-const waiting = new WeakMap<Datacenters, Map<string, number>>()
+const waiting = new WeakMap<HttpDatacenters, Map<string, number>>()
 
 /** The datacenter that a request names with `dc`; undefined if it is this one. */
-export function otherDatacenter({ local }: Datacenters, url = '/'): string | undefined {
+export function otherDatacenter({ local }: HttpDatacenters, url = '/'): string | undefined {
   const name = splitTarget(url).query.get('dc')?.toLowerCase()
   return name === undefined || name === '' || name === local ? undefined : name
 }
@@ -56,7 +56,7 @@ function waits(url: string): boolean {
 }
 
 /** Counts a request that waits until its response is closed. @throws {ApiError} `too-many-streams` */
-function countWaiting(datacenters: Datacenters, name: string, response: ServerResponse): void {
+function countWaiting(datacenters: HttpDatacenters, name: string, response: ServerResponse): void {
   const counts = waiting.get(datacenters) ?? new Map<string, number>()
   waiting.set(datacenters, counts)
   const count = counts.get(name) ?? 0
@@ -75,7 +75,7 @@ function countWaiting(datacenters: Datacenters, name: string, response: ServerRe
  * @throws {ApiError} `unknown-datacenter`, `datacenter-unreachable`, `too-many-streams`
  */
 export async function askDatacenter(
-  datacenters: Datacenters,
+  datacenters: HttpDatacenters,
   name: string,
   request: IncomingMessage,
   response: ServerResponse

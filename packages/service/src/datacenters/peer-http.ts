@@ -12,7 +12,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import { errorResponse } from '../http/error-response.ts'
 import type { ClusterHost } from '../network/host.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { DatacenterRequest } from '../ports.ts'
+import type { DatacenterRequest } from './http-datacenters.ts'
 import { StreamSocket } from './stream-socket.ts'
 
 const PROTOCOL = '/quorate/http/1'

@@ -8,9 +8,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
-import type { Datacenters, Informer } from '../ports.ts'
+import type { Informer } from '../ports.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../swarm/remote-metrics.ts'
 import { nodeIn } from '../swarm/swarm-keeper.ts'
+import type { HttpDatacenters } from './http-datacenters.ts'
 
 const METRIC_TTL_MS = 10_000
 
@@ -34,7 +35,7 @@ const MAX_READERS = 1100
 const idsSchema = z.array(z.string().regex(/^[0-9A-Za-z]{1,56}$/))
 
 export interface RemoteIpfsNodesComponents {
-  readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client' | 'request' | 'answerWith'>
+  readonly datacenters: Pick<HttpDatacenters, 'local' | 'list' | 'client' | 'request' | 'answerWith'>
   readonly isLeader: () => boolean
   /** Whether a datacenter may read here. */
   readonly mayRead: (datacenter: string) => boolean

@@ -22,14 +22,14 @@ import {
 } from '@quorate/client/api'
 import type { Pool } from '../members/pool.ts'
 import type { Network } from '../network/network.ts'
-import type { DatacenterRequest, Datacenters } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
+import type { DatacenterRequest, HttpDatacenters } from './http-datacenters.ts'
 import { askDatacenter, otherDatacenter, withDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
 
 const LIST_TIMEOUT_MS = 5_000
 
-export class ThroughServer implements Datacenters {
+export class ThroughServer implements HttpDatacenters {
   readonly local: string
   readonly #pool: Pool
   readonly #http: PeerHttp
@@ -112,7 +112,7 @@ export class ThroughServer implements Datacenters {
 /** Lets the members of this datacenter ask others through this server. @returns stops it */
 export async function answerNeighbours(
   { libp2p, isMember }: Pick<Network, 'libp2p' | 'isMember'>,
-  datacenters: Datacenters
+  datacenters: HttpDatacenters
 ): Promise<() => Promise<void>> {
   const http = new PeerHttp(libp2p)
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {

@@ -34,9 +34,9 @@ import { BandwidthMeter } from '../network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../network/host.ts'
 import { createReporter } from '../network/reporter.ts'
 import { knowNames } from '../peer-names.ts'
-import type { AnswerRequest, DatacenterApi, DatacenterRequest, Datacenters } from '../ports.ts'
 import { createDatacenterClient } from './api-client.ts'
 import { logFailures } from './failure-log.ts'
+import type { AnswerRequest, DatacenterApi, DatacenterRequest, HttpDatacenters } from './http-datacenters.ts'
 import { otherDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
 import { roleOfDatacenter } from './policy.ts'
@@ -62,7 +62,7 @@ export interface WideAreaInit {
   readonly logger: (component: string) => Logger
 }
 
-export class WideArea implements Datacenters {
+export class WideArea implements HttpDatacenters {
   readonly local: string
   readonly #init: WideAreaInit
   readonly #host: OpenedClusterHost

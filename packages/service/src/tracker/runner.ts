@@ -19,7 +19,7 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, StalledPin } from '@quorate/client/api'
 import type { IpfsConnector, PinProgress } from '@quorate/ipfs'
-import { MIRRORED_FROM } from '../datacenters/mirrors/plan.ts'
+import { MIRRORED_FROM } from '../state/mirror-markers.ts'
 import type { TrackerClock } from './clock.ts'
 import type { Attempt } from './next-step.ts'
 import {

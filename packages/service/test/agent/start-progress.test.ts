@@ -7,12 +7,12 @@ import { describe, it } from 'node:test'
 import type { PeerInfo } from '@quorate/client/api'
 import { currentParts } from '../../src/agent/listeners/current-parts.ts'
 import { type ServedRole, StartProgress } from '../../src/agent/listeners/start-progress.ts'
-import type { Agent } from '../../src/ports.ts'
+import type { HttpAgent } from '../../src/datacenters/http-datacenters.ts'
 
 function setUp(waitingFor = '') {
   const closing = new AbortController()
   const progress = new StartProgress(closing.signal)
-  const agent = { info: () => ({ waitingFor }) } as Agent
+  const agent = { info: () => ({ waitingFor }) } as HttpAgent
   progress.setNode({ agent, info: () => ({ peername: 'waiting' }) as PeerInfo })
   const request = { socket: { destroyed: false } }
   return { progress, closing, socket: request.socket, request: request as IncomingMessage }

@@ -3,10 +3,10 @@ import { EventEmitter, once } from 'node:events'
 import { type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { PassThrough, type Readable } from 'node:stream'
 import { describe, it } from 'node:test'
+import type { HttpAgent, HttpDatacenters } from '../../src/datacenters/http-datacenters.ts'
 import { askDatacenter, withDatacenter } from '../../src/datacenters/pass-on.ts'
 import { createRestApi } from '../../src/endpoints/rest/rest-api.ts'
 import { rememberSender } from '../../src/http/authenticate.ts'
-import type { Agent, Datacenters } from '../../src/ports.ts'
 import { silent } from '../consensus/fakes.ts'
 import { ApiServer, cidV0, fakePeer, section } from '../endpoints/rest/api-server.ts'
 
@@ -14,7 +14,7 @@ describe('a request with dc=', () => {
   it('reaches the other datacenter only if the sender may do the same here', async () => {
     await using there = await ApiServer.start()
     const targets: string[] = []
-    const datacenters: Pick<Datacenters, 'local' | 'request'> = {
+    const datacenters: Pick<HttpDatacenters, 'local' | 'request'> = {
       local: 'dc1',
       async request(name, { method, target, headers }) {
         targets.push(`${name} ${method} ${target}`)
@@ -22,7 +22,7 @@ describe('a request with dc=', () => {
         return ((await once(outgoing, 'response')) as [IncomingMessage])[0]
       }
     }
-    const agent = { datacenters } as Agent
+    const agent = { datacenters } as HttpAgent
     const parts = { peer: fakePeer({}), agent, logger: silent, notReady: () => undefined }
     const here = createRestApi(parts, { ...section, anonymousRole: 'read' })
     await here.start()
@@ -50,7 +50,7 @@ describe('a request with dc=', () => {
       async request(_name: string, { headers }: { headers: unknown }) {
         sent.push(headers)
       }
-    } as unknown as Datacenters
+    } as unknown as HttpDatacenters
     for (const headers of [{}, { 'x-forwarded-for': '203.0.113.1', te: 'trailers' }])
       await askDatacenter(datacenters, 'dc2', { headers } as IncomingMessage, new EventEmitter() as ServerResponse)
     assert.deepEqual(sent, [{}, { te: 'trailers', via: '1.1 quorate' }])
@@ -66,7 +66,7 @@ describe('a request with dc=', () => {
         passedOn = sent
         return Object.assign(source, { headers: {}, statusCode: 200, trailers: {} })
       }
-    } as unknown as Datacenters
+    } as unknown as HttpDatacenters
     const headers = { 'transfer-encoding': 'chunked' }
     const asked = Object.assign(body, { url: '/pins?dc=dc2', method: 'POST', headers }) as unknown as IncomingMessage
     let isValid = true
@@ -91,7 +91,7 @@ describe('a request with dc=', () => {
   })
 
   it('finds a free stream while many others wait for changes there', async () => {
-    const datacenters = { local: 'dc1', request: async () => ({}) } as unknown as Datacenters
+    const datacenters = { local: 'dc1', request: async () => ({}) } as unknown as HttpDatacenters
     const responses: EventEmitter[] = []
     const ask = async (url: string): Promise<void> => {
       const response = new EventEmitter()

@@ -3,7 +3,8 @@
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../../consensus/leadership.ts'
-import type { Agent, ClusterPeer, PeersApi } from '../../ports.ts'
+import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
+import type { ClusterPeer, PeersApi } from '../../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** @param own - the members that are not passed on */
@@ -27,7 +28,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
   async function* alone<T>(describe: (info: PeerInfo) => T): AsyncGenerator<T> {
     yield describe(await info())
   }
-  const agent = (): Agent => progress.node!.agent
+  const agent = (): HttpAgent => progress.node!.agent
   return {
     peer: forwardTo<ClusterPeer>(() => role().peer, {
       id,

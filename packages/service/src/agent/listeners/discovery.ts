@@ -5,6 +5,7 @@ import { errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServiceConfig } from '../../config/schema.ts'
 import type { HttpApiSection } from '../../config/sections/api.ts'
+import type { AnswerRequest, HttpAgent } from '../../datacenters/http-datacenters.ts'
 import { Catalog } from '../../discovery/catalog/catalog.ts'
 import { OtherCatalogs } from '../../discovery/catalog/other-catalogs.ts'
 import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
@@ -12,14 +13,14 @@ import type { ConsulApiComponents } from '../../discovery/consul/context.ts'
 import type { HttpListener } from '../../http/http-listener.ts'
 import type { Gated } from '../../http/start-gate.ts'
 import { createServicesReader } from '../../monitor/informers/services.ts'
-import type { AccessTokens, Agent, AnswerRequest, Pins } from '../../ports.ts'
+import type { AccessTokens, Pins } from '../../ports.ts'
 
 export interface DiscoveryInit extends Gated, Pick<ConsulApiComponents, 'peer' | 'ownRaft'> {
   readonly config: Pick<ServiceConfig, 'api'>
   /** This node. */
   readonly id: PeerIdString
   readonly version: string
-  readonly agent: Agent
+  readonly agent: HttpAgent
   readonly registry: ServiceRegistry
   /** What another node has published about its services, as `informers/services.ts` writes it. */
   readonly servicesOf: (peer: PeerIdString) => string | undefined

@@ -7,8 +7,9 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
 import type { Need, StartGate } from '../../http/start-gate.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, OwnRaftState, Pins } from '../../ports.ts'
+import type { AccessTokens, ClusterEvents, ClusterPeer, OwnRaftState, Pins } from '../../ports.ts'
 
 /** How long a request waits for the start. An election is much shorter. */
 const HOLD_MS = 5_000
@@ -20,7 +21,7 @@ const LOOK_INTERVAL_MS = 20
 
 /** A node whose network is open. */
 export interface ServedNode {
-  readonly agent: Agent
+  readonly agent: HttpAgent
   /** Describes the node while it has no role. */
   readonly info: () => PeerInfo
 }

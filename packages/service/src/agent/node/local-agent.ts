@@ -14,13 +14,13 @@ import {
   type ReloadOutcome
 } from '@quorate/client/api'
 import type { StartMode } from '../../bootstrap/start-mode.ts'
+import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import type { Pool } from '../../members/pool.ts'
-import type { Agent, Datacenters } from '../../ports.ts'
 import type { LogFollowers } from '../../telemetry/log-followers.ts'
 
 export interface LocalAgentComponents {
   readonly pool: Pool
-  readonly datacenters: Datacenters
+  readonly datacenters: HttpDatacenters
   readonly log: LogFollowers
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
   readonly invite: (validMs: number) => Invitation
@@ -37,7 +37,7 @@ export interface MemberActions {
   remove(peer: PeerIdString, options: AbortOptions): Promise<void>
 }
 
-export class LocalAgent implements Agent {
+export class LocalAgent implements HttpAgent {
   readonly #parts: LocalAgentComponents
   readonly #mode: StartMode
   /** Undefined while this node is in no cluster. */
@@ -48,7 +48,7 @@ export class LocalAgent implements Agent {
     this.#mode = mode
   }
 
-  get datacenters(): Datacenters {
+  get datacenters(): HttpDatacenters {
     return this.#parts.datacenters
   }
 

@@ -6,12 +6,12 @@ import { exists } from '@quorate/base/disk'
 import { BadRequestError } from '@quorate/client/api'
 import type { RunDaemonOptions } from '../../config/daemon-options.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
+import type { HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { openOnRequest } from '../../datacenters/on-request.ts'
 import { answerNeighbours, ThroughServer } from '../../datacenters/through-server.ts'
 import { WideArea, type WideAreaInit } from '../../datacenters/wide-area.ts'
 import type { Pool } from '../../members/pool.ts'
 import type { Network } from '../../network/network.ts'
-import type { Datacenters } from '../../ports.ts'
 import { readConfig } from '../process/read-config.ts'
 
 const isDefault = (address: string): boolean => /^\/(?:ip4\/0\.0\.0\.0|ip6\/::)\/tcp\/9196$/.test(address)
@@ -60,7 +60,7 @@ export class WideAreaLink {
     pool: Pool,
     isMember: boolean,
     parts: AsyncDisposableStack
-  ): Promise<{ readonly datacenters: Datacenters; readonly failed?: AbortSignal }> {
+  ): Promise<{ readonly datacenters: HttpDatacenters; readonly failed?: AbortSignal }> {
     const follow = async (area: WideArea): Promise<AbortSignal> => {
       const following = area.follow(pool, isMember)
       parts.defer(() => following.stop())
@@ -71,7 +71,7 @@ export class WideAreaLink {
     const closed = new ThroughServer(network, pool)
     parts.defer(() => closed.stop())
     if (!this.#mayOpenLater()) return { datacenters: closed }
-    const open = async (): Promise<Datacenters> => {
+    const open = async (): Promise<HttpDatacenters> => {
       const area = await this.#openWithDefaults().catch((error: unknown) => {
         throw new BadRequestError(errorMessage(error), { cause: error })
       })

@@ -14,6 +14,7 @@ import { Membership } from '../../consensus/membership.ts'
 import { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { nameIn } from '../../data-folder/group-file.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
+import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
 import { answerStrangers } from '../../members/introductions.ts'
 import { MembershipWatch } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
@@ -21,7 +22,7 @@ import { RaftMembers } from '../../members/raft-members.ts'
 import { knowNames } from '../../peer-names.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
-import type { AccessTokens, Agent, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
+import type { AccessTokens, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -44,7 +45,7 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   /** The peer cannot go on as it is. Called once, or more often if several things come together. */
   readonly onEnd: (end: RoleEnd) => void
   /** Knows the nodes around this one. */
-  readonly agent: Agent
+  readonly agent: HttpAgent
   /** Chooses the peers of a pin that does not go everywhere. */
   readonly allocate: AllocatePin
 }

@@ -12,7 +12,8 @@ import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/a
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
-import { copyOf, joinPins, MIRRORED_FROM, type MirrorSource, planSteps } from './plan.ts'
+import { MIRRORED_FROM } from '../../state/mirror-markers.ts'
+import { copyOf, joinPins, type MirrorSource, planSteps } from './plan.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
 const GROUP_PINS = 500

@@ -8,10 +8,7 @@
 
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
-
-/** The keys in the metadata of a copy: the name of the datacenter that it comes from, and the ID of the cluster there. */
-export const MIRRORED_FROM = 'mirrored-from'
-export const MIRRORED_CLUSTER = 'mirrored-cluster'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {

@@ -8,11 +8,9 @@ import { errorMessage } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
-import type { Datacenters } from '../../ports.ts'
-import { type CatalogSnapshot, snapshotOf } from './catalog.ts'
-
-/** The route of Consul's API that answers with the nodes of this catalog. Consul does not have it. */
-export const SNAPSHOT_PATH = '/v1/catalog/snapshot'
+import type { HttpDatacenters } from '../../datacenters/http-datacenters.ts'
+import { type OtherCatalog, type OtherCatalogReader, SNAPSHOT_PATH } from './interfaces.ts'
+import { snapshotOf } from './snapshot.ts'
 
 const KEEP_MS = 2_000
 /** DNS clients ask again after five seconds. */
@@ -39,21 +37,17 @@ const nodes = z.array(
   })
 )
 
-/** `unreachable`: the datacenter exists, and does not tell what it has. */
-export type OtherCatalog = CatalogSnapshot | 'unreachable'
-
-export class OtherCatalogs {
-  readonly #datacenters: Datacenters
+export class OtherCatalogs implements OtherCatalogReader {
+  readonly #datacenters: HttpDatacenters
   readonly #logger: Logger
   readonly #known = new Map<string, { readonly catalog: OtherCatalog; readonly atMs: number }>()
   readonly #loading = new Map<string, Promise<void>>()
 
-  constructor(datacenters: Datacenters, logger: Logger) {
+  constructor(datacenters: HttpDatacenters, logger: Logger) {
     this.#datacenters = datacenters
     this.#logger = logger
   }
 
-  /** @returns the catalog, without nodes if there is no such datacenter; or a promise that resolves when it has arrived. Undefined for this datacenter */
   read(datacenter: string): OtherCatalog | Promise<void> | undefined {
     if (datacenter === this.#datacenters.local) return undefined
     const known = this.#known.get(datacenter)

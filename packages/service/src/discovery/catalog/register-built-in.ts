@@ -4,8 +4,8 @@ import type { PeerIdString } from '@quorate/client/api'
 import { listenOptions } from '../../config/addresses/listen-options.ts'
 import type { Agent } from '../../ports.ts'
 import { isForOthers, isOnlyLocal, type NodeAddresses } from './built-in.ts'
-import { nodeOf } from './catalog.ts'
 import type { OwnService, ServiceRegistry } from './registry.ts'
+import { nodeOf } from './snapshot.ts'
 
 export interface BuiltInComponents {
   readonly registry: Pick<ServiceRegistry, 'setOwn'>

@@ -18,6 +18,7 @@ import type {
   Service,
   ServiceDefinition
 } from '../../config/services/types.ts'
+import { type LocalServices, RegistryError } from './interfaces.ts'
 import { isMaintenance, maintenanceCheck, maintenanceId } from './maintenance.ts'
 import { readRegistered } from './registered-file.ts'
 import { RunningCheck } from './running-check.ts'
@@ -25,18 +26,6 @@ import { RunningCheck } from './running-check.ts'
 /** Limit of all definitions, because each node knows the services of all others. */
 const MAX_DEFINED_CHARACTERS = 32 * 1024
 const OWN_INTERVAL_MS = 1_000
-
-/** A request that this node cannot carry out. */
-export class RegistryError extends Error {
-  static override readonly name = 'RegistryError'
-  override readonly name = 'RegistryError'
-  readonly code: 'unknown' | 'invalid'
-
-  constructor(code: 'unknown' | 'invalid', message: string) {
-    super(message)
-    this.code = code
-  }
-}
 
 /** A service of the node itself, such as its REST API. */
 export interface OwnService {
@@ -57,7 +46,7 @@ export interface RegistryInit {
   readonly logger: Logger
 }
 
-export class ServiceRegistry implements Startable {
+export class ServiceRegistry implements LocalServices, Startable {
   readonly #init: RegistryInit
   #configured: Definitions
   #registered: Definitions = { services: [], checks: [] }
@@ -91,7 +80,6 @@ export class ServiceRegistry implements Startable {
     await this.#writing
   }
 
-  /** What runs on this node. The same object until something changes. */
   current(): NodeServices {
     if (this.#current !== undefined) return this.#current
     const { nodeMeta = {} } = this.#init
@@ -147,7 +135,6 @@ export class ServiceRegistry implements Startable {
     if (this.#isStarted) this.#update()
   }
 
-  /** Replaces the service with the same ID. Resolves when it is on disk. @throws {RegistryError} */
   async register(definition: ServiceDefinition): Promise<void> {
     const { id } = definition.service
     await this.#store(({ services, checks }) => ({
@@ -156,7 +143,6 @@ export class ServiceRegistry implements Startable {
     }))
   }
 
-  /** @throws {RegistryError} */
   async deregister(id: string): Promise<void> {
     await this.#store(({ services, checks }) => {
       const left = services.filter(({ service }) => service.id !== id)
@@ -165,7 +151,6 @@ export class ServiceRegistry implements Startable {
     })
   }
 
-  /** @throws {RegistryError} */
   async registerCheck(definition: CheckDefinition): Promise<void> {
     const { id, serviceId } = definition
     if (serviceId !== '' && !this.current().services.some((service) => service.id === serviceId))
@@ -179,7 +164,6 @@ export class ServiceRegistry implements Startable {
     })
   }
 
-  /** @throws {RegistryError} */
   async deregisterCheck(id: string): Promise<void> {
     await this.#store((registered) => {
       const all = [...registered.services.flatMap(({ checks }) => checks), ...registered.checks]
@@ -188,7 +172,6 @@ export class ServiceRegistry implements Startable {
     })
   }
 
-  /** Makes a service critical, or with an empty ID the node, until `endMaintenance`. Resolves when it is on disk. @throws {RegistryError} */
   async startMaintenance(serviceId: string, reason: string): Promise<void> {
     const check = maintenanceCheck(serviceId, reason)
     await this.#store((registered) => {
@@ -199,7 +182,6 @@ export class ServiceRegistry implements Startable {
     })
   }
 
-  /** @throws {RegistryError} */
   async endMaintenance(serviceId: string): Promise<void> {
     this.#expectService(serviceId)
     await this.#store((registered) => withoutCheck(registered, maintenanceId(serviceId)))
@@ -209,7 +191,6 @@ export class ServiceRegistry implements Startable {
     if (id !== '' && !this.current().services.some((service) => service.id === id)) throw this.#notRegistered(id)
   }
 
-  /** A service reports its own status. @throws {RegistryError} if there is no such check with a `ttl` */
   report(id: string, status: CheckStatus, output: string): void {
     const check = this.#running.get(id)
     if (check === undefined) throw unknownCheck(id)

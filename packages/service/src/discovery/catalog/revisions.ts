@@ -6,7 +6,8 @@
  */
 
 import type { PeerIdString } from '@quorate/client/api'
-import type { Catalog, CatalogSnapshot } from './catalog.ts'
+import type { CatalogReader } from './interfaces.ts'
+import type { CatalogSnapshot } from './snapshot.ts'
 
 const COMPARE_MS = 100
 
@@ -16,13 +17,13 @@ export interface Revision {
 }
 
 export class Revisions {
-  readonly #catalog: Pick<Catalog, 'read'>
+  readonly #catalog: Pick<CatalogReader, 'read'>
   readonly #nodes = new Map<PeerIdString, Revision & { readonly text: string }>()
   readonly #waiting = new Set<() => void>()
   #timer: NodeJS.Timeout | undefined
   #index = 0
 
-  constructor(catalog: Pick<Catalog, 'read'>) {
+  constructor(catalog: Pick<CatalogReader, 'read'>) {
     this.#catalog = catalog
   }
 

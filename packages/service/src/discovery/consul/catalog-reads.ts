@@ -7,8 +7,8 @@
 
 import { createHash } from 'node:crypto'
 import { ApiError, parseDuration } from '@quorate/client/api'
-import { type CatalogSnapshot, seenFromOutside } from '../catalog/catalog.ts'
 import type { Revisions } from '../catalog/revisions.ts'
+import { type CatalogSnapshot, seenFromOutside } from '../catalog/snapshot.ts'
 import type { ConsulApiComponents, ConsulCall } from './context.ts'
 
 /** Fewer than there may be connections, so that other requests are answered. */

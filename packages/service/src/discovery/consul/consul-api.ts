@@ -13,12 +13,12 @@ import { errorMessage } from '@quorate/base'
 import { type AccessRole, ApiError, type ErrorCode } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection } from '../../config/sections/api.ts'
+import type { HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
 import { checkStillAdmitted, senderOf, whileAdmitted } from '../../http/authenticate.ts'
 import { codeOf, type ErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, type Need, requestSignal } from '../../http/start-gate.ts'
-import type { Datacenters } from '../../ports.ts'
 import { Revisions } from '../catalog/revisions.ts'
 import { CatalogReads } from './catalog-reads.ts'
 import { type ConsulApiComponents, type ConsulRoute, type ConsulRoutes, TextStream } from './context.ts'
@@ -110,7 +110,7 @@ function register(
 }
 
 /** Answers a request with `?dc=NAME` by asking that datacenter. Without a route here, it might reach another API there. */
-async function askOther(datacenters: Datacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   const { raw } = request
   const name = request.is404 ? undefined : otherDatacenter(datacenters, raw.url)
   if (name === undefined) return undefined

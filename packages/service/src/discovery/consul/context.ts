@@ -2,14 +2,14 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import type { AccessTokens, Agent, OwnRaftState, PeersApi, Pins } from '../../ports.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import type { ServiceRegistry } from '../catalog/registry.ts'
+import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
+import type { AccessTokens, OwnRaftState, PeersApi, Pins } from '../../ports.ts'
+import type { CatalogReader, LocalServices } from '../catalog/interfaces.ts'
 
 export interface ConsulApiComponents {
-  readonly catalog: Catalog
-  readonly agent: Agent
-  readonly registry: ServiceRegistry
+  readonly catalog: CatalogReader
+  readonly agent: HttpAgent
+  readonly registry: LocalServices
   readonly pins: Pick<Pins, 'refresh'>
   readonly peer: { readonly peers: Pick<PeersApi, 'raft' | 'remove'> }
   /** Undefined on a client, and on a server whose consensus does not run. */

@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto'
 import { isIP, isIPv4 } from 'node:net'
 import { type Check, DEFAULT_WEIGHTS, type Service } from '../../config/services/types.ts'
-import { type CatalogNode, nodeMeta, type ServiceInstance } from '../catalog/catalog.ts'
 import type { Revision, Revisions } from '../catalog/revisions.ts'
+import { type CatalogNode, nodeMeta, type ServiceInstance } from '../catalog/snapshot.ts'
 
 /** The version of the protocol by which members find each other. */
 const PROTOCOL = 1

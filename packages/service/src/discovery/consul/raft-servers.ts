@@ -1,7 +1,7 @@
 /** The servers in the configuration of Raft, with the names and addresses that gossip has for them. A server that has stopped is still one of them. */
 
 import type { PeerIdString, RaftPeer } from '@quorate/client/api'
-import { nodeOf } from '../catalog/catalog.ts'
+import { nodeOf } from '../catalog/snapshot.ts'
 import type { ConsulApiComponents } from './context.ts'
 import { hostAndPort, nodeId } from './json.ts'
 

@@ -11,8 +11,7 @@ import type { Logger, Startable } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { listenOptions } from '../../config/addresses/listen-options.ts'
 import type { DnsSection } from '../../config/sections/api.ts'
-import type { Catalog } from '../catalog/catalog.ts'
-import type { OtherCatalogs } from '../catalog/other-catalogs.ts'
+import type { CatalogReader, OtherCatalogReader } from '../catalog/interfaces.ts'
 import { AnswerBudget } from './answer-budget.ts'
 import { MAX_TCP_BYTES, rcodes, readQuery, udpLimit, writeResponse } from './message.ts'
 import { datacenterIn, respond, type ZoneInit } from './zone.ts'
@@ -27,9 +26,9 @@ const MAX_WAITING_ANSWERS = 1000
 const PORT_ATTEMPTS = 10
 
 export interface DnsServerComponents {
-  readonly catalog: Pick<Catalog, 'read' | 'refresh'>
+  readonly catalog: CatalogReader
   /** Those of other datacenters. Without it, their names do not exist. */
-  readonly others?: Pick<OtherCatalogs, 'read'>
+  readonly others?: OtherCatalogReader
   readonly logger: Logger
 }
 

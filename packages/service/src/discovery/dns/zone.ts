@@ -10,7 +10,7 @@
 
 import { isIPv6 as isAnyIPv6, isIPv4 } from 'node:net'
 import { DEFAULT_WEIGHTS } from '../../config/services/types.ts'
-import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../catalog/catalog.ts'
+import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../catalog/snapshot.ts'
 import { type DnsRecord, type Query, type Response, rcodes } from './message.ts'
 
 export interface ZoneInit {

@@ -7,12 +7,13 @@ import type { Logger } from '@quorate/base'
 import { ApiError, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
+import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
 import { cleanLocation } from '../../http/clean-path.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, markIfStale, type Need } from '../../http/start-gate.ts'
-import type { AccessTokens, Agent, ClusterEvents, ClusterPeer, Datacenters } from '../../ports.ts'
+import type { AccessTokens, ClusterEvents, ClusterPeer } from '../../ports.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
@@ -53,7 +54,7 @@ function needOf(path: string): Need | undefined {
 export interface RestApiComponents extends Gated {
   readonly peer: ClusterPeer
   /** Answers about the group of nodes. Without it, these routes are not served. */
-  readonly agent?: Agent | undefined
+  readonly agent?: HttpAgent | undefined
   /** Without them no access token is valid, and the routes `/tokens` are not served. */
   readonly tokens?: AccessTokens | undefined
   readonly events?: ClusterEvents | undefined
@@ -146,7 +147,7 @@ function register(
 }
 
 /** Answers a request with `?dc=NAME` by asking that datacenter. Without a route here, it is unknown which role the sender needs. */
-async function askOther(datacenters: Datacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   const name = request.is404 ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
   const send = await askDatacenter(datacenters, name, request.raw, reply.raw)

@@ -12,8 +12,8 @@ import {
   type PinOptions,
   type PinType
 } from '@quorate/client/api'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../datacenters/mirrors/plan.ts'
 import type { PinPart } from '../../ports.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 
 export interface ReplicationDefaults {

@@ -3,16 +3,10 @@ import { describe, it } from 'node:test'
 import type { Pin, PinOptions } from '@quorate/client/api'
 import fc from 'fast-check'
 import type { MirrorRule } from '../../../src/config/sections/mirror-rules.ts'
-import {
-  copyOf,
-  joinPins,
-  MIRRORED_CLUSTER,
-  MIRRORED_FROM,
-  type MirrorSource,
-  planSteps
-} from '../../../src/datacenters/mirrors/plan.ts'
+import { copyOf, joinPins, type MirrorSource, planSteps } from '../../../src/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import { compareCids } from '../../../src/state/cid-order.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../src/state/mirror-markers.ts'
 import { collect, stream, testCid, testPin } from '../../state/fixtures.ts'
 
 const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }

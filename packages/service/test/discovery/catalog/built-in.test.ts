@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { nodeOf, seenFromOutside, snapshotOf } from '../../../src/discovery/catalog/catalog.ts'
 import { registerBuiltIn } from '../../../src/discovery/catalog/register-built-in.ts'
 import type { OwnService } from '../../../src/discovery/catalog/registry.ts'
+import { nodeOf, seenFromOutside, snapshotOf } from '../../../src/discovery/catalog/snapshot.ts'
 import { addressOf } from '../../../src/discovery/consul/json.ts'
 import { groupMember } from '../../members/group-member.ts'
 

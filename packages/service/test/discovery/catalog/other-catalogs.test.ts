@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { ApiError, type ErrorCode } from '@quorate/client/api'
+import type { HttpDatacenters } from '../../../src/datacenters/http-datacenters.ts'
 import { OtherCatalogs } from '../../../src/discovery/catalog/other-catalogs.ts'
-import type { Datacenters } from '../../../src/ports.ts'
 import { silent } from '../../consensus/fakes.ts'
 
 async function readWhenRefused(code: ErrorCode) {
   const request = async (): Promise<never> => {
     throw new ApiError(code, 'refused')
   }
-  const others = new OtherCatalogs({ local: 'dc1', request } as unknown as Datacenters, silent)
+  const others = new OtherCatalogs({ local: 'dc1', request } as unknown as HttpDatacenters, silent)
   await others.read('dc2')
   return others.read('dc2')
 }

@@ -16,12 +16,13 @@ import { readDocument } from '../../../src/config/load.ts'
 import { objectAt } from '../../../src/config/schema.ts'
 import { readService } from '../../../src/config/services/read-definition.ts'
 import type { NodeServices } from '../../../src/config/services/types.ts'
+import type { HttpAgent } from '../../../src/datacenters/http-datacenters.ts'
 import { Catalog } from '../../../src/discovery/catalog/catalog.ts'
 import { registerBuiltIn } from '../../../src/discovery/catalog/register-built-in.ts'
 import { ServiceRegistry } from '../../../src/discovery/catalog/registry.ts'
 import { createConsulApi } from '../../../src/discovery/consul/consul-api.ts'
 import { rememberSender } from '../../../src/http/authenticate.ts'
-import type { AccessTokens, Agent, StoredToken } from '../../../src/ports.ts'
+import type { AccessTokens, StoredToken } from '../../../src/ports.ts'
 import { ipfsClusterSecret } from '../../config/ipfs-cluster-folder.ts'
 import { silent, until } from '../../consensus/fakes.ts'
 import { groupMember as member } from '../../members/group-member.ts'
@@ -69,7 +70,7 @@ async function serve(initial: readonly GroupMember[], settings = {}, tokens?: Ac
     },
     forceLeave: async (name: string) => void state.calls.push(['force-leave', name]),
     leave: async () => void state.calls.push(['leave'])
-  } as unknown as Agent
+  } as unknown as HttpAgent
   const document = defaultDocument({ kind: 'embedded' })
   Object.assign(objectAt(document, ['cluster'])!, { secret: ipfsClusterSecret })
   Object.assign(objectAt(document, ['api', 'consul'])!, {

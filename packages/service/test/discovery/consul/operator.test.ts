@@ -7,10 +7,11 @@ import Consul from 'consul'
 import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
 import { defaultDocument } from '../../../src/config/document.ts'
 import { readDocument } from '../../../src/config/load.ts'
+import type { HttpAgent } from '../../../src/datacenters/http-datacenters.ts'
 import { Catalog } from '../../../src/discovery/catalog/catalog.ts'
 import { createConsulApi } from '../../../src/discovery/consul/consul-api.ts'
 import type { ConsulApiComponents } from '../../../src/discovery/consul/context.ts'
-import type { Agent, OwnRaftState, StoredToken } from '../../../src/ports.ts'
+import type { OwnRaftState, StoredToken } from '../../../src/ports.ts'
 import { LogFollowers } from '../../../src/telemetry/log-followers.ts'
 import { silent, until } from '../../consensus/fakes.ts'
 import { groupMember as member } from '../../members/group-member.ts'
@@ -44,7 +45,7 @@ async function serve(self = 'a', members: readonly GroupMember[] = [one, stopped
     members: () => members,
     info: () => ({ bootstrapMode: 'expect', clusterId: 'x', waitingFor: state.waitingFor }),
     log: (level: 'info', { signal }: { signal: AbortSignal }) => log.follow(level, signal)
-  } as unknown as Agent
+  } as unknown as HttpAgent
   const nothing = { services: [], checks: [] }
   const parts = {
     catalog: new Catalog({ agent, own: () => nothing, published: () => undefined }, self),

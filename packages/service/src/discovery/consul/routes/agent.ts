@@ -1,7 +1,7 @@
 /** `/v1/agent/…`: this node, and the members as it sees them. */
 
 import type { GroupMember } from '@quorate/client/api'
-import { nodeMeta, nodeOf } from '../../catalog/catalog.ts'
+import { nodeMeta, nodeOf } from '../../catalog/snapshot.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { type ConsulRoutes, failure } from '../context.ts'
 import { memberJson, nodeId } from '../json.ts'

@@ -1,8 +1,8 @@
 /** `/v1/catalog/…`: nodes and services. Nodes that have failed are listed, and nodes that have left are not. */
 
 import { listed } from '../../catalog/built-in.ts'
-import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../catalog/catalog.ts'
-import { SNAPSHOT_PATH } from '../../catalog/other-catalogs.ts'
+import { SNAPSHOT_PATH } from '../../catalog/interfaces.ts'
+import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../catalog/snapshot.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { badRequest } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'

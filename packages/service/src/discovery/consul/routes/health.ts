@@ -1,7 +1,7 @@
 /** `/v1/health/…`: the checks of nodes and services. */
 
 import { type Check, checkStatuses } from '../../../config/services/types.ts'
-import type { CatalogNode } from '../../catalog/catalog.ts'
+import type { CatalogNode } from '../../catalog/snapshot.ts'
 import type { ConsulContext } from '../catalog-reads.ts'
 import { badRequest } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'

@@ -2,8 +2,8 @@
 
 import type { Check, Service } from '../../../config/services/types.ts'
 import { listed } from '../../catalog/built-in.ts'
-import { worstStatus } from '../../catalog/catalog.ts'
 import { isMaintenance } from '../../catalog/maintenance.ts'
+import { worstStatus } from '../../catalog/snapshot.ts'
 import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulCall, ConsulRoutes } from '../context.ts'
 import { checkJson, serviceJson } from '../json.ts'
