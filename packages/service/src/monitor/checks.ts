@@ -65,7 +65,7 @@ export class Checks {
   }
 
   /** Why blocks cannot get from this node to a member; undefined if no reason was found. */
-  async obstacleTo(peer: PeerIdString, signal: AbortSignal): Promise<string | undefined> {
+  async blockerTo(peer: PeerIdString, signal: AbortSignal): Promise<string | undefined> {
     const { id, members, ports } = this.#parts
     const servers = members.list().flatMap((member) => (member.role === 'server' ? [member.id] : []))
     // Two clients may both be behind routers, and then need a server.

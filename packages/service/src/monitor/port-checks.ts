@@ -24,7 +24,7 @@ export interface PortChecksComponents {
   /** The servers of all datacenters. */
   readonly wideArea: () => readonly GroupMember[]
   /** The addresses of the IPFS nodes in other datacenters. */
-  readonly farNodes: () => readonly MultiaddrString[]
+  readonly remoteIpfsNodes: () => readonly MultiaddrString[]
   readonly swarm: Pick<SwarmKeeper, 'id' | 'nodeOf' | 'addressesOf' | 'connectNow'>
   readonly connector: Pick<IpfsConnector, 'swarmPeers'>
   readonly probe: Pick<PortProbe, 'probe'>
@@ -106,7 +106,7 @@ export class PortChecks {
   /** The endpoints of the IPFS node in another datacenter that is on the same host as a server. The list of these nodes has no names. */
   #remoteIpfsNodeAt(server: readonly Endpoint[]): readonly Endpoint[] {
     const hosts = new Set(server.filter((endpoint) => !isLocal(endpoint)).map(({ host }) => host))
-    const nodes = Map.groupBy(this.#parts.farNodes(), (address) => address.split('/p2p/').at(-1))
+    const nodes = Map.groupBy(this.#parts.remoteIpfsNodes(), (address) => address.split('/p2p/').at(-1))
     return endpointsOf(
       [...nodes.values()].filter((addresses) => endpointsOf(addresses).some(({ host }) => hosts.has(host))).flat()
     )

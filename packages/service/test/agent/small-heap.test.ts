@@ -1,4 +1,4 @@
-/** With which words the daemon starts itself anew. */
+/** With which words the daemon starts itself again. */
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -12,12 +12,12 @@ const child = fileURLToPath(new URL('small-heap-child.ts', import.meta.url))
 const start = { execPath: '/bin/node', execArgv: ['--conditions=x'], argv, env: {} }
 
 describe('the start of a daemon', () => {
-  it('is done anew with a heap that is kept small, and with all the words that were given', () => {
+  it('is done again with a heap that is kept small, and with all the words that were given', () => {
     const options = ['--max-semi-space-size=16', '--heap-growing-percent=200', '--expose-gc']
     assert.deepEqual(argvWithSmallHeap(start), ['/bin/node', '--conditions=x', ...options, ...argv.slice(1)])
   })
 
-  it('is not done anew twice', () => {
+  it('is not done again twice', () => {
     const again = argvWithSmallHeap(start)!
     assert.equal(argvWithSmallHeap({ ...start, execArgv: again.slice(1, 5) }), undefined)
   })

@@ -58,7 +58,7 @@ describe('the checks of one node', () => {
     const checks = await new PortChecks({
       id: 's1',
       members: membersOf(['s1', 's2', 'c1', 'c2']),
-      ...{ gossiped: () => [], wideArea: () => [], farNodes: () => [] },
+      ...{ gossiped: () => [], wideArea: () => [], remoteIpfsNodes: () => [] },
       swarm: {
         id: () => undefined,
         nodeOf: (peer) => peer,

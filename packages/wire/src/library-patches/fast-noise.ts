@@ -1,7 +1,7 @@
 /**
  * Makes the Noise encryption of libp2p cheaper, without a change of its protocol. Used by the application when it creates a host.
  *
- * - Node prepares a key that is given as bytes anew for each message, which takes longer than encrypting 10 KB. `KeyObject`s are prepared once.
+ * - Node prepares a key that is given as bytes again for each message, which takes longer than encrypting 10 KB. `KeyObject`s are prepared once.
  * - `quiet-lengths.ts` avoids an error for each received message, and `fewer-copies.ts` some copies of it.
  *
  * This uses private fields of the encrypter. If they are not as expected, messages are encrypted as before.

@@ -19,7 +19,7 @@ export function createChecks(
     members,
     gossiped: () => agent?.members() ?? [],
     wideArea: () => agent?.datacenters.members() ?? [],
-    farNodes: () => monitor.latest(REMOTE_NODES_METRIC).flatMap(({ value }) => readRemoteMetric(value)),
+    remoteIpfsNodes: () => monitor.latest(REMOTE_NODES_METRIC).flatMap(({ value }) => readRemoteMetric(value)),
     swarm,
     connector,
     probe: new PortProbe()

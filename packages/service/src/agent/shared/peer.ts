@@ -184,8 +184,8 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     rpc
   })
   const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
-  const obstacleTo = checks.obstacleTo.bind(checks)
-  const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, obstacleTo, logger: logger('cluster') }, id)
+  const blockerTo = checks.blockerTo.bind(checks)
+  const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') }, id)
   const workers = new Workers()
   const api = createClusterPeer(
     {

@@ -53,7 +53,7 @@ export interface CopiesComponents {
   /** The ID of a member's IPFS node; undefined if unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   /** Why blocks cannot get from this peer to another; undefined if no reason was found. */
-  readonly obstacleTo?: AwaitCopiesInit['obstacleTo']
+  readonly blockerTo?: AwaitCopiesInit['blockerTo']
   readonly logger: Logger
 }
 
@@ -90,7 +90,7 @@ export class Copies {
    * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
    */
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
-    const { members, tracker, rpc, obstacleTo, logger } = this.#components
+    const { members, tracker, rpc, blockerTo, logger } = this.#components
     const { cid } = pin
     const count = leastCopies(pin, ids(members))
     const holders = holdersOf(pin, ids(members))
@@ -99,7 +99,7 @@ export class Copies {
     const copies = await awaitCopies({
       holders,
       count,
-      obstacleTo: async (peer, signal) => (peer === this.#self ? undefined : await obstacleTo?.(peer, signal)),
+      blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
       statusOf: (peer, signal) =>
         peer === this.#self
@@ -156,7 +156,7 @@ interface AwaitCopiesInit {
   /** Requests the status of the pin from a peer, which may answer later if there is no copy yet. */
   readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
   /** Looks for a blocked port between this peer and one that gets no blocks. */
-  readonly obstacleTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
+  readonly blockerTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
   /** Called after each answer. `cause` tells why the peer has no copy, and is undefined if it has one. */
   readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
   readonly signal: AbortSignal
@@ -190,7 +190,7 @@ function causeOf({ status, error }: Answer, idleMs: number): string {
  * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
  */
 export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
-  const { holders, count, statusOf, obstacleTo, onStatus, signal } = init
+  const { holders, count, statusOf, blockerTo, onStatus, signal } = init
   const finished = new AbortController()
   const either = AbortSignal.any([signal, finished.signal])
   let copies = 0
@@ -217,7 +217,7 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
       let progressAtMs = 0
       // Each attempt counts from zero, so only a new maximum is progress.
       let mostBlocks = 0
-      let obstacle: string | undefined
+      let blocker: string | undefined
       let checkAtMs = 0
       for (let pauseMs = FIRST_PAUSE_MS; !either.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
         const askedAtMs = performance.now()
@@ -233,21 +233,21 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
         mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
         const idleMs = waitedMs - progressAtMs
         // Blocks arrive, whatever the check has found.
-        if (idleMs < SUSPECT_MS) obstacle = undefined
+        if (idleMs < SUSPECT_MS) blocker = undefined
         else if (status !== 'pinned' && waitedMs >= checkAtMs) {
           checkAtMs = waitedMs + CHECK_AGAIN_MS
           const blocksBefore = mostBlocks
-          void obstacleTo?.(peer, either).then(
+          void blockerTo?.(peer, either).then(
             (found) => {
-              if (mostBlocks === blocksBefore) obstacle = found
+              if (mostBlocks === blocksBefore) blocker = found
             },
             () => undefined
           )
         }
         const isFetching = status === 'pinning' && idleMs < STALL_MS
-        if (obstacle === undefined && (isFetching || (isWaiting && waitedMs < QUEUE_MS))) hopeful.add(peer)
+        if (blocker === undefined && (isFetching || (isWaiting && waitedMs < QUEUE_MS))) hopeful.add(peer)
         else hopeful.delete(peer)
-        onStatus?.(peer, status === 'pinned' ? undefined : () => obstacle ?? causeOf(answer, idleMs))
+        onStatus?.(peer, status === 'pinned' ? undefined : () => blocker ?? causeOf(answer, idleMs))
         onChange()
         if (status === 'pinned') return
         waitedMs += pauseMs

@@ -17,10 +17,10 @@ function start(context: TestContext, statuses: Record<string, TrackerStatus | 'a
   context.mock.timers.enable({ apis: ['setTimeout'] })
   let copies: number | undefined
   const blocks: Record<string, number> = {}
-  const obstacles: Record<string, string> = {}
+  const blockers: Record<string, string> = {}
   const causes: Record<string, string | undefined> = {}
   const done = awaitCopies({
-    obstacleTo: async (peer) => obstacles[peer],
+    blockerTo: async (peer) => blockers[peer],
     onStatus: (peer, cause) => {
       causes[peer] = cause?.()
     },
@@ -42,7 +42,7 @@ function start(context: TestContext, statuses: Record<string, TrackerStatus | 'a
     }
     await turns(5)
   }
-  return { done, pass, blocks, obstacles, causes, copies: () => copies }
+  return { done, pass, blocks, blockers, causes, copies: () => copies }
 }
 
 describe('waiting for copies', () => {
@@ -116,17 +116,17 @@ describe('waiting for copies', () => {
   })
 
   it('ends within ten seconds if a port is blocked, and knows each cause', async (context) => {
-    const { pass, blocks, obstacles, causes, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
+    const { pass, blocks, blockers, causes, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
     blocks.b = 0
-    obstacles.b = 'port 4001 is blocked'
+    blockers.b = 'port 4001 is blocked'
     await pass(10_000)
     assert.equal(copies(), 1)
     assert.deepEqual(causes, { a: undefined, b: 'port 4001 is blocked', c: 'its status is unknown: it is away' })
   })
 
   it('continues while blocks arrive, although a port is blocked', async (context) => {
-    const { pass, blocks, obstacles, copies } = start(context, { a: 'pinned', b: 'pinning' })
-    obstacles.b = 'port 4001 is blocked'
+    const { pass, blocks, blockers, copies } = start(context, { a: 'pinned', b: 'pinning' })
+    blockers.b = 'port 4001 is blocked'
     for (blocks.b = 0; blocks.b < 8; blocks.b++) await pass(5_000)
     assert.equal(copies(), undefined)
     await pass(25_000)
