@@ -39,3 +39,12 @@ it('a damaged block of a pin is found and fetched from another peer', async () =
   const found = await whileFrozen([intact], () => readContent(damaged, root))
   assert.ok(found.equals(content))
 })
+
+it('lists the workers of each peer, with the damage as the last error of the scrub', async () => {
+  const tables = await Promise.all(daemons.map(async (daemon) => (await daemon.ctl('workers')).stdout))
+  assert.match(tables[1]!, /^scrub +(?:idle|working) +\d+ blocks read .*: block \w+ is damaged$/m)
+  assert.match(tables[0]!, /^scrub +(?:idle|working) .* -$/m)
+  assert.deepEqual(tables.map((table) => /^expiry +(\w+)/m.exec(table)?.[1]).sort(), ['idle', 'standby'])
+  for (const name of ['repair', 'mirrors', 'collection', 'announcing'])
+    assert.match(tables[0]!, new RegExp(`^${name} `, 'm'))
+})

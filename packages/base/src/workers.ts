@@ -59,9 +59,9 @@ export class Activity {
   }
 
   /** The run has succeeded. */
-  finish(detail = '', atMs = Date.now()): void {
+  finish(detail = ''): void {
     this.#isFailing = false
-    this.#status = { ...this.#status, state: 'idle', detail, finishedAtMs: atMs }
+    this.#status = { ...this.#status, state: 'idle', detail, finishedAtMs: Date.now() }
   }
 
   /** The run has failed. The state is `failing` until one succeeds, also during further attempts. */
