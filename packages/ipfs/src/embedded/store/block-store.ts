@@ -17,14 +17,14 @@
  * disk without its blocks, and concurrent writes share two syncs. After a crash, the end of a pack may contain bytes without a location.
  * The next start adds them to the index as garbage, and begins a new pack.
  *
- * **Deleting** removes locations. `sweep` frees the space by copying the remaining blocks of a pack into the newest one.
+ * **Deleting** removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
  *
  * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
  * must check and delete a block in one step.
  */
 
 import { join } from 'node:path'
-import { isDiskFull, repairLog, spaceOf, syncFolder, withRoom } from '@quorate/base/disk'
+import { isDiskFull, repairLog, syncFolder } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -33,9 +33,10 @@ import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { isReadFailure, PackFiles } from './pack-files.ts'
-import { HEADER_BYTES, isSamePlace, type Place } from './pack-format.ts'
+import { isSamePlace, type Place } from './pack-format.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
+import { COPY_SHARE, type SweptStore, sweep } from './sweep.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -44,12 +45,6 @@ const GATHER_BYTES = 4 * 1024 * 1024
 const GATHER_MS = 100
 /** `put` waits while more bytes than this are not on disk. */
 const UNWRITTEN_BYTES = 16 * 1024 * 1024
-/** A pack is compacted when at least this share of it is garbage. */
-const GARBAGE_SHARE = 0.2
-/** Compaction needs about this share of the repository as free space, because a pack is deleted only when its copy is on disk. */
-export const COPY_SHARE = 0.05
-/** On a full disk, compaction copies about this much at a time. */
-const STEP_BYTES = 256 * 1024
 /** This key is in the index from the loss of a block until the pins that needed it are marked as incomplete. */
 const LOSS_KEY = '/loss'
 
@@ -244,112 +239,22 @@ export class BlockStore {
    * Deletes all blocks for which `isNeeded` returns false, yields their multihashes, then frees their space. Calls `isNeeded` and deletes
    * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
    */
-  async *sweep(isNeeded: (multihash: Uint8Array) => boolean, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    await this.commit()
-    // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
-    // locations in older packs.
-    this.#beginPack()
-    const firstNew = this.index.lastPack + 1
-    await this.commit()
-    const neededBytes = new Map<number, number>()
-    for await (const page of this.index.places(signal)) {
-      const deleted: Uint8Array[] = []
-      for (const [key, place] of page) {
-        const multihash = Buffer.from(key, 'latin1')
-        if (isNeeded(multihash) || !this.#delete(key)) {
-          const recordBytes = HEADER_BYTES + multihash.length + place.bytes
-          neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
-        } else deleted.push(multihash)
-      }
-      yield* deleted
+  sweep(isNeeded: (multihash: Uint8Array) => boolean, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const store: SweptStore = {
+      index: this.index,
+      packs: this.packs,
+      mark: () => this.mark,
+      commit: (since) => this.commit([], since),
+      room: () => this.room(),
+      placeOnDisk: (key) => (this.#unwritten(key) === undefined ? this.#find(key) : undefined),
+      rewrite: (key, bytes) => this.#add(key, bytes),
+      forget: (key, place) => this.forget(key, place),
+      delete: (key) => this.#delete(key),
+      beginPack: () => this.#beginPack(),
+      isKept: (pack) => this.#kept.has(pack),
+      removePack: (pack) => this.#remove(pack)
     }
-    const sparse = new Set<number>()
-    for (const [pack, bytes] of this.packs.sizes) {
-      if (pack >= firstNew || (neededBytes.get(pack) ?? 0) > bytes * (1 - GARBAGE_SHARE)) continue
-      // A pack that has grown was put back from a backup. The next start finds its blocks.
-      if (!this.#kept.has(pack) && (this.packs.sizeOnDisk(pack) ?? 0) <= bytes) sparse.add(pack)
-    }
-    // Deletes packs without any needed block first, because this frees space for copying the others.
-    const empty = [...sparse].filter((pack) => !neededBytes.has(pack))
-    await this.commit()
-    for (const pack of empty) {
-      this.#remove(pack)
-      sparse.delete(pack)
-    }
-    const sizeOf = (pack: number): number => neededBytes.get(pack) ?? 0
-    const packs = [...sparse].sort((a, b) => sizeOf(a) - sizeOf(b))
-    while (packs.length > 0) {
-      const together = new Set<number>()
-      let bytes = 0
-      do {
-        bytes += sizeOf(packs[0]!)
-        together.add(packs.shift()!)
-      } while (packs.length > 0 && bytes + sizeOf(packs[0]!) <= COPY_SHARE * this.packs.bytes)
-      const freeBytes = spaceOf(this.packs.folder)?.freeBytes ?? Number.POSITIVE_INFINITY
-      if (freeBytes > 2 * (bytes + STEP_BYTES)) await this.#compact(together, signal)
-      else for (const pack of together) await this.#compactInSteps(pack, signal)
-    }
-  }
-
-  /** Copies the blocks of these packs into the newest one, and deletes the packs. */
-  async #compact(sparse: Set<number>, signal: AbortSignal): Promise<void> {
-    const { mark } = this
-    for await (const page of this.index.places(signal)) {
-      for (const [key, { pack }] of page) {
-        if (!sparse.has(pack)) continue
-        const place = this.#unwritten(key) === undefined ? this.#find(key) : undefined
-        if (place === undefined || !sparse.has(place.pack)) continue
-        try {
-          const bytes = this.packs.read(place)
-          if (bytes !== undefined) this.#add(key, bytes)
-          else this.forget(key, place)
-        } catch (error) {
-          if (!isReadFailure(error)) throw error
-          sparse.delete(place.pack)
-        }
-        await this.room()
-      }
-    }
-    await this.commit([], mark)
-    for (const pack of sparse) this.#remove(pack)
-  }
-
-  /**
-   * Compacts a pack on a full disk. Each step copies the last blocks with space from the reserve and cuts them off, which gives that space back. A crash
-   * loses nothing, because the pack is cut only when the new locations are durable.
-   */
-  async #compactInSteps(pack: number, signal: AbortSignal): Promise<void> {
-    const left: { readonly key: string; readonly place: Place }[] = []
-    for await (const page of this.index.places(signal)) {
-      for (const [key, place] of page) if (place.pack === pack) left.push({ key, place })
-    }
-    left.sort((a, b) => a.place.offset - b.place.offset)
-    while (left.length > 0) {
-      signal.throwIfAborted()
-      const step: typeof left = []
-      let bytes = 0
-      while (left.length > 0 && (bytes === 0 || bytes + left.at(-1)!.place.bytes <= STEP_BYTES)) {
-        step.push(left.pop()!)
-        bytes += HEADER_BYTES + step.at(-1)!.key.length + step.at(-1)!.place.bytes
-      }
-      const last = left.at(-1)?.place
-      const end = last === undefined ? 0 : last.offset + last.bytes
-      const move = async (): Promise<void> => {
-        const { mark } = this
-        for (const { key, place } of step) {
-          if (this.#unwritten(key) !== undefined || this.#find(key)?.pack !== pack) continue
-          const block = this.packs.read(place)
-          if (block !== undefined) this.#add(key, block)
-          else this.forget(key, place)
-        }
-        await this.commit([], mark)
-        // A pack that has lost its end must not grow.
-        if (end < (this.packs.sizes.get(pack) ?? 0)) this.packs.truncate(pack, end)
-      }
-      await withRoom(this.packs.folder, bytes, move, { frees: true })
-    }
-    await this.commit()
-    this.#remove(pack)
+    return sweep(store, isNeeded, signal)
   }
 
   /** The multihashes of all blocks on disk. */
