@@ -1,7 +1,7 @@
 /** The libraries as they are published: packed, installed into an empty folder, and used from there as built JavaScript. `readme.e2e.ts` does the same with the programs. */
 
 import assert from 'node:assert/strict'
-import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { copyFile, glob, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -12,6 +12,8 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const packages = ['wire', 'raft', 'client', 'gossip', 'ctl', 'service']
 /** The registry may have to be asked for all that the packages depend on. */
 const INSTALL_TIMEOUT_MS = 300_000
+/** A static import or export. It captures the name of the package, unless the module is a file or belongs to Node. */
+const IMPORTED_PACKAGE = /^(?:import|export)\b(?:[^'";=(]* from)? ['"]((?:@[\w-]+\/)?\w[\w.-]*)['"/]/gm
 
 /** Programs find the Node that this runs with, and nothing makes them see the sources. */
 const env: NodeJS.ProcessEnv = {
@@ -75,6 +77,26 @@ describe('the libraries, packed and installed into an empty folder', () => {
     }
   })
 
+  it('import only what they declare, in code and in types, so that each can be installed without the others', async () => {
+    const undeclared = new Set<string>()
+    for (const name of packages) {
+      const installed = join(folder, 'node_modules', '@quorate', name)
+      const manifest = JSON.parse(await readFile(join(installed, 'package.json'), 'utf8'))
+      const declared = { [manifest.name]: '', ...manifest.dependencies, ...manifest.optionalDependencies }
+      for await (const file of glob('{,node_modules/@quorate/*/}dist/**/*.{js,d.ts}', { cwd: installed })) {
+        for (const [, imported] of (await readFile(join(installed, file), 'utf8')).matchAll(IMPORTED_PACKAGE))
+          if (!(imported! in declared)) undeclared.add(`${name}/${file}: ${imported}`)
+      }
+    }
+    assert.deepEqual([...undeclared], [])
+  })
+
+  it('contain the private packages, with one copy of base for service and ipfs', async () => {
+    const inService = join(folder, 'node_modules/@quorate/service/node_modules/@quorate')
+    assert.deepEqual(await readdir(inService), ['base', 'ipfs'])
+    assert.deepEqual(await readdir(join(inService, 'ipfs')), ['README.md', 'dist', 'package.json'])
+  })
+
   it('have types that a program compiles against, and that tell the truth', async () => {
     await writeFile(join(folder, 'program.ts'), PROGRAM)
     await copyFile(join(root, 'test/e2e/support/first-release.ts.txt'), join(folder, 'first-release.ts'))
@@ -97,7 +119,15 @@ describe('the libraries, packed and installed into an empty folder', () => {
     const tsc = [process.execPath, join(root, 'node_modules', 'typescript', 'bin', 'tsc6')]
     const compiled = await run(tsc, ['-p', project], { env })
     assert.equal(compiled.code, 0, compiled.stdout)
-    daemon = await Daemon.init({ name: 'peer1' })
+    // The installed daemon, so that its embedded IPFS node stores the file.
+    const installed = (name: string) => [
+      'env',
+      'NODE_OPTIONS=',
+      process.execPath,
+      join(folder, 'node_modules', '.bin', name)
+    ]
+    const programs = { service: installed('quorate-service'), ctl: installed('quorate-ctl') }
+    daemon = await Daemon.init({ name: 'peer1', programs })
     await daemon.start().ready()
     const file = join(folder, 'file')
     await writeFile(file, 'Hello Worlds!\n')

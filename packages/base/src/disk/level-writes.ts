@@ -10,13 +10,23 @@
 import { closeSync, openSync, readdirSync, statSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { join } from 'node:path'
-import type { LevelDatastore } from 'datastore-level'
 import type { SpendOptions } from './disk-reserve.ts'
 import { isDiskFull } from './errors.ts'
 import { assertFree, withRoom } from './folder-reserve.ts'
 import { flushDriveCache } from './operating-system.ts'
 
-type LevelDatabase = LevelDatastore['db']
+/** The part of a `Level` that is used here. The library's own type would be missing for users of `@quorate/raft`, which contains this package. */
+interface LevelDatabase {
+  readonly location: string
+  readonly status: 'opening' | 'open' | 'closing' | 'closed'
+  open(): Promise<void>
+  close(): Promise<void>
+  batch(operations: { type: 'del'; key: string }[], options: { sync: boolean }): Promise<void>
+}
+
+interface LevelDatastore {
+  readonly db: LevelDatabase
+}
 
 interface Compactable {
   compactRange(start: string, end: string): Promise<void>
@@ -134,14 +144,14 @@ export async function repairLog(db: LevelDatabase): Promise<void> {
  * which LevelDB syncs, and waits for an older buffer that is still being written. A failed compaction reports no error, but LevelDB then
  * rejects the next write.
  */
-export async function makeDurable({ db }: Pick<LevelDatastore, 'db'>): Promise<void> {
+export async function makeDurable({ db }: LevelDatastore): Promise<void> {
   await writeSafely(db, rewrittenBytes(db.location), () => writeTable(db))
 }
 
 async function writeTable(db: LevelDatabase): Promise<void> {
   // The type of `Level` also covers browsers, where databases have no compaction.
   await (db as unknown as Compactable).compactRange('/~', '/~~')
-  await db.batch<string, Uint8Array>([{ type: 'del', key: '/~' }], { sync: true })
+  await db.batch([{ type: 'del', key: '/~' }], { sync: true })
   await flushDriveCache(db.location)
 }
 
