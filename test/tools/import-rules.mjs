@@ -46,7 +46,7 @@ const packages = {
   ctl: ['client', 'wire', 'base'],
   dashboard: ['client'],
   simulator: ['raft', 'gossip', 'wire', 'base'],
-  ipfs: ['client', 'wire', 'base'],
+  ipfs: ['wire', 'base'],
   raft: ['wire', 'base'],
   gossip: ['wire', 'base'],
   client: [],

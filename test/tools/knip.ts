@@ -35,6 +35,6 @@ export default {
     // The bundle cannot contain this native module, and loads it at run time.
     'packages/quorate': { ignoreDependencies: ['classic-level'] },
     // The tarball of this package contains `@quorate/ipfs`, and must declare what that imports.
-    'packages/service': { entry: [tests], ignoreDependencies: Object.keys(ipfs.dependencies) }
+    'packages/service': { entry: [tests], ignoreDependencies: Object.keys(ipfs.devDependencies) }
   }
 } satisfies KnipConfig
