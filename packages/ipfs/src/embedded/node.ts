@@ -15,22 +15,20 @@ import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import type { AnnounceStatus, BlockCopies, IpfsBlock, PinProgress, RepoStat, SwarmRoles } from '../connector.ts'
-import { assertHashKnown, inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../dag/cids.ts'
-import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
-import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
-import { NodeSet } from '../dag/multihash-set.ts'
+import { assertHashKnown, inlineBytes, parseCid } from '../dag/cids.ts'
+import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
-import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { Supply } from './exchange/suppliers.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network.ts'
+import { PinFetcher } from './pin-fetcher.ts'
 import { Announcer } from './routing/announcer.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
 import { COLLECT_AT, Collector } from './store/collector.ts'
-import { Garbage, type Hold } from './store/garbage.ts'
+import { Garbage } from './store/garbage.ts'
 import { NewLeaves } from './store/new-leaves.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import { isComplete } from './store/pin-audit.ts'
@@ -39,13 +37,8 @@ import { RepoLimit, spaceOf } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { COPY_SHARE } from './store/sweep.ts'
 import { Upkeep } from './store/upkeep.ts'
+import { Uploads } from './uploads.ts'
 
-/** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
-const MAX_FETCHES = 320
-/** How often the progress of a pin is reported. */
-const PROGRESS_INTERVAL_MS = 50
-/** The number of blocks of an upload that are verified and written concurrently. */
-const CONCURRENT_PUTS = 16
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
 /** The same while no other node is connected. */
@@ -83,15 +76,13 @@ export class EmbeddedNode {
   readonly #collector: Collector
   readonly #scrubber: Scrubber
   readonly #limit: RepoLimit
-  readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
-  readonly #newLeaves = new NewLeaves()
+  readonly #uploads: Uploads
+  readonly #fetcher: PinFetcher
   readonly #stopped = new AbortController()
   #reserve: AsyncDisposable | undefined
   #network: Network | undefined
   #announcer: Announcer | undefined
   #isIndexUnusable = false
-  /** Pins that are being fetched. */
-  #fetching = 0
 
   constructor(init: EmbeddedNodeInit, logger: Logger, owner: NodeOwner) {
     this.#owner = owner
@@ -114,6 +105,14 @@ export class EmbeddedNode {
     })
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
+    const shared = { blocks: this.#blocks, garbage: this.#garbage, newLeaves: new NewLeaves() }
+    this.#fetcher = new PinFetcher({ ...shared, read: (cid, signal) => this.#read(cid, signal), logger })
+    this.#uploads = new Uploads({
+      ...shared,
+      store: (cid, bytes) => this.#store(cid, bytes),
+      pushTo: (nodes, uploadId) => this.#net.pushTo(nodes, uploadId),
+      onReleased: () => this.#collector.noteGarbage()
+    })
     this.#upkeep = new Upkeep(
       {
         blocks: this.#blocks,
@@ -143,12 +142,10 @@ export class EmbeddedNode {
       await this.#pins.open()
       this.#upkeep.start(() => this.#scrubber.start())
       this.#collector.start()
-      const keeper = {
-        hold: () => this.#garbage.hold(),
-        keep: (cid: CID, bytes: Uint8Array, hold: Hold) => this.#keep(cid, bytes, hold),
-        release: (hold: Hold) => this.#release(hold)
-      }
-      this.#network = await Network.start({ blocks: this.#blocks, keeper, logger: this.#logger }, this.#init)
+      this.#network = await Network.start(
+        { blocks: this.#blocks, keeper: this.#uploads, logger: this.#logger },
+        this.#init
+      )
     } catch (error) {
       if (isDamage(error)) await noteDamagedIndex(folder)
       await this.stop()
@@ -254,8 +251,12 @@ export class EmbeddedNode {
     const { mark: since, losses } = this.#blocks
     const pin = { cid, mode: options.mode }
     await this.#garbage.whilePinning(pin, async () => {
-      this.#net.connectToOrigins(options.origins ?? [], signal)
-      await this.#fetchAll(cid, options, signal, onProgress)
+      const { origins = [], isAtRemote = false } = options
+      this.#net.connectToOrigins(origins, signal)
+      const isRepair = this.#pins.isIncomplete(cid)
+      const supply = this.#net.supplyOf(origins, isRepair || isAtRemote)
+      const fetch = (block: CID, fetchSignal: AbortSignal) => this.#fetch(block, fetchSignal, isRepair, supply)
+      await this.#fetcher.fetchAll(pin, fetch, signal, onProgress)
       signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)
     })
@@ -265,56 +266,6 @@ export class EmbeddedNode {
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
     }
     if (inlineBytes(cid) === undefined) this.#announcer?.add(cid.multihash.bytes)
-  }
-
-  async #fetchAll(
-    root: CID,
-    { mode, origins = [], isAtRemote = false }: NodePinOptions,
-    signal: AbortSignal,
-    onProgress: (progress: PinProgress) => void
-  ): Promise<void> {
-    let blocks = 0
-    let bytes = 0
-    const isRepair = this.#pins.isIncomplete(root)
-    const supply = this.#net.supplyOf(origins, isRepair || isAtRemote)
-    // Progress is not reported for each block, because a message to the other thread costs more than a small block.
-    let reporting: NodeJS.Timeout | undefined
-    const report = () => {
-      reporting = undefined
-      onProgress({ blocks, bytes })
-    }
-    const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
-      const inline = inlineBytes(cid)
-      if (inline !== undefined) return inline
-      assertHashKnown(cid)
-      assertCodecKnown(cid)
-      this.#garbage.touch(cid)
-      let data: Uint8Array | undefined
-      const isHere = this.#blocks.has(cid)
-      const isLeaf = isLeafCodec(cid) || this.#newLeaves.take(cid)
-      if (isHere && !isLeaf) data = this.#blocks.get(cid)
-      if (data === undefined && !(isHere && isLeaf)) {
-        if (isHere) this.#logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
-        data = await this.#fetch(cid, visitSignal, isRepair, supply)
-        bytes += data.byteLength
-      }
-      blocks++
-      reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
-      return data
-    }
-    this.#fetching++
-    try {
-      if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
-      else {
-        const reread = (cid: CID, rereadSignal: AbortSignal) => this.#read(cid, rereadSignal)
-        const concurrency = () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_FETCHES / this.#fetching))
-        await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
-      }
-      if (reporting !== undefined) report()
-    } finally {
-      this.#fetching--
-      clearTimeout(reporting)
-    }
   }
 
   async unpin(cid: CidString): Promise<void> {
@@ -355,81 +306,18 @@ export class EmbeddedNode {
 
   // --- blocks ---------------------------------------------------------------------------------------------------------------
 
-  /**
-   * Stores blocks, and protects them from garbage collection until `release` is called with the same ID. Resolves when they are durable
-   * here and were copied to the nodes of `copyTo` that keep up.
-   */
-  async putBlocks(
+  /** See `Uploads.put`. */
+  putBlocks(
     source: AsyncIterable<IpfsBlock>,
     uploadId: number,
     signal: AbortSignal,
-    copyTo: BlockCopies = { nodes: [], count: 0 }
+    copyTo?: BlockCopies
   ): Promise<void> {
-    const hold = this.#garbage.hold()
-    const pusher = this.#net.pushTo(copyTo.nodes, uploadId)
-    this.#uploads.set(uploadId, { hold, pusher })
-    const since = this.#blocks.mark
-    const running = new Set<Promise<void>>()
-    let failure: { error: unknown } | undefined
-    try {
-      for await (const block of source) {
-        signal.throwIfAborted()
-        if (failure !== undefined) break
-        const putting: Promise<void> = this.#putBlock(block, hold, pusher)
-          .catch((error) => {
-            failure ??= { error }
-          })
-          .finally(() => running.delete(putting))
-        running.add(putting)
-        if (running.size >= CONCURRENT_PUTS) await Promise.race(running)
-        await pusher.room(copyTo.count)
-      }
-      await Promise.all(running)
-      if (failure !== undefined) throw failure.error
-      signal.throwIfAborted()
-      await Promise.all([this.#blocks.commit([], since), pusher.finish(copyTo.count, signal)])
-      signal.throwIfAborted()
-    } catch (error) {
-      await Promise.all(running)
-      this.release(uploadId)
-      throw error
-    }
-  }
-
-  async #putBlock(block: IpfsBlock, hold: Hold, pusher: BlockPusher): Promise<void> {
-    const cid = parseCid(block.cid)
-    if (inlineBytes(cid) !== undefined) return
-    await this.#keep(cid, block.bytes, hold, block.isHashed)
-    pusher.add(cid, block.bytes)
-  }
-
-  async #keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {
-    if (bytes.byteLength > MAX_BLOCK_BYTES) {
-      throw new IpfsRequestError(
-        `block ${cid} has ${bytes.byteLength} bytes; at most ${MAX_BLOCK_BYTES} can be exchanged`,
-        'bad-request'
-      )
-    }
-    if (!isHashed && !matchesCid(cid, bytes)) {
-      throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
-    }
-    hold.blocks.add(cid)
-    // So that adding content again repairs a damaged copy.
-    this.#blocks.verify(cid)
-    if (await this.#store(cid, bytes)) this.#newLeaves.note(cid, bytes)
+    return this.#uploads.put(source, uploadId, signal, copyTo)
   }
 
   release(uploadId: number): void {
-    const upload = this.#uploads.get(uploadId)
-    if (upload === undefined) return
-    this.#uploads.delete(uploadId)
-    upload.pusher.end()
-    this.#release(upload.hold)
-  }
-
-  #release(hold: Hold): void {
-    this.#garbage.release(hold)
-    this.#collector.noteGarbage()
+    this.#uploads.end(uploadId)
   }
 
   async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {

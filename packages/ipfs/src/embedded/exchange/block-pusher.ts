@@ -1,5 +1,5 @@
 /**
- * Sends the blocks of an upload to trusted nodes while the upload is still arriving. `node.ts` creates one for each
+ * Sends the blocks of an upload to trusted nodes while the upload is still arriving. `uploads.ts` has one for each
  * upload; `pushed-blocks.ts` receives the blocks.
  *
  * This only saves time. If a node is slow, full or unreachable, this stops sending to it, and the node fetches the missing blocks when it

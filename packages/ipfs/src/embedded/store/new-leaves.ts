@@ -1,6 +1,6 @@
 /**
  * Remembers which blocks of recent uploads have no links, so that the pin that follows need not read them back from disk. With the default options of
- * `add`, the chunks of a file are dag-pb nodes, whose CIDs do not show this. Used by `node.ts`.
+ * `add`, the chunks of a file are dag-pb nodes, whose CIDs do not show this. Used by `uploads.ts` and `pin-fetcher.ts`.
  */
 
 import type { CID } from 'multiformats/cid'

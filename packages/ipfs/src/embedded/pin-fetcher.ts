@@ -1,0 +1,88 @@
+/** Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `node.ts`, which then writes the pin. */
+
+import type { Logger } from '@quorate/base'
+import type { CID } from 'multiformats/cid'
+import type { PinProgress } from '../connector.ts'
+import { assertHashKnown, inlineBytes } from '../dag/cids.ts'
+import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
+import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
+import { NodeSet } from '../dag/multihash-set.ts'
+import type { ReadBlock } from '../dag/unixfs.ts'
+import type { BlockStore } from './store/block-store.ts'
+import type { Garbage } from './store/garbage.ts'
+import type { NewLeaves } from './store/new-leaves.ts'
+import type { StoredPin } from './store/pin-store.ts'
+
+/** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
+const MAX_FETCHES = 320
+/** How often the progress of a pin is reported. */
+const PROGRESS_INTERVAL_MS = 50
+
+export interface PinFetcherComponents {
+  readonly blocks: BlockStore
+  readonly garbage: Garbage
+  readonly newLeaves: NewLeaves
+  /** Reads a block from disk, or fetches it. */
+  readonly read: ReadBlock
+  readonly logger: Logger
+}
+
+export class PinFetcher {
+  readonly #components: PinFetcherComponents
+  /** Pins that are being fetched. */
+  #fetching = 0
+
+  constructor(components: PinFetcherComponents) {
+    this.#components = components
+  }
+
+  /** Resolves when the block store has every block. They need not be durable yet. @param fetch - gets a missing block and stores it */
+  async fetchAll(
+    { cid: root, mode }: StoredPin,
+    fetch: ReadBlock,
+    signal: AbortSignal,
+    onProgress: (progress: PinProgress) => void
+  ): Promise<void> {
+    let blocks = 0
+    let bytes = 0
+    // Progress is not reported for each block, because a message to the other thread costs more than a small block.
+    let reporting: NodeJS.Timeout | undefined
+    const report = () => {
+      reporting = undefined
+      onProgress({ blocks, bytes })
+    }
+    const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
+      const inline = inlineBytes(cid)
+      if (inline !== undefined) return inline
+      assertHashKnown(cid)
+      assertCodecKnown(cid)
+      this.#components.garbage.touch(cid)
+      let data: Uint8Array | undefined
+      const isHere = this.#components.blocks.has(cid)
+      const isLeaf = isLeafCodec(cid) || this.#components.newLeaves.take(cid)
+      if (isHere && !isLeaf) data = this.#components.blocks.get(cid)
+      if (data === undefined && !(isHere && isLeaf)) {
+        if (isHere)
+          this.#components.logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
+        data = await fetch(cid, visitSignal)
+        bytes += data.byteLength
+      }
+      blocks++
+      reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+      return data
+    }
+    this.#fetching++
+    try {
+      if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
+      else {
+        const reread = (cid: CID, rereadSignal: AbortSignal) => this.#components.read(cid, rereadSignal)
+        const concurrency = () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_FETCHES / this.#fetching))
+        await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
+      }
+      if (reporting !== undefined) report()
+    } finally {
+      this.#fetching--
+      clearTimeout(reporting)
+    }
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * Verifies and stores the blocks of uploads, and protects them from garbage collection until the upload ends. The uploads come from `node.ts`, and
+ * from trusted nodes (`exchange/pushed-blocks.ts`).
+ */
+
+import type { CID } from 'multiformats/cid'
+import type { BlockCopies, IpfsBlock } from '../connector.ts'
+import { inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../dag/cids.ts'
+import { IpfsRequestError } from '../errors.ts'
+import type { BlockPusher } from './exchange/block-pusher.ts'
+import type { BlockKeeper } from './exchange/pushed-blocks.ts'
+import type { BlockStore } from './store/block-store.ts'
+import type { Garbage, Hold } from './store/garbage.ts'
+import type { NewLeaves } from './store/new-leaves.ts'
+
+/** The number of blocks of an upload that are verified and written concurrently. */
+const CONCURRENT_PUTS = 16
+
+export interface UploadsComponents {
+  readonly blocks: BlockStore
+  readonly garbage: Garbage
+  readonly newLeaves: NewLeaves
+  /** Stores a verified block within the size limit. Resolves to false if it already existed. */
+  readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
+  readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
+  /** Some blocks may have become garbage. */
+  readonly onReleased: () => void
+}
+
+export class Uploads implements BlockKeeper {
+  readonly #components: UploadsComponents
+  readonly #uploads = new Map<number, { readonly hold: Hold; readonly pusher: BlockPusher }>()
+
+  constructor(components: UploadsComponents) {
+    this.#components = components
+  }
+
+  hold(): Hold {
+    return this.#components.garbage.hold()
+  }
+
+  /**
+   * Stores blocks, and protects them from garbage collection until `end` is called with the same ID. Resolves when they are durable
+   * here and were copied to the nodes of `copyTo` that keep up.
+   */
+  async put(
+    source: AsyncIterable<IpfsBlock>,
+    uploadId: number,
+    signal: AbortSignal,
+    copyTo: BlockCopies = { nodes: [], count: 0 }
+  ): Promise<void> {
+    const hold = this.hold()
+    const pusher = this.#components.pushTo(copyTo.nodes, uploadId)
+    this.#uploads.set(uploadId, { hold, pusher })
+    const since = this.#components.blocks.mark
+    const running = new Set<Promise<void>>()
+    let failure: { error: unknown } | undefined
+    try {
+      for await (const block of source) {
+        signal.throwIfAborted()
+        if (failure !== undefined) break
+        const putting: Promise<void> = this.#putBlock(block, hold, pusher)
+          .catch((error) => {
+            failure ??= { error }
+          })
+          .finally(() => running.delete(putting))
+        running.add(putting)
+        if (running.size >= CONCURRENT_PUTS) await Promise.race(running)
+        await pusher.room(copyTo.count)
+      }
+      await Promise.all(running)
+      if (failure !== undefined) throw failure.error
+      signal.throwIfAborted()
+      await Promise.all([this.#components.blocks.commit([], since), pusher.finish(copyTo.count, signal)])
+      signal.throwIfAborted()
+    } catch (error) {
+      await Promise.all(running)
+      this.end(uploadId)
+      throw error
+    }
+  }
+
+  async #putBlock(block: IpfsBlock, hold: Hold, pusher: BlockPusher): Promise<void> {
+    const cid = parseCid(block.cid)
+    if (inlineBytes(cid) !== undefined) return
+    await this.keep(cid, block.bytes, hold, block.isHashed)
+    pusher.add(cid, block.bytes)
+  }
+
+  async keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {
+    if (bytes.byteLength > MAX_BLOCK_BYTES) {
+      throw new IpfsRequestError(
+        `block ${cid} has ${bytes.byteLength} bytes; at most ${MAX_BLOCK_BYTES} can be exchanged`,
+        'bad-request'
+      )
+    }
+    if (!isHashed && !matchesCid(cid, bytes)) {
+      throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
+    }
+    hold.blocks.add(cid)
+    // So that adding content again repairs a damaged copy.
+    this.#components.blocks.verify(cid)
+    if (await this.#components.store(cid, bytes)) this.#components.newLeaves.note(cid, bytes)
+  }
+
+  end(uploadId: number): void {
+    const upload = this.#uploads.get(uploadId)
+    if (upload === undefined) return
+    this.#uploads.delete(uploadId)
+    upload.pusher.end()
+    this.release(upload.hold)
+  }
+
+  release(hold: Hold): void {
+    this.#components.garbage.release(hold)
+    this.#components.onReleased()
+  }
+}
