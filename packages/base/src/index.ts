@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export * from './byte-codec.ts'
 export * from './call-groups.ts'
 export * from './deadline.ts'
 export * from './idle-memory.ts'

@@ -4,11 +4,12 @@
  * A message has its type (1 byte), the hash of the sender's table (4 bytes), the fields of its type, and the updates.
  */
 
-import { MalformedError, Reader, Writer } from './bytes.ts'
+import { MalformedError } from '@quorate/base'
 import { MAX_UPDATES } from './core/links.ts'
 import { FORCED, MAX_ACCUSERS } from './core/suspicion.ts'
 import { BUCKETS } from './core/table.ts'
 import type { Accusation, Claim, Message, MessageBody, Update } from './core/types.ts'
+import { FieldReader, FieldWriter } from './fields.ts'
 import { MAX_RECORD_BYTES, type ReceivedRecord, readRecord } from './signed-record.ts'
 
 /** Largest message. `links.ts` and `comparison.ts` of the core make none that is larger. */
@@ -25,14 +26,14 @@ const MAX_PEER_ID_BYTES = 80
 const MAX_MEMBERS = 4000
 
 export function encodeMessage({ body, tableHash, updates }: Message): Uint8Array {
-  const writer = new Writer().u8(TYPES.indexOf(body.type)).u32(tableHash)
+  const writer = new FieldWriter().u8(TYPES.indexOf(body.type)).u32(tableHash)
   writeBody(writer, body)
   writer.u16(updates.length)
   for (const update of updates) writeUpdate(writer, update)
-  return writer.done()
+  return writer.finish()
 }
 
-function writeBody(writer: Writer, body: MessageBody): void {
+function writeBody(writer: FieldWriter, body: MessageBody): void {
   switch (body.type) {
     case 'ping':
     case 'ack':
@@ -62,10 +63,10 @@ function writeBody(writer: Writer, body: MessageBody): void {
   }
 }
 
-function writeUpdate(writer: Writer, update: Update): void {
+function writeUpdate(writer: FieldWriter, update: Update): void {
   writer.u8(UPDATE_TYPES.indexOf(update.type)).u32(update.ageSeconds)
   if (update.type === 'record') {
-    writer.bytes(update.record.signed)
+    writer.field(update.record.signed)
     return
   }
   const { peerId, incarnation, accusers, closed, forced } = update.accusation
@@ -80,12 +81,12 @@ function writeUpdate(writer: Writer, update: Update): void {
  * @throws {MalformedError} if no member that keeps to the protocol can have sent it
  */
 export function decodeMessage(bytes: Uint8Array, accept: (record: ReceivedRecord) => boolean): Message {
-  const reader = new Reader(bytes)
+  const reader = new FieldReader(bytes)
   const type = reader.oneOf(TYPES)
   const tableHash = reader.u32()
   const body = readBody(reader, type)
   const updates: Update[] = []
-  for (let left = reader.count(MAX_UPDATES); left > 0; left--) {
+  for (let left = reader.listLength(MAX_UPDATES); left > 0; left--) {
     const update = readUpdate(reader, accept)
     if (update !== undefined) updates.push(update)
   }
@@ -93,9 +94,9 @@ export function decodeMessage(bytes: Uint8Array, accept: (record: ReceivedRecord
   return { body, tableHash, updates }
 }
 
-function readBody(reader: Reader, type: MessageBody['type']): MessageBody {
+function readBody(reader: FieldReader, type: MessageBody['type']): MessageBody {
   const peerId = (): string => reader.text(MAX_PEER_ID_BYTES)
-  const list = <T>(most: number, read: () => T): T[] => Array.from({ length: reader.count(most) }, read)
+  const list = <T>(most: number, read: () => T): T[] => Array.from({ length: reader.listLength(most) }, read)
   switch (type) {
     case 'ping':
     case 'ack':
@@ -119,19 +120,19 @@ function readBody(reader: Reader, type: MessageBody['type']): MessageBody {
   }
 }
 
-function readUpdate(reader: Reader, accept: (record: ReceivedRecord) => boolean): Update | undefined {
+function readUpdate(reader: FieldReader, accept: (record: ReceivedRecord) => boolean): Update | undefined {
   const type = reader.oneOf(UPDATE_TYPES)
   const ageSeconds = reader.u32()
   if (type === 'record') {
     // A copy, because the record is kept, and would keep the whole message.
-    const received = readRecord(Uint8Array.from(reader.bytes(MAX_RECORD_BYTES)))
+    const received = readRecord(Uint8Array.from(reader.field(MAX_RECORD_BYTES)))
     return accept(received) ? { type, record: received.record, ageSeconds } : undefined
   }
   const peerId = reader.text(MAX_PEER_ID_BYTES)
   const incarnation = reader.u48()
   const closed = reader.oneOf(BOOLEANS)
   const forced = reader.oneOf(FORCED)
-  const accusers = Array.from({ length: reader.count(MAX_ACCUSERS) }, () => reader.text(MAX_PEER_ID_BYTES))
+  const accusers = Array.from({ length: reader.listLength(MAX_ACCUSERS) }, () => reader.text(MAX_PEER_ID_BYTES))
   if (accusers.length === 0) throw new MalformedError('an accusation without an accuser')
   const accusation: Accusation = { peerId, incarnation, accusers, closed, forced }
   return { type, accusation, ageSeconds }

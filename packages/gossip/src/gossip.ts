@@ -5,10 +5,9 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { asError, errorMessage } from '@quorate/base'
+import { asError, errorMessage, MalformedError } from '@quorate/base'
 import { createLinks, type FrameLinks } from '@quorate/wire'
 import type { Gossip, GossipInit, JoinFailure, JoinResult, Member, MemberListener } from './api.ts'
-import { MalformedError } from './bytes.ts'
 import { decodeMessage, encodeMessage, MAX_MESSAGE_BYTES } from './codec.ts'
 import { conflictOf, isAboutName } from './conflicts.ts'
 import { GossipCore } from './core/gossip-core.ts'

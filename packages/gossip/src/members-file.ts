@@ -1,8 +1,11 @@
 /** Remembers where the members are, so that a node finds its group again after a restart. Used by `gossip.ts`. */
 
-import { mkdir, open, readFile, rename, rm } from 'node:fs/promises'
+import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'
+import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
+
+const NAME = 'members.json'
 
 export interface RememberedPeer {
   readonly peerId: string
@@ -24,7 +27,7 @@ export class MembersFile {
 
   constructor(folder: string) {
     this.#folder = folder
-    this.path = join(folder, 'members.json')
+    this.path = join(folder, NAME)
   }
 
   /**
@@ -56,15 +59,7 @@ export class MembersFile {
     const write = this.#writing.then(async () => {
       if (text === this.#written) return
       await mkdir(this.#folder, { recursive: true })
-      const draft = `${this.path}.new`
-      const file = await open(draft, 'w', 0o600)
-      try {
-        await file.writeFile(text)
-        await file.sync()
-      } finally {
-        await file.close()
-      }
-      await rename(draft, this.path)
+      await writeFileAtomically(nodeFileSystem, this.#folder, NAME, Buffer.from(text), `${NAME}.new`)
       this.#written = text
     })
     this.#writing = write.catch(() => undefined)

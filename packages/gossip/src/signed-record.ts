@@ -6,9 +6,10 @@
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey, PublicKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import { MalformedError, Reader, Writer } from './bytes.ts'
+import { MalformedError } from '@quorate/base'
 import type { MemberRecord } from './core/types.ts'
 import { GossipInputError } from './errors.ts'
+import { FieldReader, FieldWriter } from './fields.ts'
 
 /** Begins what is signed, so that no signature that the key made for another purpose is valid here. */
 const PURPOSE = Buffer.from('quorate gossip record 1\n')
@@ -62,7 +63,7 @@ export async function signRecord(statement: Statement, key: PrivateKey): Promise
   if (problem !== undefined)
     throw new GossipInputError(`Cannot publish the description of this node, because ${problem}`)
   const { incarnation, processId, name, role, datacenter, addresses, tags, departure } = statement
-  const writer = new Writer()
+  const writer = new FieldWriter()
     .u48(incarnation)
     .u32(processId)
     .u8(ROLES.indexOf(role))
@@ -73,9 +74,9 @@ export async function signRecord(statement: Statement, key: PrivateKey): Promise
   for (const address of addresses) writer.text(address)
   writer.u16(Object.keys(tags).length)
   for (const [tag, value] of Object.entries(tags)) writer.text(tag).text(value)
-  writer.bytes(publicKeyToProtobuf(key.publicKey))
-  const signature = await key.sign(Buffer.concat([PURPOSE, writer.done()]))
-  const signed = Uint8Array.from(writer.bytes(signature).done())
+  writer.field(publicKeyToProtobuf(key.publicKey))
+  const signature = await key.sign(Buffer.concat([PURPOSE, writer.finish()]))
+  const signed = Uint8Array.from(writer.field(signature).finish())
   if (signed.length > MAX_RECORD_BYTES) {
     throw new GossipInputError(
       `Cannot publish the description of this node, because it has ${signed.length} bytes, and at most ${MAX_RECORD_BYTES} are allowed`
@@ -93,20 +94,20 @@ export interface ReceivedRecord {
 
 /** @throws {MalformedError} */
 export function readRecord(signed: Uint8Array): ReceivedRecord {
-  const reader = new Reader(signed)
+  const reader = new FieldReader(signed)
   const incarnation = reader.u48()
   const processId = reader.u32()
   const role = reader.oneOf(ROLES)
   const departure = reader.oneOf(DEPARTURES)
   const name = reader.text(MAX_NAME_BYTES)
   const datacenter = reader.text(MAX_DATACENTER_BYTES)
-  const addresses = Array.from({ length: reader.count(MAX_ADDRESSES) }, () => reader.text(MAX_ADDRESS_BYTES))
+  const addresses = Array.from({ length: reader.listLength(MAX_ADDRESSES) }, () => reader.text(MAX_ADDRESS_BYTES))
   const tags = Object.fromEntries(
-    Array.from({ length: reader.count(MAX_TAGS) }, () => [reader.text(MAX_TAG_BYTES), reader.text(MAX_TAG_BYTES)])
+    Array.from({ length: reader.listLength(MAX_TAGS) }, () => [reader.text(MAX_TAG_BYTES), reader.text(MAX_TAG_BYTES)])
   )
-  const keyBytes = reader.bytes(MAX_KEY_BYTES)
-  const signedLength = reader.at
-  const signature = reader.bytes(MAX_SIGNATURE_BYTES)
+  const keyBytes = reader.field(MAX_KEY_BYTES)
+  const signedLength = signed.length - reader.remaining
+  const signature = reader.field(MAX_SIGNATURE_BYTES)
   reader.end()
   const statement: Statement = { incarnation, processId, name, role, datacenter, addresses, tags, departure }
   const problem = problemOf(statement)

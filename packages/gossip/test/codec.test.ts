@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MalformedError } from '@quorate/base'
 import fc from 'fast-check'
-import { MalformedError } from '../src/bytes.ts'
 import { decodeMessage, encodeMessage } from '../src/codec.ts'
 import { BUCKETS } from '../src/core/table.ts'
 import type { Message, MessageBody } from '../src/core/types.ts'

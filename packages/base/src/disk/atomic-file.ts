@@ -1,13 +1,14 @@
 /**
- * Replaces a file atomically: writes a temporary file, syncs it, renames it, and syncs the folder. After a crash there is either the old
- * file or the new one. Used for all files in `config/`, and for the small files of `agent/` and `members/`.
+ * `writeFileAtomically` for a file that an operator may also handle. It follows a symbolic link, sets permissions, allows concurrent writers, leaves no
+ * temporary file after a failure, and uses the reserve of the folder if the disk is full.
  */
 
 import { randomBytes } from 'node:crypto'
-import { open, realpath, rename, rm, stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { realpath, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { type FileSystem, fileSystemOf, writeFileAtomically } from './file-system.ts'
 import { withRoom } from './folder-reserve.ts'
-import { syncFolder } from './operating-system.ts'
+import { thisSystem } from './operating-system.ts'
 
 /**
  * @param path if this is a symbolic link, its target is replaced and the link stays
@@ -22,36 +23,37 @@ export async function replaceFile(
   const present = await stat(path).catch(missingIsUndefined)
   const file = present === undefined ? path : await realpath(path)
   const mode = present !== undefined && options.keepMode === true ? present.mode & 0o777 : options.mode
-  await withRoom(path, Buffer.byteLength(content), async () => {
-    await writeAndRename(file, content, mode, present !== undefined)
-    await syncFolder(dirname(file))
+  const fileSystem = creatingWith(mode, present !== undefined)
+  const [folder, name, bytes] = [dirname(file), basename(file), Buffer.from(content)]
+  await withRoom(path, bytes.length, async () => {
+    // The random name keeps concurrent writers apart.
+    const temporaryName = `${name}.${randomBytes(6).toString('hex')}.tmp`
+    try {
+      await writeFileAtomically(fileSystem, folder, name, bytes, temporaryName)
+    } catch (error) {
+      await rm(join(folder, temporaryName), { force: true })
+      throw error
+    }
   })
 }
 
-async function writeAndRename(
-  file: string,
-  content: string | Uint8Array,
-  mode: number,
-  exists: boolean
-): Promise<void> {
-  // In the same folder, because a rename cannot cross file systems. The random name keeps concurrent writers apart.
-  const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`
-  try {
-    const handle = await open(temporary, 'wx', mode)
-    try {
-      // The umask may have removed permissions from the mode given to `open`.
-      if (exists) await handle.chmod(mode)
-      await handle.writeFile(content)
-      await handle.sync()
-    } finally {
-      await handle.close()
+/** The machine's file system, with these permissions for new files. */
+const creatingWith = (mode: number, ignoresUmask: boolean): FileSystem =>
+  fileSystemOf({
+    ...thisSystem,
+    async open(path, flags, modeOfNewFile) {
+      // A folder is opened without a mode, to sync it.
+      if (modeOfNewFile === undefined) return thisSystem.open(path, flags)
+      const handle = await thisSystem.open(path, flags, mode)
+      try {
+        if (ignoresUmask) await handle.chmod(mode)
+        return handle
+      } catch (error) {
+        await handle.close()
+        throw error
+      }
     }
-    await rename(temporary, file)
-  } catch (error) {
-    await rm(temporary, { force: true })
-    throw error
-  }
-}
+  })
 
 function missingIsUndefined(error: unknown): undefined {
   if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined

@@ -203,24 +203,37 @@ export const fileSystemOf = (system: OperatingSystem): FileSystem => ({
 export const nodeFileSystem: FileSystem = fileSystemOf(thisSystem)
 
 /**
- * Writes a small file so that after a crash it has either the old content or the new: writes under a temporary name, syncs, renames, syncs the
- * folder. Replaces a temporary file that an earlier crash left.
+ * Writes a file so that after a crash it has either the old content or the new: writes under a temporary name, syncs, renames, syncs the folder.
+ * Replaces a temporary file that an earlier crash or failure left.
+ *
+ * @param content - the bytes, or their parts in order
  */
 export async function writeFileAtomically(
   fileSystem: FileSystem,
   folder: string,
   name: string,
-  content: Uint8Array
+  content: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  temporaryName = `${name}.tmp`
 ): Promise<void> {
-  const temporary = `${folder}/${name}.tmp`
+  // In the same folder, because a rename cannot cross file systems.
+  const temporary = `${folder}/${temporaryName}`
   await fileSystem.remove(temporary)
   const file = await fileSystem.open(temporary, 'create', false)
   try {
-    await file.write([content], 0)
+    if (content instanceof Uint8Array) await file.write([content], 0)
+    else await writeParts(file, content)
     await file.sync()
   } finally {
     await file.close()
   }
   await fileSystem.rename(temporary, `${folder}/${name}`)
   await fileSystem.syncFolder(folder)
+}
+
+async function writeParts(file: WritableFile, parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+  let position = 0
+  for await (const part of parts) {
+    await file.write([part], position)
+    position += part.length
+  }
 }

@@ -1,15 +1,17 @@
 /** The key pair of the embedded node, which determines its peer ID. It is created once and stored in the folder of the node. */
 
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
+import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
+
+const NAME = 'identity.key'
 
 /** Reads `identity.key` (libp2p's protobuf form of a private key). Creates an Ed25519 key if the file is missing or damaged. */
 export async function loadOrCreateIdentity(folder: string, logger: Logger): Promise<PrivateKey> {
-  const path = join(folder, 'identity.key')
+  const path = join(folder, NAME)
   let bytes: Uint8Array | undefined
   try {
     bytes = readFileSync(path)
@@ -28,14 +30,6 @@ export async function loadOrCreateIdentity(folder: string, logger: Logger): Prom
     }
   }
   const key = await generateKeyPair('Ed25519')
-  const temporary = `${path}.new`
-  const file = openSync(temporary, 'w', 0o600)
-  try {
-    writeSync(file, privateKeyToProtobuf(key))
-    fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  renameSync(temporary, path)
+  await writeFileAtomically(nodeFileSystem, folder, NAME, privateKeyToProtobuf(key), `${NAME}.new`)
   return key
 }

@@ -5,7 +5,7 @@
 
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
 import { decode as decodePb } from '@ipld/dag-pb'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, ByteReader } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
 import { DAG_PB, MAX_BLOCK_BYTES, RAW } from '../dag/cids.ts'
@@ -122,23 +122,11 @@ function fileSizeOf(cid: CID, data: Uint8Array): number {
 
 /** Field 3 of the UnixFS header. */
 function unixfsFileSize(header: Uint8Array): number {
-  let at = 0
-  const varint = (): number => {
-    let value = 0
-    let factor = 1
-    for (;;) {
-      const byte = header[at++]
-      if (byte === undefined) throw new RangeError('cut off')
-      value += (byte & 0x7f) * factor
-      if (byte < 0x80) return value
-      factor *= 128
-    }
-  }
-  while (at < header.length) {
-    const key = varint()
-    if ((key & 7) === 2) at += varint()
-    else if (key === 3 << 3) return varint()
-    else varint()
+  for (const reader = new ByteReader(header); reader.remaining > 0; ) {
+    const key = reader.varint()
+    if (key === 3 << 3) return reader.varint()
+    if ((key & 7) === 2) reader.skip(reader.varint())
+    else reader.skipVarint()
   }
   return 0
 }

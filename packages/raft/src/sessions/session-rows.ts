@@ -9,7 +9,7 @@
  *   bytes |
  */
 
-import { ByteReader, ByteWriter } from '../transport/byte-cursor.ts'
+import { ByteWriter, readWhole } from '@quorate/base'
 
 /** Results in one page. */
 export const PAGE_RESULTS = 64
@@ -39,14 +39,13 @@ interface Head {
 }
 
 export function encodeHead({ lastUsedIndex, answeredThrough }: Head): Uint8Array {
-  return new ByteWriter(HEAD_BYTES).u48(lastUsedIndex).u48(answeredThrough).done()
+  return new ByteWriter(HEAD_BYTES).u48(lastUsedIndex).u48(answeredThrough).finish()
 }
 
 /** @throws {RangeError} when it is not a valid head */
 export function decodeHead(value: Uint8Array): Head {
-  const reader = new ByteReader(value)
-  const head = { lastUsedIndex: reader.u48(), answeredThrough: reader.u48() }
-  if (!reader.complete) throw new RangeError(`the record of a session has ${value.length} bytes, not ${HEAD_BYTES}`)
+  const head = readWhole(value, (reader) => ({ lastUsedIndex: reader.u48(), answeredThrough: reader.u48() }))
+  if (head === undefined) throw new RangeError(`the record of a session has ${value.length} bytes, not ${HEAD_BYTES}`)
   return head
 }
 
@@ -70,9 +69,9 @@ export function encodePage(
   const writer = new ByteWriter(bytes)
   for (const { offset, result } of kept) {
     writer.u8(offset).u32(result === undefined ? 0 : result.length + 1)
-    if (result !== undefined) writer.bytes(result)
+    if (result !== undefined) writer.raw(result)
   }
-  return writer.done()
+  return writer.finish()
 }
 
 /** Returns copies of the results. @throws {RangeError} when it is not a valid page */
@@ -80,17 +79,19 @@ export function decodePage(
   page: number,
   value: Uint8Array
 ): { readonly sequence: number; readonly result: Uint8Array | undefined }[] {
-  const reader = new ByteReader(value)
-  const results: { sequence: number; result: Uint8Array | undefined }[] = []
-  let previous = -1
-  while (reader.rest > 0) {
-    const offset = reader.u8()
-    const length = reader.u32()
-    const result = length === 0 ? undefined : Uint8Array.from(reader.bytes(length - 1))
-    if (offset <= previous || offset >= PAGE_RESULTS || (result !== undefined && result.length !== length - 1)) break
-    previous = offset
-    results.push({ sequence: page * PAGE_RESULTS + offset, result })
-  }
-  if (!reader.complete || results.length === 0) throw new RangeError(`page ${page} of a session cannot be read`)
-  return results
+  const whole = readWhole(value, (reader) => {
+    const results: { sequence: number; result: Uint8Array | undefined }[] = []
+    let previous = -1
+    while (reader.remaining > 0) {
+      const offset = reader.u8()
+      const length = reader.u32()
+      const result = length === 0 ? undefined : Uint8Array.from(reader.raw(length - 1))
+      if (offset <= previous || offset >= PAGE_RESULTS) break
+      previous = offset
+      results.push({ sequence: page * PAGE_RESULTS + offset, result })
+    }
+    return results
+  })
+  if (whole === undefined || whole.length === 0) throw new RangeError(`page ${page} of a session cannot be read`)
+  return whole
 }

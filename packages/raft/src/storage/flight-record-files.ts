@@ -3,7 +3,7 @@
  * proposed commands. The newest few are kept.
  */
 
-import { type FileSystem, nodeFileSystem } from '@quorate/base/disk'
+import { type FileSystem, nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 import type { FlightRecordStore } from '../ports.ts'
 
 export interface FlightRecordFilesInit {
@@ -31,14 +31,12 @@ export function openFlightRecordFiles(init: FlightRecordFilesInit): FlightRecord
     // Deletes incomplete files of an earlier process or of a full disk.
     for (const name of names) if (UNFINISHED.test(name)) await fileSystem.remove(`${folder}/${name}`)
     const finished = names.filter((name) => FINISHED.test(name))
-    const path = `${folder}/${nameFor(now(), new Set(finished))}`
-    await writeFile(fileSystem, `${path}.new`, parts)
-    await fileSystem.rename(`${path}.new`, path)
-    await fileSystem.syncFolder(folder)
+    const newName = nameFor(now(), new Set(finished))
+    await writeFileAtomically(fileSystem, folder, newName, parts, `${newName}.new`)
     // Names are in order of time, so the first are the oldest.
     const tooMany = finished.length + 1 - keep
     for (const name of finished.slice(0, Math.max(0, tooMany))) await fileSystem.remove(`${folder}/${name}`)
-    return path
+    return `${folder}/${newName}`
   }
 
   return {
@@ -55,19 +53,5 @@ function nameFor(time: Date, taken: ReadonlySet<string>): string {
   for (let ms = time.getTime(); ; ms++) {
     const name = `flight-${new Date(ms).toISOString().replaceAll(/[:.]/g, '-')}.record`
     if (!taken.has(name)) return name
-  }
-}
-
-async function writeFile(fileSystem: FileSystem, path: string, parts: Iterable<Uint8Array>): Promise<void> {
-  const file = await fileSystem.open(path, 'create', false)
-  try {
-    let position = 0
-    for (const part of parts) {
-      await file.write([part], position)
-      position += part.length
-    }
-    await file.sync()
-  } finally {
-    await file.close()
   }
 }

@@ -6,6 +6,7 @@
  * each other without a gap and their checksums are right. Used by `libp2p-transport.ts`.
  */
 
+import { ByteReader, ByteWriter, MalformedError, readWhole } from '@quorate/base'
 import { FIRST_LEVEL } from '../core/announcements.ts'
 import { decodeConfig, encodeConfig, MAX_CONFIG_BYTES } from '../core/members.ts'
 import type { AppendEntriesResponse, Message } from '../core/messages.ts'
@@ -13,7 +14,6 @@ import { MAX_PRIORITY } from '../core/options.ts'
 import { isIntact, parseRecord, RECORD_HEADER_BYTES } from '../core/record.ts'
 import type { Checksum, Entry, Health, LogBase } from '../core/types.ts'
 import type { MessageLimits } from '../ports.ts'
-import { ByteReader, ByteWriter } from './byte-cursor.ts'
 
 /** Part of the hello. Increase it when the format of a message changes. */
 export const CODEC_VERSION = 1
@@ -64,10 +64,15 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
   switch (message.type) {
     case 'pre-vote-request':
       return [
-        new ByteWriter(19).u8(Kind.preVoteRequest).u48(message.term).u48(message.lastIndex).u48(message.lastTerm).done()
+        new ByteWriter(19)
+          .u8(Kind.preVoteRequest)
+          .u48(message.term)
+          .u48(message.lastIndex)
+          .u48(message.lastTerm)
+          .finish()
       ]
     case 'pre-vote-response':
-      return [new ByteWriter(8).u8(Kind.preVoteResponse).u48(message.term).u8(flag(message.granted)).done()]
+      return [new ByteWriter(8).u8(Kind.preVoteResponse).u48(message.term).u8(flag(message.granted)).finish()]
     case 'vote-request':
       return [
         new ByteWriter(20)
@@ -76,10 +81,10 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u48(message.lastIndex)
           .u48(message.lastTerm)
           .u8(flag(message.transfer))
-          .done()
+          .finish()
       ]
     case 'vote-response':
-      return [new ByteWriter(8).u8(Kind.voteResponse).u48(message.term).u8(flag(message.granted)).done()]
+      return [new ByteWriter(8).u8(Kind.voteResponse).u48(message.term).u8(flag(message.granted)).finish()]
     case 'append-entries-request': {
       const head = new ByteWriter(APPEND_OVERHEAD_BYTES)
         .u8(Kind.appendEntriesRequest)
@@ -89,7 +94,7 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
         .u32(message.prevChain)
         .u48(message.commitIndex)
         .u48(message.readPosition)
-        .done()
+        .finish()
       return message.entries.length === 0 ? [head] : [head, ...message.entries.map((entry) => entry.record)]
     }
     case 'append-entries-response':
@@ -102,7 +107,7 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u48(message.hintIndex)
           .u48(message.hintTerm)
           .u48(message.readPosition)
-          .done()
+          .finish()
       ]
     case 'install-snapshot-request': {
       const base = encodeBase(message.base)
@@ -111,8 +116,8 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u8(Kind.installSnapshotRequest)
           .u48(message.term)
           .u48(message.readPosition)
-          .bytes(base)
-          .done()
+          .raw(base)
+          .finish()
       ]
     }
     case 'install-snapshot-response':
@@ -123,12 +128,12 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u48(message.index)
           .u8(outcomes.indexOf(message.outcome))
           .u48(message.readPosition)
-          .done()
+          .finish()
       ]
     case 'timeout-now':
-      return [new ByteWriter(7).u8(Kind.timeoutNow).u48(message.term).done()]
+      return [new ByteWriter(7).u8(Kind.timeoutNow).u48(message.term).finish()]
     case 'read-index-request':
-      return [new ByteWriter(13).u8(Kind.readIndexRequest).u48(message.term).u48(message.id).done()]
+      return [new ByteWriter(13).u8(Kind.readIndexRequest).u48(message.term).u48(message.id).finish()]
     case 'read-index-response': {
       const known = message.index !== undefined
       return [
@@ -138,11 +143,13 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u48(message.id)
           .u8(flag(known))
           .u48(message.index ?? 0)
-          .done()
+          .finish()
       ]
     }
     case 'digest-report':
-      return [new ByteWriter(17).u8(Kind.digestReport).u48(message.term).u48(message.index).u32(message.digest).done()]
+      return [
+        new ByteWriter(17).u8(Kind.digestReport).u48(message.term).u48(message.index).u32(message.digest).finish()
+      ]
     case 'digest-verdict':
       return [
         new ByteWriter(18)
@@ -151,7 +158,7 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
           .u48(message.index)
           .u32(message.digest)
           .u8(flag(message.proven))
-          .done()
+          .finish()
       ]
   }
 }
@@ -163,10 +170,13 @@ export function encodeMessage(message: Message): readonly Uint8Array[] {
  */
 export function decodeMessage(bytes: Uint8Array, checksum: Checksum): Message | string {
   const reader = new ByteReader(bytes)
-  const kind = reader.u8()
-  const message = readMessage(kind, reader, checksum)
-  if (typeof message === 'string') return message
-  return reader.complete ? message : `a message of kind ${kind} has ${bytes.length} bytes`
+  try {
+    const message = readMessage(reader.u8(), reader, checksum)
+    if (typeof message === 'string' || reader.remaining === 0) return message
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error
+  }
+  return `a message of kind ${bytes[0] ?? 0} has ${bytes.length} bytes`
 }
 
 /** Whether this version knows the kind of a message. Later versions may have more kinds. */
@@ -198,7 +208,7 @@ function readMessage(kind: number, reader: ByteReader, checksum: Checksum): Mess
       const prevChain = reader.u32()
       const commitIndex = reader.u48()
       const readPosition = reader.u48()
-      const entries = readEntries(reader.bytes(reader.rest), { term, prevIndex, prevTerm, prevChain }, checksum)
+      const entries = readEntries(reader.raw(reader.remaining), { term, prevIndex, prevTerm, prevChain }, checksum)
       if (typeof entries === 'string') return entries
       return {
         type: 'append-entries-request',
@@ -232,7 +242,7 @@ function readMessage(kind: number, reader: ByteReader, checksum: Checksum): Mess
     }
     case Kind.installSnapshotRequest: {
       const readPosition = reader.u48()
-      const base = decodeBase(reader.bytes(reader.rest))
+      const base = decodeBase(reader.raw(reader.remaining))
       return base === undefined
         ? 'the base of a snapshot is malformed'
         : { type: 'install-snapshot-request', term, base, readPosition }
@@ -311,23 +321,22 @@ export function encodeBase(base: LogBase): Uint8Array {
   const { index, term, chain, level } = base
   const writer = new ByteWriter(16 + (level === undefined ? 0 : 2) + config.length).u48(index).u48(term).u32(chain)
   if (level !== undefined) writer.u8(EXTENDED_BASE).u8(level)
-  return writer.bytes(config).done()
+  return writer.raw(config).finish()
 }
 
 /** @returns undefined if the bytes are not exactly one base */
 export function decodeBase(bytes: Uint8Array): LogBase | undefined {
-  const reader = new ByteReader(bytes)
-  const index = reader.u48()
-  const term = reader.u48()
-  const chain = reader.u32()
-  const rest = new ByteReader(reader.bytes(reader.rest))
-  const extended = bytes[16] === EXTENDED_BASE
-  if (extended) rest.u8()
-  const level = extended ? rest.u8() : FIRST_LEVEL
-  const config = decodeConfig(rest.bytes(rest.rest))
-  if (!reader.complete || !rest.complete || config === undefined) return undefined
-  if (term >= MAX_TERM || level < FIRST_LEVEL) return undefined
-  return { index, term, chain, config, ...(level === FIRST_LEVEL ? {} : { level }) }
+  return readWhole(bytes, (reader) => {
+    const index = reader.u48()
+    const term = reader.u48()
+    const chain = reader.u32()
+    const extended = bytes[16] === EXTENDED_BASE
+    if (extended) reader.skip(1)
+    const level = extended ? reader.u8() : FIRST_LEVEL
+    const config = decodeConfig(reader.raw(reader.remaining))
+    if (config === undefined || term >= MAX_TERM || level < FIRST_LEVEL) return undefined
+    return { index, term, chain, config, ...(level === FIRST_LEVEL ? {} : { level }) }
+  })
 }
 
 const flag = (value: boolean): number => (value ? 1 : 0)

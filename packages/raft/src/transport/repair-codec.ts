@@ -3,11 +3,11 @@
  * are the requested ones. Used by `bulk-calls.ts`.
  */
 
+import { ByteWriter, readWhole } from '@quorate/base'
 import { parseRecord } from '../core/record.ts'
 import type { Entry, Index, LogBase } from '../core/types.ts'
 import { SnapshotTransferError } from '../errors.ts'
 import type { EntriesAnswer, EntriesRequest, LogReport } from '../ports.ts'
-import { ByteReader, ByteWriter } from './byte-cursor.ts'
 import { decodeBase, encodeBase, MAX_TERM } from './codec.ts'
 
 const LEADS = 1
@@ -23,37 +23,38 @@ export function encodeReport({ term, leads, base: full, last }: LogReport): Uint
     .u48(term)
     .u48(last?.index ?? 0)
     .u32(last?.chain ?? 0)
-    .bytes(encodedBase)
-    .done()
+    .raw(encodedBase)
+    .finish()
 }
 
 /** @throws {SnapshotTransferError} when the bytes are not exactly one report */
 export function decodeReport(bytes: Uint8Array): LogReport {
-  const reader = new ByteReader(bytes)
-  const flags = reader.u8()
-  const term = reader.u48()
-  const last = { index: reader.u48(), chain: reader.u32() }
-  const rest = reader.bytes(reader.rest)
-  const base = (flags & HAS_BASE) === 0 ? undefined : decodeBase(rest)
-  if (
-    !reader.complete ||
-    term >= MAX_TERM ||
-    ((flags & HAS_BASE) !== 0) !== (base !== undefined) ||
-    (base === undefined && rest.length > 0)
-  ) {
-    throw new SnapshotTransferError('The report on a log is malformed')
-  }
-  return { term, leads: (flags & LEADS) !== 0, base, last: (flags & HAS_LAST) === 0 ? undefined : last }
+  const report = readWhole(bytes, (reader) => {
+    const flags = reader.u8()
+    const term = reader.u48()
+    const last = { index: reader.u48(), chain: reader.u32() }
+    const rest = reader.raw(reader.remaining)
+    const base = (flags & HAS_BASE) === 0 ? undefined : decodeBase(rest)
+    if (
+      term >= MAX_TERM ||
+      ((flags & HAS_BASE) !== 0) !== (base !== undefined) ||
+      (base === undefined && rest.length > 0)
+    ) {
+      return undefined
+    }
+    return { term, leads: (flags & LEADS) !== 0, base, last: (flags & HAS_LAST) === 0 ? undefined : last }
+  })
+  if (report === undefined) throw new SnapshotTransferError('The report on a log is malformed')
+  return report
 }
 
 export const encodeEntriesRequest = ({ from, to, chain }: EntriesRequest): Uint8Array =>
-  new ByteWriter(16).u48(from).u48(to).u32(chain).done()
+  new ByteWriter(16).u48(from).u48(to).u32(chain).finish()
 
 /** @throws {SnapshotTransferError} when the bytes are not a request */
 export function decodeEntriesRequest(bytes: Uint8Array): EntriesRequest {
-  const reader = new ByteReader(bytes)
-  const request = { from: reader.u48(), to: reader.u48(), chain: reader.u32() }
-  if (!reader.complete || request.from > request.to) {
+  const request = readWhole(bytes, (reader) => ({ from: reader.u48(), to: reader.u48(), chain: reader.u32() }))
+  if (request === undefined || request.from > request.to) {
     throw new SnapshotTransferError('The request for entries is malformed')
   }
   return request
@@ -62,15 +63,13 @@ export function decodeEntriesRequest(bytes: Uint8Array): EntriesRequest {
 export function encodeEntriesAnswer({ previousChain, entries }: EntriesAnswer): Uint8Array {
   const bytes = entries.reduce((sum, { record }) => sum + record.length, 0)
   const writer = new ByteWriter(8 + bytes).u32(previousChain).u32(entries.length)
-  for (const { record } of entries) writer.bytes(record)
-  return writer.done()
+  for (const { record } of entries) writer.raw(record)
+  return writer.finish()
 }
 
 /** @throws {SnapshotTransferError} when the bytes are not exactly one answer */
 export function decodeEntriesAnswer(bytes: Uint8Array): EntriesAnswer {
-  const reader = new ByteReader(bytes)
-  const previousChain = reader.u32()
-  const count = reader.u32()
+  const head = readWhole(bytes.subarray(0, 8), (reader) => ({ previousChain: reader.u32(), count: reader.u32() }))
   const entries: Entry[] = []
   let at = 8
   while (at < bytes.length) {
@@ -79,18 +78,17 @@ export function decodeEntriesAnswer(bytes: Uint8Array): EntriesAnswer {
     entries.push(entry)
     at += entry.record.length
   }
-  if (at !== bytes.length || entries.length !== count)
+  if (at !== bytes.length || entries.length !== head?.count)
     throw new SnapshotTransferError('The answer with entries is malformed')
-  return { previousChain, entries }
+  return { previousChain: head.previousChain, entries }
 }
 
-export const encodeOfferRequest = (atLeast: Index): Uint8Array => new ByteWriter(6).u48(atLeast).done()
+export const encodeOfferRequest = (atLeast: Index): Uint8Array => new ByteWriter(6).u48(atLeast).finish()
 
 /** @throws {SnapshotTransferError} when the bytes are not a request */
 export function decodeOfferRequest(bytes: Uint8Array): Index {
-  const reader = new ByteReader(bytes)
-  const atLeast = reader.u48()
-  if (!reader.complete) throw new SnapshotTransferError('The request for a snapshot is malformed')
+  const atLeast = readWhole(bytes, (reader) => reader.u48())
+  if (atLeast === undefined) throw new SnapshotTransferError('The request for a snapshot is malformed')
   return atLeast
 }
 

@@ -1,9 +1,8 @@
 /** The text of an invitation: the secret and the addresses of the inviting peer, as short as possible, because people copy it. */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/base'
+import { ByteReader, ByteWriter, errorMessage } from '@quorate/base'
 import { StartError } from '../errors.ts'
-import { ByteReader, ByteWriter } from '../state/byte-codec.ts'
 
 const PREFIX = 'quorate-join_'
 const SECRET_BYTES = 32

@@ -3,7 +3,8 @@
  * The flags and the file format are those of `ipfs-cluster-service state`.
  */
 
-import { open, rename, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
 import { ConfigFolderError } from '../config/errors.ts'
@@ -141,32 +142,38 @@ async function* flat<T>(lists: AsyncIterable<readonly T[]>): AsyncGenerator<T> {
 /** Writes pins to standard output, or atomically to a file. @returns the number of pins */
 async function writePins(pins: AsyncIterable<Pin>, path: string | undefined, io: CommandIo): Promise<number> {
   const { writePinLine } = await import('../state/pin-json.ts')
-  const partial = path === undefined ? undefined : `${path}.partial`
-  const file = partial === undefined ? undefined : await open(partial, 'w', 0o600)
-  try {
-    let count = 0
+  let count = 0
+  async function* chunks(): AsyncGenerator<string> {
     let text = ''
-    const flush = async (): Promise<void> => {
-      if (file !== undefined) await file.writeFile(text)
-      else if (text !== '') {
-        io.out(text)
-        await io.drained?.()
-      }
-      text = ''
-    }
     for await (const pin of pins) {
       text += writePinLine(pin)
       count++
-      if (text.length >= CHUNK_CHARACTERS) await flush()
+      if (text.length < CHUNK_CHARACTERS) continue
+      yield text
+      text = ''
     }
-    await flush()
-    await file?.sync()
-    await file?.close()
-    if (partial !== undefined && path !== undefined) await rename(partial, path)
-    return count
+    if (text !== '') yield text
+  }
+  if (path !== undefined) await writeChunks(path, chunks())
+  else {
+    for await (const text of chunks()) {
+      io.out(text)
+      await io.drained?.()
+    }
+  }
+  return count
+}
+
+async function writeChunks(path: string, chunks: AsyncIterable<string>): Promise<void> {
+  const { nodeFileSystem, writeFileAtomically } = await import('@quorate/base/disk')
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    for await (const text of chunks) yield Buffer.from(text)
+  }
+  const [folder, name] = [dirname(path), basename(path)]
+  try {
+    await writeFileAtomically(nodeFileSystem, folder, name, bytes(), `${name}.partial`)
   } catch (error) {
-    await file?.close().catch(() => undefined)
-    if (partial !== undefined) await rm(partial, { force: true })
+    await rm(join(folder, `${name}.partial`), { force: true })
     throw error
   }
 }

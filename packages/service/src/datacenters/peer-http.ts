@@ -9,11 +9,11 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { asError } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
+import { StreamSocket } from '@quorate/wire'
 import { errorResponse } from '../http/error-response.ts'
 import type { ClusterHost } from '../network/host.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { DatacenterRequest } from './http-datacenters.ts'
-import { StreamSocket } from './stream-socket.ts'
 
 const PROTOCOL = '/quorate/http/1'
 
@@ -56,7 +56,7 @@ export class PeerHttp {
         keepAliveTimeout: IDLE_THERE_MS,
         maxHeaderSize: MAX_HEADER_BYTES
       },
-      (request, response) => answer((request.socket as unknown as StreamSocket).peer, request, response)
+      (request, response) => answer((request.socket as unknown as StreamSocket).remoteAddress, request, response)
     )
     server.on('clientError', (_error, socket: Duplex) => socket.destroy())
     // Without it, Node does not check its timeouts, because this server listens on no port.
@@ -70,7 +70,7 @@ export class PeerHttp {
         return
       }
       open++
-      const socket = new StreamSocket(stream, peer)
+      const socket = new StreamSocket(stream, peer, { allowHalfOpen: false })
       socket.on('error', () => undefined)
       socket.on('close', () => open--)
       server.emit('connection', socket)
@@ -118,7 +118,7 @@ export class PeerHttp {
       signal,
       maxOutboundStreams: MAX_STREAMS_OF_PEER
     })
-    return new StreamSocket(stream, peer)
+    return new StreamSocket(stream, peer, { allowHalfOpen: false })
   }
 }
 

@@ -6,9 +6,9 @@
  */
 
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { type AccessTokenRequest, accessRoles, BadRequestError } from '@quorate/client/api'
 import type { StoredToken } from '../ports.ts'
-import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 
 /** Far above what a cluster needs. Limits the memory that tokens use on all peers. */
 export const MAX_TOKENS = 1000

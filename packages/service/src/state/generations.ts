@@ -4,9 +4,9 @@
  * old or the new state, never a mixture. Used by `pinset-state.ts`.
  */
 
-import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncFolder } from '@quorate/base/disk'
+import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const CURRENT = 'current'
 /** The folder for the latest damaged database. */
@@ -48,16 +48,7 @@ export async function nextGeneration(folder: string, name: string): Promise<stri
 
 /** Makes a folder the current one, durably. Its contents must already be synced. */
 export async function makeCurrent(folder: string, name: string): Promise<void> {
-  const temporary = join(folder, `${CURRENT}.new`)
-  const file = await open(temporary, 'w')
-  try {
-    await file.writeFile(`${name}\n`)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await rename(temporary, join(folder, CURRENT))
-  await syncFolder(folder)
+  await writeFileAtomically(nodeFileSystem, folder, CURRENT, Buffer.from(`${name}\n`), `${CURRENT}.new`)
 }
 
 /** @returns undefined if there is none that can be read */

@@ -12,10 +12,10 @@ import { createReadStream } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
+import { ByteReader, MalformedError } from '@quorate/base'
 import { cidFromBytes, type Pin, type PinType, parsePeerId } from '@quorate/client/api'
 import { base32upper } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
-import { ByteReader, MalformedError } from './byte-codec.ts'
 import { PinFileError } from './pin-json.ts'
 
 export interface IpfsClusterSnapshot {

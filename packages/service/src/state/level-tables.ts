@@ -9,8 +9,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { ByteReader, MalformedError } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
-import { ByteReader, MalformedError } from './byte-codec.ts'
 import { openLevelStore } from './level-store.ts'
 
 const FOOTER_BYTES = 48

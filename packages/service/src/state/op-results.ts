@@ -3,7 +3,7 @@
  * bytes. The result of an unpin contains the pin.
  */
 
-import { ByteReader, ByteWriter } from './byte-codec.ts'
+import { ByteReader, ByteWriter } from '@quorate/base'
 import type { OpErrorCode, OpResult } from './ops.ts'
 import { decodePin } from './pin-codec.ts'
 
@@ -26,10 +26,10 @@ export function encodeResult(result: SessionResult, record: Uint8Array | undefin
   if (result.ok && result.kind !== 'unpin') return PLAIN[result.kind]
   const writer = new ByteWriter(1 + (record?.length ?? 64))
   if (result.ok) {
-    writer.byte(CODE.unpin)
+    writer.u8(CODE.unpin)
     writer.raw(record ?? new Uint8Array(0))
   } else {
-    writer.byte(CODE.error)
+    writer.u8(CODE.error)
     writer.string(result.code)
     writer.string(result.message)
   }
@@ -39,7 +39,7 @@ export function encodeResult(result: SessionResult, record: Uint8Array | undefin
 /** @throws {MalformedError} if the bytes are not a result */
 export function decodeResult(bytes: Uint8Array): OpResult {
   const reader = new ByteReader(bytes)
-  switch (reader.byte()) {
+  switch (reader.u8()) {
     case CODE.pin:
       return { ok: true, kind: 'pin' }
     case CODE.batch:

@@ -7,6 +7,7 @@
  * releases would apply a new kind differently, so a new kind may be proposed only once every member knows it.
  */
 
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import {
   type CidString,
   checkAllocations,
@@ -18,7 +19,6 @@ import {
 import type { SessionStamp } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
-import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
@@ -206,28 +206,28 @@ type DecodedKind =
  */
 export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uint8Array {
   const writer = new ByteWriter()
-  writer.byte(OP_VERSION)
+  writer.u8(OP_VERSION)
   if (stamp !== undefined) {
-    writer.byte(KIND.inSession)
+    writer.u8(KIND.inSession)
     writer.varint(stamp.session)
     writer.varint(stamp.sequence)
     writer.varint(stamp.answeredThrough)
   }
   switch (operation.kind) {
     case 'pin':
-      writer.byte(KIND.pin)
+      writer.u8(KIND.pin)
       writer.raw(encodePin(operation.pin))
       break
     case 'unpin':
-      writer.byte(KIND.unpin)
+      writer.u8(KIND.unpin)
       writer.raw(cidToBytes(operation.cid))
       break
     case 'unpin-unchanged':
-      writer.byte(KIND.unpinUnchanged)
+      writer.u8(KIND.unpinUnchanged)
       writer.raw(encodePin(operation.pin))
       break
     case 'reallocate':
-      writer.byte(KIND.reallocate)
+      writer.u8(KIND.reallocate)
       writer.bytes(cidToBytes(operation.cid))
       for (const peers of [operation.from, operation.to]) {
         writer.varint(peers.length)
@@ -235,12 +235,12 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
       }
       break
     case 'protect':
-      writer.byte(KIND.protect)
-      writer.byte(operation.protected ? 1 : 0)
+      writer.u8(KIND.protect)
+      writer.u8(operation.protected ? 1 : 0)
       writer.raw(cidToBytes(operation.cid))
       break
     case 'batch':
-      writer.byte(operation.untilMs === undefined ? KIND.batch : KIND.batchUntil)
+      writer.u8(operation.untilMs === undefined ? KIND.batch : KIND.batchUntil)
       if (operation.untilMs !== undefined) writer.varint(operation.untilMs)
       for (const list of [operation.pins, operation.unpins]) {
         writer.varint(list.length)
@@ -248,32 +248,32 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
       }
       break
     case 'peer-record':
-      writer.byte(KIND.peerRecord)
+      writer.u8(KIND.peerRecord)
       writer.raw(encodePeerRecord(operation.record))
       break
     case 'client-join':
-      writer.byte(KIND.clientJoin)
+      writer.u8(KIND.clientJoin)
       writer.raw(encodePeerRecord(operation.record))
       break
     case 'peer-drain':
-      writer.byte(KIND.peerDrain)
-      writer.byte(operation.draining ? 1 : 0)
+      writer.u8(KIND.peerDrain)
+      writer.u8(operation.draining ? 1 : 0)
       writer.string(operation.peerId)
       break
     case 'peer-forget':
-      writer.byte(KIND.peerForget)
+      writer.u8(KIND.peerForget)
       writer.string(operation.peerId)
       break
     case 'token-create':
-      writer.byte(KIND.tokenCreate)
+      writer.u8(KIND.tokenCreate)
       writer.raw(encodeTokenRecord(operation.record))
       break
     case 'token-revoke':
-      writer.byte(KIND.tokenRevoke)
+      writer.u8(KIND.tokenRevoke)
       writer.string(operation.id)
       break
     case 'session-open':
-      writer.byte(KIND.sessionOpen)
+      writer.u8(KIND.sessionOpen)
       break
   }
   return writer.finish()
@@ -283,11 +283,11 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
 export function decodeOperation(payload: Uint8Array): DecodedOperation {
   const reader = new ByteReader(payload)
   return orError(() => {
-    const version = reader.byte()
+    const version = reader.u8()
     if (version !== OP_VERSION) {
       return unsupported(`cannot apply a command of version ${version}: this release knows ${OP_VERSION}`)
     }
-    const kind = reader.byte()
+    const kind = reader.u8()
     if (kind !== KIND.inSession) return decodeKind(kind, reader)
     const stamp = { session: reader.varint(), sequence: reader.varint(), answeredThrough: reader.varint() }
     if (Math.max(stamp.session, stamp.sequence, stamp.answeredThrough) >= STAMP_LIMIT)
@@ -310,7 +310,7 @@ function orError(decode: () => DecodedOperation): DecodedOperation {
 const unsupported = (message: string): DecodedKind => ({ kind: 'error', code: 'UNSUPPORTED', message })
 
 function decodeInSession(reader: ByteReader): DecodedKind {
-  const kind = reader.byte()
+  const kind = reader.u8()
   if (kind === KIND.sessionOpen || kind === KIND.clientJoin) {
     throw new MalformedError('it opens a session, and is itself part of one')
   }
@@ -345,7 +345,7 @@ function decodeKind(kind: number, reader: ByteReader): DecodedKind {
       return { kind: 'reallocate', cid: cidFromBytes(cidBytes), cidBytes, from, to }
     }
     case KIND.protect: {
-      const isProtected = reader.byte() === 1
+      const isProtected = reader.u8() === 1
       const cidBytes = reader.raw(reader.remaining)
       return { kind: 'protect', cid: cidFromBytes(cidBytes), cidBytes, protected: isProtected }
     }
@@ -354,7 +354,7 @@ function decodeKind(kind: number, reader: ByteReader): DecodedKind {
     case KIND.clientJoin:
       return { kind: 'client-join', record: decodePeerRecord(reader.raw(reader.remaining)) }
     case KIND.peerDrain: {
-      const draining = reader.byte() === 1
+      const draining = reader.u8() === 1
       const peerId = reader.string()
       reader.end()
       return { kind: 'peer-drain', peerId, draining }
@@ -419,7 +419,7 @@ export function encodePeerRecord(record: PeerRecord): Uint8Array {
     (record.draining === true ? RECORD_FLAG.draining : 0) |
     (record.session === undefined ? 0 : RECORD_FLAG.client) |
     (record.holdsPins === false ? RECORD_FLAG.withoutPins : 0)
-  if (flags !== 0) writer.byte(flags)
+  if (flags !== 0) writer.u8(flags)
   if (record.session !== undefined) writer.varint(record.session)
   return writer.finish()
 }
@@ -436,7 +436,7 @@ export function decodePeerRecord(bytes: Uint8Array): PeerRecord {
   const addresses: MultiaddrString[] = []
   for (let index = 0; index < count; index++) addresses.push(reader.string())
   if (reader.remaining === 0) return { peerId, peername, addresses }
-  const flags = reader.byte()
+  const flags = reader.u8()
   if (flags === 0 || flags > ALL_RECORD_FLAGS) throw new MalformedError(`a peer record has the unknown flags ${flags}`)
   const session = (flags & RECORD_FLAG.client) === 0 ? undefined : reader.varint()
   reader.end()

@@ -7,6 +7,7 @@
  * can inherit the name, metadata and expiry of an earlier one, and the pinsets of its peers can diverge.
  */
 
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import {
   cidToBytes as bytesOfCid,
   type CidString,
@@ -15,7 +16,6 @@ import {
   type PinType,
   cidFromBytes as textOfCid
 } from '@quorate/client/api'
-import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 
 /**
  * The first byte of every record. A peer rejects other versions as malformed, so a new version may be proposed only once every peer can
@@ -56,8 +56,8 @@ export function encodePin(pin: Pin): Uint8Array {
   const type = PIN_TYPES.indexOf(pin.type)
   if (type < 0) throw new TypeError(`cannot encode a pin of type ${JSON.stringify(pin.type)}`)
   const writer = new ByteWriter()
-  writer.byte(PIN_RECORD_VERSION)
-  writer.byte(type | (pin.protected === true ? PROTECTED : 0))
+  writer.u8(PIN_RECORD_VERSION)
+  writer.u8(type | (pin.protected === true ? PROTECTED : 0))
   writer.bytes(cidToBytes(pin.cid))
   writer.varint(pin.replicationFactorMin + 1)
   writer.varint(pin.replicationFactorMax + 1)
@@ -88,12 +88,12 @@ export function encodePin(pin: Pin): Uint8Array {
  */
 export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array } {
   const reader = new ByteReader(record)
-  const version = reader.byte()
+  const version = reader.u8()
   if (version !== PIN_RECORD_VERSION)
     throw new MalformedError(
       `a pin record has version ${version}, and this release reads version ${PIN_RECORD_VERSION}`
     )
-  const typeByte = reader.byte()
+  const typeByte = reader.u8()
   const type = PIN_TYPES[typeByte & ~PROTECTED]
   if (type === undefined) throw new MalformedError(`a pin has the unknown type ${typeByte}`)
   const cidBytes = reader.bytes()
@@ -162,8 +162,8 @@ export interface PinHead {
 /** @param peer - its ID in UTF-8 */
 export function readPinHead(record: Uint8Array, peer: Buffer): PinHead {
   const reader = new ByteReader(record)
-  reader.byte()
-  const type = PIN_TYPES[reader.byte() & ~PROTECTED] ?? 'pin'
+  reader.u8()
+  const type = PIN_TYPES[reader.u8() & ~PROTECTED] ?? 'pin'
   const cid = cidFromBytes(reader.bytes())
   reader.varint()
   reader.varint()

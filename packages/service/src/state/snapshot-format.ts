@@ -12,8 +12,8 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { storeFormats } from '../data-folder/formats.ts'
-import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import type { Totals } from './state-store.ts'
 
@@ -48,20 +48,20 @@ export async function* writeSnapshot(
 ): AsyncGenerator<Uint8Array> {
   let writer = new ByteWriter(CHUNK_BYTES + 4096)
   writer.raw(MAGIC)
-  writer.byte(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
+  writer.u8(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
   writer.varint(digest ?? 0)
   const counts = { pin: 0, peer: 0, session: 0, token: 0 }
   for await (const record of records) {
     counts[record.kind]++
-    writer.byte(RECORD[record.kind])
+    writer.u8(RECORD[record.kind])
     writer.bytes(record.kind === 'session' ? encodeSession(record.key, record.value) : record.value)
     if (writer.length >= CHUNK_BYTES) {
       yield* cut(writer.finish())
       writer = new ByteWriter(CHUNK_BYTES + 4096)
     }
   }
-  writer.byte(RECORD.end)
+  writer.u8(RECORD.end)
   writer.varint(counts.pin)
   writer.varint(counts.peer)
   writer.varint(counts.session)

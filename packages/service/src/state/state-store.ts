@@ -17,10 +17,10 @@
  */
 
 import { readdir } from 'node:fs/promises'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { refuseNewerVersion, storeFormats } from '../data-folder/formats.ts'
-import { ByteReader, ByteWriter, MalformedError } from './byte-codec.ts'
 import {
   beginBatch,
   type LevelSnapshot,

@@ -10,8 +10,8 @@
  * restart, uses the same delay for all attempts, and does not retry a failed unpin.
  */
 
+import { ByteReader, ByteWriter } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { ByteReader, ByteWriter } from '../state/byte-codec.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
 
 export interface TrackerConfig {
@@ -153,10 +153,8 @@ const OPERATION_VERSION = 1
 
 export function encodeOperation(operation: Operation): Uint8Array {
   const writer = new ByteWriter()
-  writer.byte(OPERATION_VERSION)
-  writer.byte(
-    (operation.kind === 'unpin' ? 1 : 0) | (operation.phase === 'error' ? 2 : 0) | (operation.stalled ? 4 : 0)
-  )
+  writer.u8(OPERATION_VERSION)
+  writer.u8((operation.kind === 'unpin' ? 1 : 0) | (operation.phase === 'error' ? 2 : 0) | (operation.stalled ? 4 : 0))
   writer.varint(operation.attempts)
   writer.varint(Math.max(0, Math.floor(operation.changedAtMs)))
   writer.varint(Math.max(0, Math.floor(operation.dueAtMs)))
@@ -168,8 +166,8 @@ export function encodeOperation(operation: Operation): Uint8Array {
 /** @throws if another release wrote it. The comparison at the start creates the operation again */
 export function decodeOperation(bytes: Uint8Array): Operation {
   const reader = new ByteReader(bytes)
-  if (reader.byte() !== OPERATION_VERSION) throw new TypeError('unknown version of an operation')
-  const flags = reader.byte()
+  if (reader.u8() !== OPERATION_VERSION) throw new TypeError('unknown version of an operation')
+  const flags = reader.u8()
   return {
     kind: (flags & 1) === 0 ? 'pin' : 'unpin',
     phase: (flags & 2) === 0 ? 'queued' : 'error',

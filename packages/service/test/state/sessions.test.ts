@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { ByteWriter } from '@quorate/base'
 import type { Command, SessionStamp } from '@quorate/raft'
 import fc from 'fast-check'
-import { ByteWriter } from '../../src/state/byte-codec.ts'
 import { decodeResult, encodeResult, type SessionResult } from '../../src/state/op-results.ts'
 import { decodeOperation, encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { encodePin } from '../../src/state/pin-codec.ts'

@@ -1,7 +1,8 @@
-/** Lets Node's HTTP client and server use a libp2p stream as their socket. Used by the APIs and by the command line. */
+/** Lets Node's HTTP client and server use a libp2p stream as their socket. */
 
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'
+import { asError } from '@quorate/base'
 import { ReadGate } from './read-gate.ts'
 
 /** How long the other side may take to close its side of the stream. */
@@ -18,16 +19,20 @@ export class StreamSocket extends Duplex {
   readonly #stream: Stream
   readonly #gate: ReadGate
   #onDrain: (() => void) | undefined
+  #timer: NodeJS.Timeout | undefined
 
-  constructor(stream: Stream, peer: string) {
-    super()
+  /** @param init.allowHalfOpen - whether this side may go on writing after the other side has ended. @default true */
+  constructor(stream: Stream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
+    super({ allowHalfOpen: init.allowHalfOpen ?? true })
     this.#stream = stream
     this.#gate = new ReadGate(stream)
     this.remoteAddress = peer
     stream.maxReadBufferLength = MAX_READ_BUFFER_BYTES
     stream.addEventListener('message', ({ data }) => {
       this.bytesRead += data.byteLength
-      if (!this.push(data instanceof Uint8Array ? data : data.subarray())) this.#gate.pause()
+      this.#timer?.refresh()
+      // Copies the bytes, because the buffer belongs to the network.
+      if (!this.push(Buffer.from(data.subarray()))) this.#gate.pause()
     })
     stream.addEventListener('end', () => this.push(null))
     stream.addEventListener('drain', () => this.#drained())
@@ -41,11 +46,12 @@ export class StreamSocket extends Duplex {
 
   override _write(chunk: Uint8Array, _encoding: BufferEncoding, done: (error?: Error) => void): void {
     this.bytesWritten += chunk.byteLength
+    this.#timer?.refresh()
     try {
-      if (this.#stream.send(chunk)) done()
+      if (this.#stream.send(chunk) || !this.#stream.writableNeedsDrain) done()
       else this.#onDrain = done
     } catch (error) {
-      done(error as Error)
+      done(asError(error))
     }
   }
 
@@ -54,6 +60,7 @@ export class StreamSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.setTimeout(0)
     this.#drained()
     const stream = this.#stream
     const abort = (): void => stream.abort(error ?? new Error('the connection is closed'))
@@ -64,6 +71,34 @@ export class StreamSocket extends Duplex {
       setTimeout(abort, CLOSE_TIMEOUT_MS).unref()
     }
     done(error)
+  }
+
+  /** Emits `timeout` after this time without traffic; 0 turns that off. This and the next four methods are those of `net.Socket` that `node:http` calls. */
+  setTimeout(timeoutMs: number, onTimeout?: () => void): this {
+    if (onTimeout !== undefined) {
+      this.off('timeout', onTimeout)
+      if (timeoutMs > 0) this.once('timeout', onTimeout)
+    }
+    clearTimeout(this.#timer)
+    this.#timer =
+      timeoutMs > 0 && !this.destroyed ? setTimeout(() => this.emit('timeout'), timeoutMs).unref() : undefined
+    return this
+  }
+
+  setKeepAlive(): this {
+    return this
+  }
+
+  setNoDelay(): this {
+    return this
+  }
+
+  ref(): this {
+    return this
+  }
+
+  unref(): this {
+    return this
   }
 
   #drained(): void {

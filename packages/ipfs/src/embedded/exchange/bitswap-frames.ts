@@ -5,7 +5,7 @@
  * @see https://specs.ipfs.tech/bitswap-protocol/
  */
 
-import { varint } from 'multiformats'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { hashFunctionOf, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
@@ -25,23 +25,22 @@ const BYTES = 2
 /** A shorter digest could be found by trial. */
 const MIN_DIGEST_BYTES = 20
 
-const encodeVarint = (value: number): Uint8Array => varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)))
-
-const withLength = (bytes: Uint8Array): Uint8Array => Buffer.concat([encodeVarint(bytes.length), bytes])
-
 const field = (number: number, bytes: Uint8Array): Uint8Array =>
-  Buffer.concat([Uint8Array.of((number << 3) | BYTES), withLength(bytes)])
+  new ByteWriter(16 + bytes.length)
+    .u8((number << 3) | BYTES)
+    .bytes(bytes)
+    .finish()
 
 /** A message that requests these blocks, with its length before it. */
 export function encodeWants(cids: readonly CID[]): Uint8Array {
   const entries = cids.map((cid) => field(ENTRY, field(ENTRY_CID, cid.bytes)))
-  return withLength(field(WANTLIST, Buffer.concat(entries)))
+  return new ByteWriter().bytes(field(WANTLIST, Buffer.concat(entries))).finish()
 }
 
 /**
  * The blocks of a message, each with the CID that its bytes hash to. They share memory with the message. Skips blocks that this node cannot verify or store.
  *
- * @throws {RangeError} if the message is malformed
+ * @throws {MalformedError} if the message is malformed
  */
 export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CID; readonly bytes: Uint8Array }> {
   for (const [number, block] of fieldsOf(message)) {
@@ -52,7 +51,7 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
       if (part === PREFIX) prefix = value
       else if (part === DATA) bytes = value
     }
-    const reader = new Reader(prefix)
+    const reader = new ByteReader(prefix)
     const [, codec, code, digestBytes] = [reader.varint(), reader.varint(), reader.varint(), reader.varint()]
     const hash = hashFunctionOf(code)
     if (hash === undefined || digestBytes < MIN_DIGEST_BYTES || bytes.length > MAX_BLOCK_BYTES) continue
@@ -62,42 +61,10 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
 
 /** The fields that contain bytes, with their numbers. */
 function* fieldsOf(message: Uint8Array): Generator<readonly [number, Uint8Array]> {
-  for (const reader = new Reader(message); !reader.isAtEnd; ) {
+  for (const reader = new ByteReader(message); reader.remaining > 0; ) {
     const tag = reader.varint()
     if (tag % 8 === BYTES) yield [Math.floor(tag / 8), reader.bytes()]
-    else if (tag % 8 === VARINT) reader.varint()
-    else throw new RangeError(`a bitswap message has a field of type ${tag % 8}`)
-  }
-}
-
-class Reader {
-  readonly #bytes: Uint8Array
-  #at = 0
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes
-  }
-
-  get isAtEnd(): boolean {
-    return this.#at >= this.#bytes.length
-  }
-
-  varint(): number {
-    let value = 0
-    // A negative priority has ten bytes.
-    for (let count = 0; count < 10 && !this.isAtEnd; count++) {
-      const byte = this.#bytes[this.#at++]!
-      value += (byte & 0x7f) * 2 ** (7 * count)
-      if (byte < 0x80) return value
-    }
-    throw new RangeError('a bitswap message has a number without an end')
-  }
-
-  bytes(): Uint8Array {
-    const end = this.varint() + this.#at
-    if (end > this.#bytes.length) throw new RangeError('a bitswap message has a field that is longer than the message')
-    const start = this.#at
-    this.#at = end
-    return this.#bytes.subarray(start, end)
+    else if (tag % 8 === VARINT) reader.skipVarint()
+    else throw new MalformedError(`a bitswap message has a field of type ${tag % 8}`)
   }
 }

@@ -6,6 +6,7 @@
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { ByteWriter } from '@quorate/base'
 
 const LOOKUP_TIMEOUT_MS = 60_000
 const DIAL_TIMEOUT_MS = 10_000
@@ -89,20 +90,16 @@ function closeIdle(connection: Connection): void {
   if (connection.streams.every(({ status }) => status !== 'open')) connection.close().catch(() => undefined)
 }
 
-function bytesField(number: number, bytes: Uint8Array): Buffer {
-  return Buffer.concat([varint((number << 3) | 2), varint(bytes.length), bytes])
+function bytesField(number: number, bytes: Uint8Array): Uint8Array {
+  return new ByteWriter(16 + bytes.length)
+    .varint((number << 3) | 2)
+    .bytes(bytes)
+    .finish()
 }
 
-function numberField(number: number, value: number): Buffer {
-  return Buffer.concat([varint(number << 3), varint(value)])
-}
-
-function varint(value: number): Uint8Array {
-  const bytes: number[] = []
-  let rest = value
-  while (rest > 0x7f) {
-    bytes.push((rest & 0x7f) | 0x80)
-    rest >>>= 7
-  }
-  return Uint8Array.from([...bytes, rest])
+function numberField(number: number, value: number): Uint8Array {
+  return new ByteWriter(16)
+    .varint(number << 3)
+    .varint(value)
+    .finish()
 }

@@ -213,7 +213,7 @@ describe('the blocks of a bitswap message', () => {
     )
   })
 
-  it('are read from a damaged message, or it is refused with a RangeError', () => {
+  it('are read from a damaged message, or it is refused as malformed', () => {
     const message = messageOf(randomBlock(20))
     const damage = fc.array(fc.tuple(fc.nat(message.length - 1), fc.nat(255)), { maxLength: 4 })
     const property = fc.property(damage, fc.nat(message.length), (changes, length) => {
@@ -223,7 +223,7 @@ describe('the blocks of a bitswap message', () => {
         try {
           assert.ok([...decodeBlocks(bytes)].length <= 1)
         } catch (error) {
-          assert.ok(error instanceof RangeError, String(error))
+          assert.ok(error instanceof Error && error.name === 'MalformedError', String(error))
         }
       }
     })

@@ -6,6 +6,7 @@
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { decode as decodePb } from '@ipld/dag-pb'
+import { ByteWriter } from '@quorate/base'
 import { contentOf, inlineBytes, linksOf, NodeSet } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
@@ -87,8 +88,6 @@ async function* blocksOfRange(
 
 /** One part of the file, after its length as a varint. */
 function section(...parts: readonly Uint8Array[]): Uint8Array {
-  const prefix: number[] = []
-  let length = parts.reduce((sum, part) => sum + part.length, 0)
-  for (; length >= 128; length = Math.floor(length / 128)) prefix.push((length % 128) + 128)
-  return Buffer.concat([Uint8Array.from([...prefix, length]), ...parts])
+  const length = parts.reduce((sum, part) => sum + part.length, 0)
+  return Buffer.concat([new ByteWriter(8).varint(length).finish(), ...parts])
 }

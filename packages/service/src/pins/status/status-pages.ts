@@ -3,10 +3,10 @@
  * time are sent once. Used by `cluster-status.ts`.
  */
 
+import { ByteReader, ByteWriter } from '@quorate/base'
 import { defaultPinOptions, type PeerIdString, type PinInfo, type PinInfoShort } from '@quorate/client/api'
 import type { CopyPage, ListedCopy, UnsettledCopy } from '../../ports.ts'
 import type { StatusPage } from '../../rpc/schemas.ts'
-import { ByteReader, ByteWriter } from '../../state/byte-codec.ts'
 import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
 
 const NO_RECORD = new Uint8Array(0)
