@@ -1,6 +1,5 @@
 /**
- * Makes one call for the items of concurrent callers, where a call costs more than an item in it. `consensus/raft-consensus.ts` commits pins in this way,
- * and `ipfs/kubo/` stores small uploads and looks up pins.
+ * Makes one call for the items of concurrent callers, where a call costs more than an item in it.
  *
  * Items are gathered until they are as many as those in progress, so half of the callers wait for a call while the other half gathers. An item never
  * waits for a call of others if at most one other item is in progress.

@@ -1,6 +1,6 @@
 /**
  * A time limit whose timer is removed when the work is done. `AbortSignal.timeout` keeps its timer until it expires, so thousands of calls a second
- * would leave tens of thousands of timers. And `AbortSignal.any` takes longer than a short call to the embedded IPFS node.
+ * would leave tens of thousands of timers. And `AbortSignal.any` takes longer than a short call to another thread.
  */
 
 /** The owner must dispose of it. */

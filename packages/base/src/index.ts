@@ -4,14 +4,21 @@
  * @packageDocumentation
  */
 
-export * from './byte-codec.ts'
-export * from './call-groups.ts'
-export * from './deadline.ts'
-export * from './idle-memory.ts'
-export * from './machine.ts'
-export * from './retry.ts'
-export * from './semaphore.ts'
-export * from './thrown.ts'
-export * from './turns.ts'
-export * from './types.ts'
-export * from './workers.ts'
+export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.ts'
+export { CallGroups, type CallGroupsInit } from './call-groups.ts'
+export { Deadline } from './deadline.ts'
+export { returnMemoryWhenIdle } from './idle-memory.ts'
+export {
+  isContainerBridge,
+  isLinkLocalIp,
+  isLoopbackIp,
+  isPrivateIpv4,
+  type MachineAddress,
+  machineAddresses
+} from './machine.ts'
+export { type RetryInit, retry } from './retry.ts'
+export { Semaphore } from './semaphore.ts'
+export { asError, errorMessage } from './thrown.ts'
+export { Turns, threadTurns } from './turns.ts'
+export type { AbortOptions, Logger, Startable } from './types.ts'
+export { Activity, type BackgroundWorker, type WorkerState, type WorkerStatus } from './workers.ts'

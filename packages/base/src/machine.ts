@@ -1,4 +1,4 @@
-/** The IP addresses of this machine, and what can be told about them without sending a packet. Used by `bind-address.ts` and `wire/src/hosts/own-addresses.ts`. */
+/** The IP addresses of this machine, and what can be told about them without sending a packet. */
 
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'

@@ -1,4 +1,4 @@
-/** Repeats a call to another peer or to consensus until it succeeds. Writes have retries of their own (`withLeader` in `consensus/raft-consensus.ts`). */
+/** Repeats a call until it succeeds, with growing pauses. */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from './types.ts'

@@ -1,6 +1,6 @@
 /**
  * Lets many uploads, downloads and long lists share the main thread with everything else. A hundred of them at full speed would otherwise hold up the
- * event loop for seconds, and the leader would lose its followers. Used by `pins/`, `rpc/`, `ipfs/` and `endpoints/`.
+ * event loop for seconds, and the leader would lose its followers.
  */
 
 /** No more pieces of work begin after this time in a turn of the event loop. */

@@ -1,6 +1,6 @@
 /**
- * Reserves disk space for writes that must not fail, in a ballast file, and watches the free space. The driver learns how much space there is; without
- * any to spare, it refuses proposals and hands leadership over.
+ * Reserves disk space for writes that must not fail, in a ballast file, and watches the free space. The owner learns how much space there is, so
+ * that it can refuse new work when there is none to spare.
  *
  * The program that has filled the disk usually takes all space that becomes free. So `spend` frees only as much as one write needs, just before that
  * write, and takes the rest back right after it. Once the disk has space again, the ballast grows to its full size and normal work resumes.

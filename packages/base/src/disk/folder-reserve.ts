@@ -1,6 +1,6 @@
 /**
  * Keeps the databases and small files of a folder writable when another program has filled the disk, so that a peer can still start, unpin and collect
- * garbage. The daemon keeps a reserve for its data folder, and the IPFS thread one for its own folder. The consensus log has a third.
+ * garbage. Each thread keeps its own reserves.
  *
  * A writer finds the reserve by the path that it writes to. Without one, as in most commands and tests, it simply writes.
  */

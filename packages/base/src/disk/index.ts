@@ -4,12 +4,34 @@
  * @packageDocumentation
  */
 
-export * from './atomic-file.ts'
-export * from './disk-reserve.ts'
-export * from './errors.ts'
-export * from './exists.ts'
-export * from './file-system.ts'
-export * from './folder-reserve.ts'
-export * from './level-writes.ts'
-export * from './operating-system.ts'
-export * from './system-timers.ts'
+export { replaceFile } from './atomic-file.ts'
+export {
+  type DiskReserve,
+  type DiskReserveInit,
+  type DiskWatch,
+  openDiskReserve,
+  type SpaceLeft,
+  type SpendOptions
+} from './disk-reserve.ts'
+export { isDiskFull, StorageFailedError } from './errors.ts'
+export { exists } from './exists.ts'
+export {
+  type FileSystem,
+  fileSystemOf,
+  nodeFileSystem,
+  type OpenMode,
+  type WritableFile,
+  writeFileAtomically
+} from './file-system.ts'
+export { assertFree, ballastFolderFor, keepReserve, reserveBytes, withRoom } from './folder-reserve.ts'
+export { isDamage, makeDurable, openDatabase, repairLog, startSafely, writeSafely } from './level-writes.ts'
+export {
+  type DiskSpace,
+  flushDriveCache,
+  type OperatingSystem,
+  spaceOf,
+  syncFile,
+  syncFolder,
+  thisSystem
+} from './operating-system.ts'
+export { systemTimers, type Timers } from './system-timers.ts'

@@ -1,6 +1,5 @@
 /**
- * Opens and writes LevelDB databases so that a failure of the system does not become damage. Used by `level-store.ts`, `renewable-store.ts` and the block
- * store. LevelDB has three such traps:
+ * Opens and writes LevelDB databases so that a failure of the system does not become damage. LevelDB has three such traps:
  *
  * - If it cannot open its log, for example for lack of file descriptors, it starts without the log and deletes it. A repair does the same with tables.
  * - After a failed write it continues its log behind the incomplete record. It confirms further writes, but the next start drops them.

@@ -1,4 +1,4 @@
-/** Timers of Node that do not keep the process alive. Used by the driver's clock, and by the storage if it gets no other clock. */
+/** Timers of Node that do not keep the process alive. Tests pass other `Timers`. */
 
 export interface Timers {
   /** Calls `callback` once after `delayMs`. The result cancels the call. */

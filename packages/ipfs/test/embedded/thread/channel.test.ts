@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
+import { until } from '../../../../base/test/until.ts'
 import { Answerer, Caller, type Handler, type Message } from '../../../src/embedded/thread/channel.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../../../src/errors.ts'
 import { collect, streamOf } from '../../blocks.ts'
@@ -27,11 +28,6 @@ describe('Caller and Answerer', () => {
   function serve(handlers: Record<string, Handler>): void {
     const answerer = new Answerer(answererPort, handlers)
     answererPort.on('message', (message: Message) => answerer.receive(message))
-  }
-
-  /** Resolves when the condition holds; the test runner's timeout bounds it. */
-  async function until(condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise((resolve) => setImmediate(resolve))
   }
 
   it('passes arguments, progress and the result', async () => {

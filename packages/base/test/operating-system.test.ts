@@ -15,8 +15,7 @@ import {
   syncFolder,
   thisSystem,
   writeFileAtomically
-} from '@quorate/base/disk'
-import { openSeenFile } from '../../src/transport/seen-file.ts'
+} from '../src/disk/index.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-system-'))
 after(() => rm(folder, { recursive: true, force: true }))
@@ -99,11 +98,5 @@ describe('free space', () => {
 
   it('is unknown if the file system reports no blocks', () => {
     assert.equal(spaceOf(folder, { ...thisSystem, statfs: () => ({ ...shared, blocks: 0 }) }), undefined)
-  })
-})
-
-describe('the file of seen peers', () => {
-  it('does not count as empty if it cannot be read', async () => {
-    await assert.rejects(openSeenFile(folder), { code: 'EISDIR' })
   })
 })

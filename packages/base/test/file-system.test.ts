@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { nodeFileSystem } from '@quorate/base/disk'
+import { nodeFileSystem } from '../src/disk/index.ts'
 
 describe('the file system of the machine', () => {
   it('returns damaged bytes where the disk cannot read', { skip: process.platform !== 'linux' }, async () => {
