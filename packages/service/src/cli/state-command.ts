@@ -3,7 +3,7 @@
  * The flags and the file format are those of `ipfs-cluster-service state`.
  */
 
-import { rm } from 'node:fs/promises'
+import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
