@@ -101,7 +101,7 @@ export const shownBy = {
   oneMissing: [simulation, 'form no cluster while one is missing, and one when it comes'],
   noNumber: [unit('bootstrap/bootstrap-expect-plan'), 'forms none without a number'],
   oneNumber: [unit('bootstrap/bootstrap-expect-plan'), 'counts servers without a number'],
-  serverCount: [unit('agent/server-count'), 'warns about 1, 2 and another even number of servers'],
+  serverCount: [unit('bootstrap/server-count'), 'warns about 1, 2 and another even number of servers'],
   helpTable: [unit('cli/consul-options'), 'shows in its help how many failures each number of servers tolerates'],
   devAlone: [unit('cli/consul-options'), '-dev is refused with -bootstrap-expect'],
   atlas: [unit('cli/consul-options'), '-atlas-join explains that --auto-join replaces it'],
