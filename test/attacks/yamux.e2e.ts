@@ -12,10 +12,10 @@ const MIB = 1024 * 1024
 const frame = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex')
 
 const linuxOnly = { skip: process.platform !== 'linux' }
-describe('a stranger who writes frames of yamux in messages of Noise', linuxOnly, () => attacks(false))
-describe('a stranger who writes frames of yamux in long records', linuxOnly, () => attacks(true))
+describe('a stranger who writes frames of yamux in messages of Noise', linuxOnly, () => attacks('noise'))
+describe('a stranger who writes frames of yamux in records of TLS', linuxOnly, () => attacks('tls'))
 
-function attacks(offersRecords: boolean): void {
+function attacks(encryption: 'noise' | 'tls'): void {
   let daemon: Daemon
   before(async () => {
     daemon = (await initPeers(1))[0]!
@@ -25,7 +25,7 @@ function attacks(offersRecords: boolean): void {
   after(() => cleanUp([daemon]))
 
   const connect = async (context: TestContext) =>
-    dialRaw((await daemon.client.id()).ipfs.addresses[0]!, context, offersRecords)
+    dialRaw((await daemon.client.id()).ipfs.addresses[0]!, context, encryption)
 
   /** Ends early if the connection is closed. */
   async function flood(connection: RawConnection, chunk: Buffer, bytes: number): Promise<void> {
@@ -60,21 +60,4 @@ function attacks(offersRecords: boolean): void {
     assert.notEqual(connection.status, 'open')
     assert.doesNotMatch(daemon.log, /has crashed/)
   })
-
-  const forgeries = {
-    'announces an endless record': Buffer.alloc(MIB / 8, 0xff),
-    'sends a record without a whole tag': Buffer.concat([frame('01000000 00'), Buffer.alloc(300)]),
-    'sends a record with a wrong tag': Buffer.concat([frame('40000100'), Buffer.alloc(0x10040)])
-  }
-  for (const [what, bytes] of offersRecords ? Object.entries(forgeries) : []) {
-    it(`is disconnected if it ${what}, as its key or later`, async (context) => {
-      for (const hasKey of [false, true]) {
-        const connection = await connect(context)
-        if (hasKey) connection.send(frame('00 02 0001 00000000 00000001'))
-        connection.stream.send(bytes)
-        await until('the connection is closed', () => connection.status !== 'open', 10_000)
-      }
-      assert.doesNotMatch(daemon.log, /has crashed/)
-    })
-  }
 }

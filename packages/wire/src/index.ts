@@ -6,8 +6,7 @@
  */
 
 export { asError, errorMessage } from '@quorate/base'
-export { bulkNoise } from './bulk-noise.ts'
-export { quietLengths } from './deprecated.ts'
+export { bulkNoise, quietLengths } from './deprecated.ts'
 export * from './errors.ts'
 export { free } from './free.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
@@ -28,3 +27,4 @@ export { FRAME_HEADER_BYTES, FrameParser } from './streams/frame-parser.ts'
 export type { Frame } from './streams/framed-stream.ts'
 export { ReadGate } from './streams/read-gate.ts'
 export { StreamSocket } from './streams/stream-socket.ts'
+export { type TlsComponents, tls } from './tls/tls.ts'

@@ -13,8 +13,9 @@ import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { boundedYamux, bulkNoise, fastNoise } from '@quorate/wire'
-import { announceListenAddresses, DialOrder, offered } from '@quorate/wire/hosts'
+import { boundedYamux, fastNoise, tls } from '@quorate/wire'
+import { DialOrder, offered } from '@quorate/wire/hosts'
+import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
@@ -43,7 +44,8 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       announceFilter: (addresses) => offered(addresses)
     },
     transports: [dialOrder.watch(tcp())],
-    connectionEncrypters: [bulkNoise(fastNoise(noise()))],
+    // TLS is faster for large transfers. Older releases and some other nodes have only Noise.
+    connectionEncrypters: [tls(), fastNoise(noise())],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
       addressSorter: dialOrder.compare,

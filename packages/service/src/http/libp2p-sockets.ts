@@ -11,7 +11,7 @@ import type { PrivateKey } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { boundedYamux, StreamSocket } from '@quorate/wire'
-import { announceListenAddresses } from '@quorate/wire/hosts'
+import { announceListenAddresses } from '@quorate/wire/library-patches'
 import { createLibp2p } from 'libp2p'
 
 const HTTP_PROTOCOL = '/libp2p-http'

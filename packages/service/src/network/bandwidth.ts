@@ -5,6 +5,7 @@
 
 import type { Metrics, Stream } from '@libp2p/interface'
 import type { BandwidthByProtocol } from '@quorate/client/api'
+import { countBytes } from '@quorate/wire/library-patches'
 
 /** Rates are averages over this time. */
 const WINDOW_MS = 10_000
@@ -31,7 +32,7 @@ export class BandwidthMeter {
     const unused = new Proxy({}, { get: () => none })
     return {
       trackMultiaddrConnection: () => undefined,
-      trackProtocolStream: (stream: Stream) => this.#track(stream),
+      trackProtocolStream: (stream: Stream) => countBytes(stream, this.#countOf(stream.protocol)),
       registerMetric: () => unused,
       registerMetricGroup: () => unused,
       registerCounter: () => unused,
@@ -67,21 +68,6 @@ export class BandwidthMeter {
         ]
       })
     )
-  }
-
-  #track(stream: Stream): void {
-    const count = this.#countOf(stream.protocol)
-    const send = stream.send.bind(stream)
-    stream.send = (data) => {
-      count.out += data.byteLength
-      return send(data)
-    }
-    // A listener would make the stream flow before its handler listens, and lose the first bytes.
-    const dispatch = stream.dispatchEvent.bind(stream)
-    stream.dispatchEvent = (event) => {
-      if (event.type === 'message') count.in += (event as unknown as { data: Uint8Array }).data.byteLength
-      return dispatch(event)
-    }
   }
 
   #countOf(protocol: string): Count {

@@ -26,7 +26,8 @@ import {
   type SecretProtectorInit,
   secretProtector
 } from '@quorate/wire'
-import { announceListenAddresses, DialOrder, offered, without, withoutPeerId } from '@quorate/wire/hosts'
+import { DialOrder, offered, without, withoutPeerId } from '@quorate/wire/hosts'
+import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { autoJoinName } from './auto-join-name.ts'

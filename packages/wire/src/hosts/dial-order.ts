@@ -36,19 +36,18 @@ export class DialOrder {
   watch<Components>(make: (components: Components) => Transport): (components: Components) => Transport {
     return (components) => {
       const transport = make(components)
-      const dial = transport.dial.bind(transport)
-      transport.dial = async (address, options) => {
+      const dial: Transport['dial'] = async (address, options) => {
         const key = address.toString()
         const beganMs = performance.now()
         this.#failedAtMs.delete(key)
         try {
-          return await dial(address, options)
+          return await transport.dial(address, options)
         } catch (error) {
           if (performance.now() - beganMs >= SLOW_MS || options.signal.aborted) this.#noteFailure(key)
           throw error
         }
       }
-      return transport
+      return Object.create(transport, { dial: { value: dial } }) as Transport
     }
   }
 

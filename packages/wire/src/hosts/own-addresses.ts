@@ -5,20 +5,6 @@ import { isPrivateIp } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isContainerBridge, isLoopbackIp, type MachineAddress, machineAddresses } from '@quorate/base'
 
-interface AddressManager {
-  getAddressesWithMetadata(): { readonly type: string; readonly verified: boolean }[]
-}
-
-/**
- * A service of libp2p that makes a host announce all addresses on which it listens. libp2p leaves out the public ones until other nodes have confirmed
- * them by AutoNAT, which these hosts do not run. A rented server would then announce only 127.0.0.1.
- */
-export function announceListenAddresses({ addressManager }: { readonly addressManager: AddressManager }): void {
-  const known = addressManager.getAddressesWithMetadata.bind(addressManager)
-  addressManager.getAddressesWithMetadata = () =>
-    known().map((address) => (address.type === 'transport' ? { ...address, verified: true } : address))
-}
-
 export const withoutPeerId = (address: Multiaddr | string): string => address.toString().replace(/\/p2p\/[^/]+$/, '')
 
 /**

@@ -7,15 +7,16 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
-import { bulkNoise } from '../../src/bulk-noise.ts'
+import { tls } from '../../src/tls/tls.ts'
 
-export type RawConnection = MessageStream & {
-  /** The connection below the encryption. */
-  readonly stream: MessageStream
-}
+export type RawConnection = MessageStream
 
 /** The connection is closed after the test. */
-export async function dialRaw(address: string, context: TestContext, offersRecords: boolean): Promise<RawConnection> {
+export async function dialRaw(
+  address: string,
+  context: TestContext,
+  encryption: 'noise' | 'tls'
+): Promise<RawConnection> {
   const connected = Promise.withResolvers<MessageStream>()
   const factory = yamux({ enableKeepAlive: false })()
   const create = factory.createStreamMuxer.bind(factory)
@@ -25,11 +26,11 @@ export async function dialRaw(address: string, context: TestContext, offersRecor
   }
   const host = await createLibp2p({
     transports: [tcp()],
-    connectionEncrypters: [bulkNoise(noise(), offersRecords)],
+    connectionEncrypters: [encryption === 'tls' ? tls() : noise()],
     streamMuxers: [() => factory],
     connectionMonitor: { enabled: false }
   })
   context.after(() => host.stop())
   await host.dial(multiaddr(address))
-  return (await connected.promise) as RawConnection
+  return await connected.promise
 }

@@ -7,7 +7,6 @@
  * same socket.
  */
 
-import type { EventEmitter } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { posix } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -15,6 +14,7 @@ import { Busboy, type BusboyInstance } from '@fastify/busboy'
 import { asError, errorMessage } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
+import { acceptIpfsForms } from '@quorate/wire/library-patches'
 
 /** Limit of the path of a part. */
 const MAX_PATH_BYTES = 4096
@@ -81,46 +81,12 @@ function createParser(request: IncomingMessage): BusboyInstance {
       // As in IPFS Cluster and Kubo, every part is a file, also without a file name: `curl -F file=text` sends none.
       isPartAFile: () => true
     })
-    acceptAnyDisposition(parser)
-    acceptLineBreaks(parser)
+    acceptIpfsForms(parser)
     return parser
   } catch (error) {
     throw new BadRequestError(`request Content-Type isn't multipart/form-data: ${errorMessage(error)}`, {
       cause: error
     })
-  }
-}
-
-/**
- * Busboy skips parts whose `Content-Disposition` is not `form-data`. The Java client of IPFS sends `file`, and Kubo accepts everything. Busboy has no
- * option for this, so the header is changed before Busboy reads it.
- */
-function acceptAnyDisposition(parser: BusboyInstance): void {
-  const { parser: parts } = (parser as unknown as { readonly _parser: { readonly parser: EventEmitter } })._parser
-  parts.prependListener('part', (part: EventEmitter) => {
-    part.on('header', (headers: Record<string, string[]>) => {
-      const [disposition = ''] = headers['content-disposition'] ?? []
-      headers['content-disposition'] = [disposition.replace(/^[^;]*/, 'form-data')]
-    })
-  })
-}
-
-/**
- * Kubo's client sends the path of each file on its machine as the header `Abspath`, with the line breaks that are in the name. Busboy ignores all headers from
- * such a line on, so the part would lose its name and its place in the directory.
- */
-function acceptLineBreaks(parser: BusboyInstance): void {
-  interface HeaderParser {
-    buffer: string
-    _parseHeader(): void
-  }
-  const { parser: parts } = (parser as unknown as { readonly _parser: { readonly parser: { _hparser: HeaderParser } } })
-    ._parser
-  const headers = parts._hparser
-  const parse = headers._parseHeader
-  headers._parseHeader = () => {
-    headers.buffer = headers.buffer.replace(/\r(?!\n)|(?<!\r)\n/g, ' ')
-    parse.call(headers)
   }
 }
 

@@ -1,0 +1,18 @@
+/** Counts the bytes of a libp2p stream. Used for the bandwidth of each protocol in the cluster network. */
+
+import type { Stream, StreamMessageEvent } from '@libp2p/interface'
+
+/** Adds the bytes that the stream receives and sends to `count`. */
+export function countBytes(stream: Stream, count: { in: number; out: number }): void {
+  const send = stream.send.bind(stream)
+  stream.send = (data) => {
+    count.out += data.byteLength
+    return send(data)
+  }
+  // A listener would make the stream flow before its handler listens, and lose the first bytes.
+  const dispatch = stream.dispatchEvent.bind(stream)
+  stream.dispatchEvent = (event) => {
+    if (event.type === 'message') count.in += (event as StreamMessageEvent).data.byteLength
+    return dispatch(event)
+  }
+}

@@ -1,0 +1,70 @@
+/** A TLS socket after its handshake, as the connection that a muxer of libp2p reads and writes. Created by `tls.ts`. */
+
+import { once } from 'node:events'
+import type { TLSSocket } from 'node:tls'
+import type { AbortOptions, MultiaddrConnection } from '@libp2p/interface'
+import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
+import { Uint8ArrayList } from 'uint8arraylist'
+
+/** Smaller records are copied together, because a peer can send each byte as a record, and each buffer takes a hundred bytes until it is read. */
+const SMALL_RECORD_BYTES = 4096
+
+export class TlsConnection extends AbstractMultiaddrConnection {
+  readonly #socket: TLSSocket
+  readonly #transport: MultiaddrConnection
+  /** The text of the records of this turn of the event loop. Node reads at most 2 MiB from a socket in one turn. */
+  #records: Buffer[] = []
+
+  /** @param transport - the TCP connection below the socket */
+  constructor(socket: TLSSocket, transport: MultiaddrConnection) {
+    super({ remoteAddr: transport.remoteAddr, direction: transport.direction, log: transport.log.newScope('tls') })
+    this.#socket = socket
+    this.#transport = transport
+    // A record has at most 16 KiB, and its way through the layers of libp2p costs more than its decryption. So records are passed on together.
+    socket.on('data', (record: Buffer) => {
+      if (this.#records.push(record) === 1) setImmediate(() => this.#passOn())
+    })
+    socket.on('drain', () => this.safeDispatchEvent('drain'))
+    socket.on('error', (error: Error) => this.abort(error))
+    transport.addEventListener('close', ({ error }) => {
+      if (error !== undefined) return this.abort(error)
+      this.#passOn()
+      this.onTransportClosed()
+    })
+  }
+
+  #passOn(): void {
+    const records = this.#records
+    this.#records = []
+    const text = Uint8ArrayList.fromUint8Arrays(records)
+    this.onData(text.byteLength < records.length * SMALL_RECORD_BYTES ? text.subarray() : text)
+  }
+
+  override sendData(data: Uint8ArrayList): SendResult {
+    const socket = this.#socket
+    // Otherwise the header of a frame would take a record and a system call of its own.
+    socket.cork()
+    for (const chunk of data) socket.write(chunk)
+    socket.uncork()
+    return { sentBytes: data.byteLength, canSendMore: !socket.writableNeedDrain }
+  }
+
+  override sendReset(error: Error): void {
+    // Node destroys the TLS socket once the TCP socket is closed. Destroying it here would free memory that OpenSSL may be using.
+    this.#transport.abort(error)
+  }
+
+  override sendPause(): void {
+    this.#socket.pause()
+  }
+
+  override sendResume(): void {
+    this.#socket.resume()
+  }
+
+  override async sendClose(options?: AbortOptions): Promise<void> {
+    if (this.#socket.destroyed) return
+    this.#socket.destroySoon()
+    await once(this.#socket, 'close', { signal: options?.signal })
+  }
+}

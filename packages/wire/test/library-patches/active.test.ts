@@ -1,0 +1,132 @@
+/** Fails if a patch has no effect on the installed version of its library. `src/library-patches/README.md` names the test of each patch. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { findPackageJSON } from 'node:module'
+import type { AddressInfo } from 'node:net'
+import { describe, it } from 'node:test'
+import { Busboy } from '@fastify/busboy'
+import { withBitswap } from '@helia/bitswap'
+import type { Libp2p, Stream, Transport } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { multiaddr } from '@multiformats/multiaddr'
+import {
+  acceptIpfsForms,
+  announceListenAddresses,
+  countBytes,
+  ignoreBitswapTimeout
+} from '../../src/library-patches/index.ts'
+import { openHost, until } from '../support/host.ts'
+import { dialRaw } from '../support/raw-connection.ts'
+
+const PROTOCOL = '/test/1'
+
+describe('the patched libraries', () => {
+  it('are installed in the versions that the manifest and the README name', () => {
+    const read = (path: string | URL) => readFileSync(path, 'utf8')
+    const manifest = JSON.parse(read(new URL('../../package.json', import.meta.url))) as { peerDependencies: object }
+    const readme = read(new URL('../../src/library-patches/README.md', import.meta.url))
+    const named = [...readme.matchAll(/\| `([^`]+)` (\d[\d.]+) \|/g)].map(([, name, version]) => [name, version])
+    assert.deepEqual(Object.fromEntries(named), manifest.peerDependencies)
+    for (const [name, version] of Object.entries(manifest.peerDependencies)) {
+      const installed = JSON.parse(read(findPackageJSON(name, import.meta.url)!)) as { version: string }
+      assert.equal(installed.version, version, name)
+    }
+  })
+})
+
+describe('boundedYamux', () => {
+  it('passes on the data of a frame before its end', async (context) => {
+    const host = await openHost(context)
+    let isCalled = false
+    await host.handle(PROTOCOL, () => {
+      isCalled = true
+    })
+    const connection = await dialRaw(host.getMultiaddrs()[0]!.toString(), context, 'noise')
+    // Opens stream 1 with a frame of 64 KiB.
+    connection.send(Buffer.from('000000010000000100010000', 'hex'))
+    connection.send(Buffer.from(`\x13/multistream/1.0.0\n\x08${PROTOCOL}\n`))
+    await until('the handler is called', () => isCalled, 5000)
+  })
+})
+
+describe('countBytes', () => {
+  it('counts both directions', async (context) => {
+    const [dialer, listener] = [await openHost(context), await openHost(context)]
+    await listener.handle(PROTOCOL, (stream) => stream.addEventListener('message', () => stream.send(Buffer.alloc(3))))
+    const stream = await dialer.dialProtocol(listener.getMultiaddrs(), PROTOCOL)
+    const count = { in: 0, out: 0 }
+    countBytes(stream, count)
+    stream.send(Buffer.alloc(5))
+    await once(stream, 'message')
+    assert.deepEqual(count, { in: 3, out: 5 })
+  })
+})
+
+describe('announceListenAddresses', () => {
+  it('announces a public address that no peer has confirmed', async (context) => {
+    const address = multiaddr('/dns4/public.example/tcp/4001')
+    const seemingPublic = (components: Parameters<ReturnType<typeof tcp>>[0]): Transport => {
+      const transport = tcp()(components)
+      const create = transport.createListener.bind(transport)
+      transport.createListener = (options) => Object.assign(create(options), { getAddrs: () => [address] })
+      return transport
+    }
+    const announced = async (services: object) =>
+      (await openHost(context, { transports: [seemingPublic], services: { ...services } })).getMultiaddrs().length
+    assert.deepEqual([await announced({}), await announced({ announceListenAddresses })], [0, 1])
+  })
+})
+
+describe('ignoreBitswapTimeout', () => {
+  it('keeps an idle stream open', async (context) => {
+    const [dialer, listener] = [await openHost(context), await openHost(context)]
+    const streams: Stream[] = []
+    const handle: Libp2p['handle'] = (protocols, handler) =>
+      listener.handle(protocols, (stream, connection) => {
+        if (streams.push(stream) === 1) ignoreBitswapTimeout(stream)
+        return handler(stream, connection)
+      })
+    let start: ((node: object) => Promise<void>) | undefined
+    const node = {
+      status: 'starting',
+      libp2p: Object.create(listener, { handle: { value: handle } }) as Libp2p,
+      logger: listener.logger,
+      addMixin: (mixin: { start: typeof start }) => ({ start } = mixin),
+      hasBlockBroker: () => false,
+      addBlockBroker: (broker: { stop(): Promise<void> }) => context.after(() => broker.stop())
+    }
+    withBitswap(node as never, { messageReceiveTimeout: 50 })
+    await start!(node)
+    for (const _ of ['patched', 'unchanged']) await dialer.dialProtocol(listener.getMultiaddrs(), '/ipfs/bitswap/1.2.0')
+    await until('the later stream has timed out', () => streams[1]?.status === 'aborted')
+    assert.equal(streams[0]!.status, 'open')
+  })
+})
+
+describe('acceptIpfsForms', () => {
+  const headers = {
+    'another disposition than form-data': 'Content-Disposition: file; filename="a"',
+    'a line break in a header': 'Abspath: /new\nline\r\nContent-Disposition: form-data; name="file"; filename="a"'
+  }
+  for (const [what, header] of Object.entries(headers)) {
+    it(`finds the name of a part with ${what}`, async (context) => {
+      const server = createServer((request, response) => {
+        const parser = new Busboy({ headers: request.headers as { 'content-type': string } })
+        acceptIpfsForms(parser)
+        parser.on('file', (_field, content, name) => content.resume() && response.write(name))
+        request.pipe(parser).on('finish', () => response.end())
+      }).listen(0, '127.0.0.1')
+      context.after(() => server.close().closeAllConnections())
+      await once(server, 'listening')
+      const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, {
+        method: 'POST',
+        headers: { 'content-type': 'multipart/form-data; boundary=b' },
+        body: `--b\r\n${header}\r\n\r\ncontent\r\n--b--\r\n`
+      })
+      assert.equal(await response.text(), 'a')
+    })
+  }
+})
