@@ -13,3 +13,9 @@ export function bulkNoise<Components extends { readonly upgrader: Upgrader }>(
 ): (components: Components) => ConnectionEncrypter {
   return make
 }
+
+/** @deprecated Leave buffers to garbage collection. This frees `bytes` if they are a whole buffer of at least 32 KiB, and empties all views of it. */
+export function free(bytes: Uint8Array): void {
+  const { buffer, length } = bytes
+  if (length >= 32 * 1024 && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
+}

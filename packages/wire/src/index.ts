@@ -6,9 +6,8 @@
  */
 
 export { asError, errorMessage } from '@quorate/base'
-export { bulkNoise, quietLengths } from './deprecated.ts'
+export { bulkNoise, free, quietLengths } from './deprecated.ts'
 export * from './errors.ts'
-export { free } from './free.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
 export { boundedYamux } from './library-patches/bounded-yamux.ts'
 export { fastNoise } from './library-patches/fast-noise.ts'

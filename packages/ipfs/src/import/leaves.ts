@@ -6,7 +6,6 @@
  */
 
 import { hash } from 'node:crypto'
-import { free } from '@quorate/wire'
 import { UnixFS } from 'ipfs-unixfs'
 import type { BufferImporter } from 'ipfs-unixfs-importer'
 import { varint } from 'multiformats'
@@ -48,14 +47,12 @@ export function leaves({ type, cidVersion, put }: LeavesInit): BufferImporter {
   }
 }
 
-/** Returns a dag-pb node that contains the chunk, and frees the chunk. */
+/** Returns a dag-pb node that contains the chunk. */
 function wrap(chunk: Uint8Array, type: number): Uint8Array {
   const before = [...field(TYPE, type), ...(chunk.length > 0 ? field(CONTENT, chunk.length) : [])]
   const after = field(FILE_SIZE, chunk.length)
   const head = [...field(NODE_DATA, before.length + chunk.length + after.length), ...before]
-  const node = Buffer.concat([Uint8Array.from(head), chunk, Uint8Array.from(after)])
-  free(chunk)
-  return node
+  return Buffer.concat([Uint8Array.from(head), chunk, Uint8Array.from(after)])
 }
 
 /** A tag, and a number or the length of the bytes that follow. */

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { it } from 'node:test'
-import { free } from '@quorate/wire'
 import fc from 'fast-check'
 import { importBytes } from 'ipfs-unixfs-importer'
 import { fixedSize } from 'ipfs-unixfs-importer/chunker'
@@ -24,7 +23,7 @@ const uploads = fc.record({
 /** Takes the bytes away, as the connector of the embedded node does. */
 const put: PutBlock = async ({ cid, bytes, isTransferable }) => {
   assert.ok(matchesCid(parseCid(cid), bytes))
-  if (isTransferable === true) free(bytes)
+  if (isTransferable === true) bytes.fill(0)
 }
 
 it('a file gets the CID and the size that the library alone gives it', async () => {

@@ -1,6 +1,6 @@
 /**
- * Restarts the daemon process with settings that keep its memory small and its later starts fast. `docs/decisions/0024-a-small-heap.md` has the reasons
- * and measurements.
+ * Restarts the daemon process with settings that keep its memory small and its later starts fast. `docs/decisions/0024-a-small-heap.md` has the reasons,
+ * and decision 0045 the measurements.
  *
  * V8 and the C library read these settings only when a process begins, and a script cannot set them in its first line on all systems. So the process
  * replaces itself, with the same process ID, before it opens or loads anything. Called by `bin.ts`.
@@ -17,21 +17,11 @@ const OPTIONS = [
   // For `idle-memory.ts`.
   '--expose-gc'
 ]
-/** These take effect in a running process. An option that a version of V8 does not know would stop Node on the command line. */
-const LATE_OPTIONS = [
-  // Otherwise V8 collects all garbage after every 64 MiB of buffers, however many it keeps.
-  '--external-memory-accounted-in-global-limit',
-  // The young generation is small, so further threads cost more processor time than they save.
-  '--no-parallel-scavenge'
-]
-/** For large uploads (`docs/decisions/0038-large-files.md`). Other C libraries ignore these. */
-const GLIBC_TUNABLES = [
-  // Buffers of up to 4 MiB come from the heap, which keeps 32 MiB of free memory. Otherwise each message of blocks would need new pages.
-  `glibc.malloc.mmap_threshold=${4 * 1024 * 1024}`,
-  `glibc.malloc.trim_threshold=${32 * 1024 * 1024}`,
-  // Asks for transparent huge pages if the system gives them only on request.
-  'glibc.malloc.hugetlb=1'
-].join(':')
+/**
+ * Otherwise V8 collects all garbage after every 64 MiB of buffers, however many it keeps. It is set in the running process, because an option that a
+ * version of V8 does not know would stop Node on the command line.
+ */
+const LATE_OPTION = '--external-memory-accounted-in-global-limit'
 const KEPT = ['--max-semi-space-size', '--heap-growing-percent', '--inspect']
 
 type Start = Pick<NodeJS.Process, 'execPath' | 'execArgv' | 'argv' | 'env'>
@@ -46,7 +36,7 @@ export function argvWithSmallHeap({ execPath, execArgv, argv, env }: Start): rea
 
 /** Returns if the process has restarted already, or cannot be replaced: on Windows, and under Node's permission model. */
 export function restartWithSmallHeap(): void {
-  for (const option of LATE_OPTIONS) setFlagsFromString(option)
+  setFlagsFromString(LATE_OPTION)
   const argv = argvWithSmallHeap(process)
   if (argv === undefined) return
   try {
@@ -63,7 +53,8 @@ function environment({ argv, env: { XDG_CACHE_HOME, HOME = '' } }: Start): NodeJ
   return {
     // With the default, eight for each processor, threads keep free memory from each other.
     MALLOC_ARENA_MAX: '2',
-    GLIBC_TUNABLES,
+    // For large uploads. Asks for transparent huge pages if the system gives them only on request. Other C libraries ignore this.
+    GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1',
     // Node keeps compiled code here. Not in its default folder, which is among the temporary files, because other users could put code there.
     ...(isAbsolute(cache) && !isDev ? { NODE_COMPILE_CACHE: join(cache, 'quorate') } : {})
   }

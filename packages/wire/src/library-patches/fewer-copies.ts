@@ -1,5 +1,5 @@
 /**
- * Makes Noise copy messages less often. A peer that receives a large file needs a tenth less processor time. Used by `fast-noise.ts`.
+ * Makes Noise copy messages less often. Used by `fast-noise.ts`.
  *
  * - Received: the library joins the chunks of each message to get memory for the text. Node's cipher does not use it.
  * - Sent: the library writes the length of each message on its own, so that each takes two system calls and two packets.

@@ -1,7 +1,6 @@
 /**
  * Makes Noise read its stream without throwing. Its decoder of lengths throws an error for nearly every chunk, and catches it at once. Creating and
- * unwinding the error costs as much as decrypting a small message (measured: 14 to 20 µs per received message). Used by the application when it
- * creates the host.
+ * unwinding the error costs as much as decrypting a small message. Used by `fast-noise.ts`.
  *
  * This uses private fields of the encrypter. If they are not as expected, the connection stays unchanged.
  */

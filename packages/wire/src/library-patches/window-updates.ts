@@ -1,7 +1,6 @@
 /**
  * Makes a yamux stream send a window update only after half the window is used. By default yamux answers every data frame with a window update, which
- * costs one more encryption, write and wake-up per message. That halves the throughput of small frames (measured: two socket writes per message
- * instead of one). Used by `framed-stream.ts`.
+ * costs one more encryption, write and wake-up per message. Used by `framed-stream.ts`.
  *
  * This uses private fields of the stream. If they are not as expected, the stream stays unchanged.
  */

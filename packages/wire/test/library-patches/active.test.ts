@@ -1,23 +1,27 @@
 /** Fails if a patch has no effect on the installed version of its library. `src/library-patches/README.md` names the test of each patch. */
 
 import assert from 'node:assert/strict'
+import crypto from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { findPackageJSON } from 'node:module'
-import type { AddressInfo } from 'node:net'
-import { describe, it } from 'node:test'
+import { findPackageJSON, syncBuiltinESMExports } from 'node:module'
+import { type AddressInfo, Socket } from 'node:net'
+import { describe, it, type TestContext } from 'node:test'
+import { noise } from '@chainsafe/libp2p-noise'
 import { Busboy } from '@fastify/busboy'
 import { withBitswap } from '@helia/bitswap'
 import type { Libp2p, Stream, Transport } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
+import { fastNoise } from '../../src/library-patches/fast-noise.ts'
 import {
   acceptIpfsForms,
   announceListenAddresses,
   countBytes,
   ignoreBitswapTimeout
 } from '../../src/library-patches/index.ts'
+import { thinWindowUpdates } from '../../src/library-patches/window-updates.ts'
 import { openHost, until } from '../support/host.ts'
 import { dialRaw } from '../support/raw-connection.ts'
 
@@ -49,6 +53,52 @@ describe('boundedYamux', () => {
     connection.send(Buffer.from('000000010000000100010000', 'hex'))
     connection.send(Buffer.from(`\x13/multistream/1.0.0\n\x08${PROTOCOL}\n`))
     await until('the handler is called', () => isCalled, 5000)
+  })
+})
+
+describe('the patches for speed', () => {
+  /** Returns a function that sends a message to another host and waits for its echo. */
+  async function openEcho(context: TestContext): Promise<() => Promise<unknown>> {
+    const options = { connectionEncrypters: [fastNoise(noise())] }
+    const [dialer, listener] = [await openHost(context, options), await openHost(context, options)]
+    await listener.handle(PROTOCOL, (stream) => {
+      thinWindowUpdates(stream)
+      stream.addEventListener('message', ({ data }) => stream.send(data))
+    })
+    const stream = await dialer.dialProtocol(listener.getMultiaddrs(), PROTOCOL)
+    thinWindowUpdates(stream)
+    const echo = (): Promise<unknown> => {
+      stream.send(Buffer.alloc(2000))
+      return once(stream, 'message')
+    }
+    await echo()
+    return echo
+  }
+
+  it('send a message in one write, and no window update for it', async (context) => {
+    const echo = await openEcho(context)
+    const { mock } = context.mock.method(Socket.prototype, 'write')
+    await echo()
+    // The output of the test may be a socket too, but it has no port.
+    assert.equal(mock.calls.filter((call) => (call.this as Socket).localPort !== undefined).length, 2)
+  })
+
+  it('read a message without an error', async (context) => {
+    const echo = await openEcho(context)
+    const { mock } = context.mock.method(globalThis, 'RangeError')
+    await echo()
+    assert.equal(mock.callCount(), 0)
+  })
+
+  it('encrypt with prepared keys', async (context) => {
+    const echo = await openEcho(context)
+    const { mock } = context.mock.method(crypto, 'createCipheriv')
+    syncBuiltinESMExports()
+    await echo()
+    const arePrepared = mock.calls.map((call) => call.arguments[1] instanceof crypto.KeyObject)
+    mock.restore()
+    syncBuiltinESMExports()
+    assert.deepEqual(arePrepared, [true, true])
   })
 })
 

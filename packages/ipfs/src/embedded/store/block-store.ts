@@ -112,7 +112,7 @@ export class BlockStore {
   readonly #unreadable = new Set<string>()
   /** The pack that new blocks are appended to. */
   #newest: PackWriter | undefined
-  readonly #pool: SegmentPool
+  readonly #pool = new SegmentPool()
   #next: Group
   #writing: Group | undefined
   #running: Promise<void> | undefined
@@ -127,7 +127,6 @@ export class BlockStore {
     this.packs = new PackFiles(join(init.folder, 'packs'))
     this.#onLoss = init.onLoss
     this.#database = init.database.db
-    this.#pool = new SegmentPool(join(this.#database.location, 'CURRENT'))
     this.#next = new Group(this.#pool)
     this.#onStuck = init.onStuck
     this.#fullPackBytes = Math.min(MAX_PACK_BYTES, (init.maxBytes ?? Number.POSITIVE_INFINITY) * COPY_SHARE)

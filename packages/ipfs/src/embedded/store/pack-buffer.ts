@@ -1,12 +1,12 @@
 /**
  * Holds blocks that are not written yet, in the format of a pack. `block-store.ts` fills one buffer while `pack-writer.ts` writes the previous one.
  *
- * The blocks are copied into segments of memory that are used again and again. So the caller can free a block at once, and a large upload gives V8 no
- * garbage to collect.
+ * The blocks are copied into segments of memory that are used again and again. So a block is garbage at once, and does not
+ * stay in memory until V8 collects the old generation.
  */
 
 import { checksumOf } from './checksum.ts'
-import { encodeHeader, type Place, paddingAt } from './pack-format.ts'
+import { encodeHeader, type Place } from './pack-format.ts'
 import { SEGMENT_BYTES, type SegmentPool } from './segment-pool.ts'
 
 export class PackBuffer {
@@ -37,11 +37,6 @@ export class PackBuffer {
   get(key: string): Uint8Array | undefined {
     const place = this.places.get(key)
     return place && Buffer.concat(this.parts(place.offset, place.offset + place.bytes))
-  }
-
-  /** Fills the last page. */
-  pad(): void {
-    this.#append(paddingAt(this.#bytes))
   }
 
   /** Returns views of the content, which are valid until `clear`. */

@@ -3,6 +3,8 @@
  *
  * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
  * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.
+ *
+ * Packs of earlier releases also contain padding: records with a multihash of one byte and a wrong checksum, which readers skip.
  */
 
 import { readSync } from 'node:fs'
@@ -11,10 +13,6 @@ import { checksumOf } from './checksum.ts'
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
 export const PLACE_BYTES = 16
-/** A write that bypasses the page cache must begin and end at a multiple of this size. */
-export const PAGE_BYTES = 4096
-/** Too short for a multihash. */
-const PADDING_KEY = '\0'
 
 /** The location of a block. */
 export interface Place {
@@ -32,14 +30,6 @@ export function encodeHeader(key: string, bytes: number, checksum: number): Uint
   header[8] = key.length
   header.write(key, HEADER_BYTES, 'latin1')
   return header
-}
-
-/** Returns the bytes that fill a pack from `offset` to a multiple of `PAGE_BYTES`. They are a record with a wrong checksum, so readers skip them. */
-export function paddingAt(offset: number): Uint8Array {
-  if (offset % PAGE_BYTES === 0) return new Uint8Array(0)
-  const start = offset + HEADER_BYTES + PADDING_KEY.length
-  const zeros = Buffer.alloc(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
-  return Buffer.concat([encodeHeader(PADDING_KEY, zeros.length, ~checksumOf(zeros) >>> 0), zeros])
 }
 
 /** Returns undefined if the bytes are damaged or missing. */

@@ -34,7 +34,6 @@ export function forest(seed: number): readonly Root[] {
   const made: { readonly block: IpfsBlock; readonly below: ReadonlySet<IpfsBlock> }[] = []
   for (let i = 0; i < 80; i++) {
     const isLeaf = i < 30
-    // Groups with one of the large leaves bypass the page cache.
     const leafBytes = i % 15 === 0 ? 1024 * 1024 : 1
     const children = isLeaf ? [] : Array.from({ length: 1 + random() * 4 }, () => made[Math.floor(random() * i)]!)
     const block = node(

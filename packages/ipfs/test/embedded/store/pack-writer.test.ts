@@ -1,15 +1,16 @@
-/** Tests the way of blocks from the memory of a pool into a pack, with and without the page cache. */
+/** Tests the way of blocks from the memory of a pool into a pack. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { closeSync, constants, openSync, rmSync, statSync, writeFileSync, writeSync } from 'node:fs'
+import { closeSync, openSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
+import { checksumOf } from '../../../src/embedded/store/checksum.ts'
 import { PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
-import { HEADER_BYTES, PAGE_BYTES, readBlock } from '../../../src/embedded/store/pack-format.ts'
+import { encodeHeader, HEADER_BYTES, readBlock } from '../../../src/embedded/store/pack-format.ts'
 import { searchPack } from '../../../src/embedded/store/pack-search.ts'
 import { PackWriter } from '../../../src/embedded/store/pack-writer.ts'
-import { openDirect, SEGMENT_BYTES, SegmentPool } from '../../../src/embedded/store/segment-pool.ts'
+import { SEGMENT_BYTES, SegmentPool } from '../../../src/embedded/store/segment-pool.ts'
 import { block as blockOf, multihashOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 
@@ -19,8 +20,7 @@ let pool: SegmentPool
 
 beforeEach(async () => {
   folder = await temporaryFolder()
-  writeFileSync(join(folder, 'sample'), 'content')
-  pool = new SegmentPool(join(folder, 'sample'))
+  pool = new SegmentPool()
 })
 
 afterEach(() => {
@@ -29,13 +29,14 @@ afterEach(() => {
 })
 
 /** Writes a group with one record of each size. Finds the blocks by their locations, and by reading the pack from its start. */
-async function assertReadable(recordSizes: readonly number[]): Promise<void> {
+async function assertReadable(recordSizes: readonly number[], before?: Uint8Array): Promise<void> {
   const path = join(folder, 'pack')
   const writer = new PackWriter(1, path)
   const file = openSync(path, 'r')
   try {
     const blocks = recordSizes.map((bytes) => randomBytes(bytes - HEADER_BYTES - KEY_BYTES))
     for (const block of blocks) {
+      if (before) await writer.append({ bytes: before.length, parts: () => [before] } as PackBuffer)
       const group = new PackBuffer(pool)
       const key = Buffer.from(multihashOf(blockOf(block).cid), 'hex').toString('latin1')
       group.add(key, block)
@@ -57,42 +58,38 @@ async function assertReadable(recordSizes: readonly number[]): Promise<void> {
 }
 
 describe('PackWriter', () => {
-  it('mixes small and large groups, also if the rest of a page has no room for a header', async () => {
-    await assertReadable([0, 1, 9, 10, 11, 2000].flatMap((rest) => [PAGE_BYTES - rest, 2 * SEGMENT_BYTES - rest]))
+  it('mixes small and large groups', async () => {
+    await assertReadable([100, SEGMENT_BYTES - 1, SEGMENT_BYTES, 2 * SEGMENT_BYTES + 1, 100])
   })
 
-  it('writes through the cache if the system refuses the memory', async (t) => {
-    t.mock.method(pool, 'take', () => Buffer.alloc(SEGMENT_BYTES + 1).subarray(1))
-    await assertReadable([100, 1_500_000, 1_500_000, 100])
+  it('finds the blocks between the padding of earlier releases', async () => {
+    for (const zeros of [0, 1, 4000].map((bytes) => Buffer.alloc(bytes))) {
+      const padding = Buffer.concat([encodeHeader('\0', zeros.length, ~checksumOf(zeros) >>> 0), zeros])
+      await assertReadable([100, 1_500_000, 100], padding)
+      rmSync(join(folder, 'pack'))
+    }
   })
 })
 
 describe('SegmentPool', () => {
-  it('lends memory that can bypass the cache', (t) => {
-    const file = openDirect(join(folder, 'sample'), constants.O_WRONLY)
-    if (file === undefined) return t.skip('the file system has no direct writes')
-    t.after(() => closeSync(file))
-    assert.equal(writeSync(file, pool.take()), SEGMENT_BYTES)
-  })
-
-  it('uses its memory again, and frees it when it was not used for ten seconds', (t) => {
+  it('uses its memory again, and gives it up when it was not used for ten seconds', (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const segment = pool.take()
     pool.giveBack([segment])
-    assert.equal(pool.take(), segment)
+    assert.ok(pool.take() === segment)
     t.mock.timers.tick(10_000)
     pool.clear()
-    assert.equal(segment.length, SEGMENT_BYTES)
+    pool.giveBack([segment])
+    assert.ok(pool.take() === segment)
     pool.giveBack([segment])
     t.mock.timers.tick(10_000)
-    assert.equal(segment.length, 0)
+    assert.ok(pool.take().buffer !== segment.buffer)
   })
 
-  it('frees the memory of a burst when its last segment is back', () => {
-    const [first, ...others] = Array.from({ length: 50 }, () => pool.take())
-    pool.giveBack(others)
-    assert.equal(first!.length, SEGMENT_BYTES)
-    pool.giveBack([first!])
-    assert.ok(others.every(({ length }) => length === 0))
+  it('gives up the memory of a burst when its last segment is back', () => {
+    const segments = Array.from({ length: 50 }, () => pool.take())
+    pool.giveBack(segments)
+    const { buffer } = pool.take()
+    assert.ok(segments.every((segment) => segment.buffer !== buffer))
   })
 })
