@@ -67,7 +67,7 @@ export async function createCredentials(identity: PrivateKey): Promise<Credentia
     der.encode(der.BIT_STRING, Buffer.of(0), sign('sha256', body, privateKey))
   )
   return {
-    key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
     cert: `-----BEGIN CERTIFICATE-----\n${certificate.toString('base64').replace(/.{1,64}/g, '$&\n')}-----END CERTIFICATE-----\n`
   }
 }
