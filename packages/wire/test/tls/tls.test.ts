@@ -15,6 +15,7 @@ import type { Libp2p } from 'libp2p'
 import { createCredentials } from '../../src/tls/certificate.ts'
 import { tls } from '../../src/tls/tls.ts'
 import { openHost, until } from '../support/host.ts'
+import { dialRaw } from '../support/raw-connection.ts'
 
 const PROTOCOL = '/echo/1'
 const identity = await generateKeyPair('Ed25519')
@@ -52,6 +53,16 @@ describe('tls', () => {
     const address = listener.getMultiaddrs()[0]!.decapsulate(`/p2p/${listener.peerId.toString()}`)
     const other = address.encapsulate(`/p2p/${peerIdFromPrivateKey(identity).toString()}`)
     await assert.rejects(dialer.dial(other), /The peer is \w+, not \w+/)
+  })
+
+  it('closes the socket of a connection that is aborted while it shuts down', async (context) => {
+    const socketCount = () => process.getActiveResourcesInfo().filter((type) => type === 'TCPSocketWrap').length
+    await until('earlier sockets are closed', () => socketCount() === 0)
+    const connection = await dialRaw((await openTls(context)).getMultiaddrs()[0]!.toString(), context, 'tls')
+    connection.close().catch(() => undefined)
+    await new Promise((resolve) => process.nextTick(resolve))
+    connection.abort(new Error('enough'))
+    await until('both sockets are closed', () => socketCount() === 0, 3000)
   })
 
   it('sends the waiting bytes before it closes a connection', async (context) => {
