@@ -16,6 +16,7 @@ const files: Record<string, [text: string, ...rules: string[]]> = {
   'service/src/state/value.ts': ["import '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/type.ts': ["import type { Top } from '../agent/top.ts'", 'order-of-folders'],
   'service/src/state/late.ts': ["await import('../agent/top.ts')", 'order-of-folders'],
+  'service/src/endpoints/route.ts': ["import '../state/store.ts'", 'endpoints-use-interfaces'],
   'service/src/errors.ts': ["import './state/store.ts'", 'order-of-folders'],
   'service/src/new-folder/file.ts': ['', 'unlisted'],
   'service/src/new-file.ts': ['', 'unlisted'],
