@@ -10,7 +10,6 @@ import { rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import {
-  after,
   cid,
   count,
   datacenter,
@@ -50,6 +49,9 @@ import {
   statusPage,
   tokenRecord
 } from './schemas.ts'
+
+/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
+const after = count
 
 export type TrustLevel = 'open' | 'member' | 'server'
 

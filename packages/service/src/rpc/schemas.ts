@@ -267,9 +267,6 @@ export const MAX_PINS_AT_ONCE = 100
 /** The number of a write in the session of a client (`SessionStamp`). The same write has the same number at every server. */
 export const stamp = z.object({ session: count, sequence: count, answeredThrough: count })
 
-/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
-export const after = count
-
 /** A member as a server sees it, and the addresses of its IPFS node. */
 const memberState = member.extend({
   role: z.enum(['server', 'client']),

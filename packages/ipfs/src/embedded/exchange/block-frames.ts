@@ -11,8 +11,6 @@ import { IpfsRequestError } from '../../errors.ts'
 
 /** The maximum number of CIDs in a request. */
 export const MAX_CIDS = 256
-/** The maximum size of a record without the block. */
-export const RECORD_OVERHEAD_BYTES = 1 + 255 + 4
 
 export interface BlockRecord {
   readonly cid: CID
