@@ -22,7 +22,7 @@ export class RoleSupervisor implements RoleControl {
   readonly #ended = new AbortController()
   readonly #duplicates: { stop(): void }
   /** What `adopt` has started. */
-  readonly #hooks = new DisposableStack()
+  readonly #hooks = new AsyncDisposableStack()
   #running: RunningRole | undefined
   #end: RoleEnd | undefined
 
@@ -81,7 +81,7 @@ export class RoleSupervisor implements RoleControl {
     await aborted(this.signal)
     if (!stop.aborted || this.#end !== undefined || !(options.leave || config.cluster.leaveOnShutdown)) return
     // A client leaves through a server, so it keeps looking for them.
-    if (role === 'server') this.#hooks.dispose()
+    if (role === 'server') await this.#hooks.disposeAsync()
     const { done, failed } = this.#role.leaveMessages
     try {
       await api.peers.remove(network.id, { signal: AbortSignal.timeout(LEAVE_TIMEOUT_MS) })
@@ -94,7 +94,7 @@ export class RoleSupervisor implements RoleControl {
 
   /** Logs a part that fails to stop. The other parts are stopped anyway. */
   async stop(): Promise<void> {
-    this.#hooks.dispose()
+    await this.#hooks.disposeAsync()
     this.#duplicates.stop()
     if (this.#running === undefined) return
     // Running requests need the role until they have ended. After a loss of data, the listeners serve the next start.
