@@ -77,7 +77,7 @@ describe('garbage collection', { timeout: 300_000 }, () => {
   it('does not run for each upload to a nearly full node, but always before one is refused', async (t) => {
     const folder = await temporaryFolder()
     const ipfs = await startNode(folder, 1_000_000)
-    const collections = t.mock.method(ipfs, 'repoGc').mock
+    const collections = t.mock.method(Garbage.prototype, 'collect').mock
     const add = async (bytes: number): Promise<string> => {
       const block = randomBlock(bytes)
       await ipfs.putBlocks(streamOf([block]), 1, never)
