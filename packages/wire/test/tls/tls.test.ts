@@ -8,9 +8,9 @@ import { describe, it, type TestContext } from 'node:test'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { noise } from '@chainsafe/libp2p-noise'
 import { generateKeyPair } from '@libp2p/crypto/keys'
+import type { MessageStream } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tls as libraryTls } from '@libp2p/tls'
-import { yamux } from '@libp2p/yamux'
 import type { Libp2p } from 'libp2p'
 import { createCredentials } from '../../src/tls/certificate.ts'
 import { tls } from '../../src/tls/tls.ts'
@@ -66,24 +66,35 @@ describe('tls', () => {
   })
 
   it('sends the waiting bytes before it closes a connection', async (context) => {
-    // More than the buffers of a socket.
-    const size = 16 * 1024 * 1024
-    const options = {
-      connectionEncrypters: [tls()],
-      streamMuxers: [yamux({ streamOptions: { initialStreamWindowSize: 2 * size } })]
-    }
+    const ends: MessageStream[] = []
+    // A real muxer often waits for the bytes itself, which would hide their loss.
+    const idleMuxer = () => ({
+      protocol: '/idle',
+      createStreamMuxer(end: MessageStream) {
+        ends.push(end)
+        return Object.assign(new EventTarget(), {
+          streams: [],
+          close: async () => undefined,
+          abort: () => undefined
+        }) as never
+      }
+    })
+    const options = { connectionEncrypters: [tls()], streamMuxers: [idleMuxer] }
     const [dialer, listener] = [await openHost(context, options), await openHost(context, options)]
+    const connection = await dialer.dial(listener.getMultiaddrs())
+    await until('both ends are connected', () => listener.getConnections().length === 1)
+    const endOf = (direction: string) => ends.find((end) => end.direction === direction)!
     let receivedBytes = 0
-    await listener.handle(PROTOCOL, (stream) =>
-      stream.addEventListener('message', ({ data }) => {
-        receivedBytes += data.byteLength
-      })
-    )
-    const stream = await dialer.dialProtocol(listener.getMultiaddrs(), PROTOCOL)
-    for (let count = 0; count < 4; count++) stream.send(Buffer.alloc(size / 4))
-    await dialer.hangUp(listener.peerId)
+    endOf('inbound').addEventListener('message', ({ data }) => {
+      receivedBytes += data.byteLength
+    })
+    // More than the buffers of a socket.
+    const half = Buffer.alloc(8 * 1024 * 1024)
+    endOf('outbound').send(half)
+    endOf('outbound').send(half)
+    await connection.close({ signal: context.signal })
     await until('the connection has ended', () => listener.getConnections().length === 0)
-    assert.equal(receivedBytes, size)
+    assert.equal(receivedBytes, 2 * half.length)
   })
 })
 
