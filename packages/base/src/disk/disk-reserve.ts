@@ -58,7 +58,12 @@ export interface DiskReserveInit {
   readonly clock?: Timers
   /** @default the file system of the machine */
   readonly fileSystem?: FileSystem
-  readonly logger?: Record<'debug' | 'info' | 'warn' | 'error', (message: string) => void>
+  readonly logger?: {
+    debug(message: string): void
+    info(message: string): void
+    warn(message: string): void
+    error(message: string): void
+  }
 }
 
 export interface SpendOptions {

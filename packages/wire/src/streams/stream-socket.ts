@@ -1,7 +1,7 @@
-/** Lets Node's HTTP client and server use a libp2p stream as their socket. */
+/** Lets `node:http` and `node:tls` use a libp2p stream as their socket. */
 
 import { Duplex } from 'node:stream'
-import type { Stream } from '@libp2p/interface'
+import type { MessageStream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 import { ReadGate } from './read-gate.ts'
 
@@ -16,13 +16,13 @@ export class StreamSocket extends Duplex {
   readonly remoteAddress: string
   bytesRead = 0
   bytesWritten = 0
-  readonly #stream: Stream
+  readonly #stream: MessageStream
   readonly #gate: ReadGate
   #onDrain: (() => void) | undefined
   #timer: NodeJS.Timeout | undefined
 
   /** @param init.allowHalfOpen - whether this side may go on writing after the other side has ended. @default true */
-  constructor(stream: Stream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
+  constructor(stream: MessageStream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
     super({ allowHalfOpen: init.allowHalfOpen ?? true })
     this.#stream = stream
     this.#gate = new ReadGate(stream)

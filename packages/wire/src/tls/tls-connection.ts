@@ -50,7 +50,7 @@ export class TlsConnection extends AbstractMultiaddrConnection {
   }
 
   override sendReset(error: Error): void {
-    // Node destroys the TLS socket once the TCP socket is closed. Destroying it here would free memory that OpenSSL may be using.
+    // Node destroys the TLS socket once the connection below it is closed. Destroying it here would free memory that OpenSSL may be using.
     this.#transport.abort(error)
   }
 

@@ -1,12 +1,12 @@
 /**
- * The TLS 1.3 handshake of libp2p, with `node:tls` directly on the TCP socket. `@libp2p/tls` speaks the same protocol, but passes the encrypted bytes
- * through JavaScript. `docs/decisions/0045-tuning-must-gain-a-tenth.md` compares them.
+ * The TLS 1.3 handshake of libp2p, with `node:tls`. `@libp2p/tls` speaks the same protocol, but needs more processor time and a dozen packages.
+ * `docs/decisions/0045-tuning-must-gain-a-tenth.md` compares them.
  *
  * @see https://github.com/libp2p/specs/blob/master/tls/tls.md
  */
 
 import { readFileSync } from 'node:fs'
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import {
   type ConnectionEncrypter,
@@ -21,7 +21,7 @@ import {
 } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 import { WireProtocolError } from '../errors.ts'
-import { closeThrough, takeSocket } from '../library-patches/tcp-socket.ts'
+import { StreamSocket } from '../streams/stream-socket.ts'
 import { type Credentials, createCredentials, peerOfCertificate } from './certificate.ts'
 import { TlsConnection } from './tls-connection.ts'
 
@@ -76,11 +76,11 @@ class TlsEncrypter implements ConnectionEncrypter {
       this.#credentials ??= createCredentials(this.#components.privateKey)
       const credentials = await this.#credentials
       const protocols = [...(skipStreamMuxerNegotiation === true ? [] : muxers.keys()), NO_MUXER]
-      const socket = await this.#handshake(await takeSocket(transport), isServer, credentials, protocols)
+      const encrypted = new StreamSocket(transport, transport.remoteAddr.toString(), { allowHalfOpen: false })
+      const socket = await this.#handshake(encrypted, isServer, credentials, protocols)
       const certificate = socket.getPeerX509Certificate()
       if (certificate === undefined) throw new WireProtocolError('Cannot accept the peer: it has sent no certificate')
       const connection = new TlsConnection(socket, transport)
-      closeThrough(transport, connection)
       const remotePeer = await peerOfCertificate(certificate)
       if (expected?.equals(remotePeer) === false)
         throw new UnexpectedPeerError(`The peer is ${remotePeer.toString()}, not ${expected.toString()}`)
@@ -94,7 +94,7 @@ class TlsEncrypter implements ConnectionEncrypter {
     }
   }
 
-  #handshake(socket: Socket, isServer: boolean, credentials: Credentials, protocols: string[]): Promise<TLSSocket> {
+  #handshake(socket: Duplex, isServer: boolean, credentials: Credentials, protocols: string[]): Promise<TLSSocket> {
     const options = {
       ...credentials,
       minVersion: 'TLSv1.3',
@@ -120,7 +120,8 @@ class TlsEncrypter implements ConnectionEncrypter {
 }
 
 /**
- * A connection encrypter for a libp2p host whose only transport is `@libp2p/tcp`, and that has no connection protector.
+ * A connection encrypter for a libp2p host that uses TCP. When a connection closes, bytes that still wait for encryption are dropped, so wait for the peer's
+ * answer before you hang up.
  *
  * @example
  * createLibp2p({ transports: [tcp()], connectionEncrypters: [tls(), noise()] })

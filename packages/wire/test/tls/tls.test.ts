@@ -8,7 +8,6 @@ import { describe, it, type TestContext } from 'node:test'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { noise } from '@chainsafe/libp2p-noise'
 import { generateKeyPair } from '@libp2p/crypto/keys'
-import type { MessageStream } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tls as libraryTls } from '@libp2p/tls'
 import type { Libp2p } from 'libp2p'
@@ -63,38 +62,6 @@ describe('tls', () => {
     await new Promise((resolve) => process.nextTick(resolve))
     connection.abort(new Error('enough'))
     await until('both sockets are closed', () => socketCount() === 0, 3000)
-  })
-
-  it('sends the waiting bytes before it closes a connection', async (context) => {
-    const ends: MessageStream[] = []
-    // A real muxer often waits for the bytes itself, which would hide their loss.
-    const idleMuxer = () => ({
-      protocol: '/idle',
-      createStreamMuxer(end: MessageStream) {
-        ends.push(end)
-        return Object.assign(new EventTarget(), {
-          streams: [],
-          close: async () => undefined,
-          abort: () => undefined
-        }) as never
-      }
-    })
-    const options = { connectionEncrypters: [tls()], streamMuxers: [idleMuxer] }
-    const [dialer, listener] = [await openHost(context, options), await openHost(context, options)]
-    const connection = await dialer.dial(listener.getMultiaddrs())
-    await until('both ends are connected', () => listener.getConnections().length === 1)
-    const endOf = (direction: string) => ends.find((end) => end.direction === direction)!
-    let receivedBytes = 0
-    endOf('inbound').addEventListener('message', ({ data }) => {
-      receivedBytes += data.byteLength
-    })
-    // More than the buffers of a socket.
-    const half = Buffer.alloc(8 * 1024 * 1024)
-    endOf('outbound').send(half)
-    endOf('outbound').send(half)
-    await connection.close({ signal: context.signal })
-    await until('the connection has ended', () => listener.getConnections().length === 0)
-    assert.equal(receivedBytes, 2 * half.length)
   })
 })
 
