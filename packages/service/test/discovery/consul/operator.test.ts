@@ -51,13 +51,15 @@ async function serve(self = 'a', members: readonly GroupMember[] = [one, stopped
     catalog: new Catalog({ agent, own: () => nothing, published: () => undefined }, self),
     registry: { current: () => nothing, ttlCheckCount: () => 0 },
     peer: {
-      async *peersRaft() {
-        yield { ...leading, id: 'b', role: 'follower', learners: [] }
-        yield leading
-      },
-      async peerRemove(peer: string) {
-        if (state.refusal !== undefined) throw state.refusal
-        state.removed.push(peer)
+      peers: {
+        async *raft() {
+          yield { ...leading, id: 'b', role: 'follower', learners: [] }
+          yield leading
+        },
+        async remove(peer: string) {
+          if (state.refusal !== undefined) throw state.refusal
+          state.removed.push(peer)
+        }
       }
     },
     ...{ agent, tokens, ownRaft: () => state.own, leader: () => state.leader, version: '1.2.3', logger: silent }
