@@ -16,6 +16,14 @@ export interface Logger {
   error(message: string): void
 }
 
+/** A logger of plain lines. Its methods must not throw. */
+export interface TextLogger {
+  debug(message: string): void
+  info(message: string): void
+  warn(message: string): void
+  error(message: string): void
+}
+
 /** Started and stopped once. */
 export interface Startable {
   start(options?: AbortOptions): Promise<void>

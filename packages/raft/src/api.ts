@@ -1,5 +1,6 @@
 /** The interface of a running node, which `openRaft` (`driver/driver.ts`) returns to the application. */
 
+import type { TextLogger as RaftLogger } from '@quorate/base'
 import type {
   ClusterConfig,
   CoreOptions,
@@ -80,13 +81,7 @@ export interface RaftComponents<Result> {
   readonly disk?: DiskWatch
 }
 
-/** Methods must not throw. */
-export interface RaftLogger {
-  debug(message: string): void
-  info(message: string): void
-  warn(message: string): void
-  error(message: string): void
-}
+export type { RaftLogger }
 
 /** The events of a node, in the order in which they happened. An error of a listener is logged. */
 export interface RaftEvents {

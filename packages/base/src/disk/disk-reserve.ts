@@ -11,6 +11,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { errorMessage } from '../thrown.ts'
+import type { TextLogger } from '../types.ts'
 import { isDiskFull } from './errors.ts'
 import { type FileSystem, nodeFileSystem } from './file-system.ts'
 import { systemTimers, type Timers } from './system-timers.ts'
@@ -58,12 +59,7 @@ export interface DiskReserveInit {
   readonly clock?: Timers
   /** @default the file system of the machine */
   readonly fileSystem?: FileSystem
-  readonly logger?: {
-    debug(message: string): void
-    info(message: string): void
-    warn(message: string): void
-    error(message: string): void
-  }
+  readonly logger?: TextLogger
 }
 
 export interface SpendOptions {

@@ -51,7 +51,7 @@ describe('too few file descriptors', () => {
       }
       const errors = sweepDescriptors(
         `import { LevelDatastore } from ${JSON.stringify(import.meta.resolve('datastore-level'))}
-         import { openDatabase } from ${sourceOf('state/level-store.ts')}
+         import { openDatabase } from ${JSON.stringify(import.meta.resolve('@quorate/base/disk'))}
          import { repair } from ${sourceOf('state/renewable-store.ts')}
          const folder = ${JSON.stringify(folder)}`,
         `const store = new LevelDatastore(folder); ${start}`
