@@ -1,6 +1,6 @@
 /**
  * Returns memory to the system when a thread becomes idle. V8 collects garbage only when new objects need space, so without this a daemon keeps
- * the memory of its busiest moment, and of its start. Each thread has a heap of its own: `agent/run.ts` calls this on the main thread, and
+ * the memory of its busiest moment, and of its start. Each thread has a heap of its own: `service/src/agent/run.ts` calls this on the main thread, and
  * `ipfs/src/embedded/thread/worker.ts` in the thread of the IPFS node. `docs/decisions/0024-a-small-heap.md` has the reasons.
  */
 

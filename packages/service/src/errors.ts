@@ -1,5 +1,5 @@
 /**
- * Errors that end the daemon. Errors that clients of the API see are in `client/src/api/errors.ts`. Other errors are defined in the folder
+ * Errors that end the daemon. Errors that callers of the API see are in `client/src/api/errors.ts`. Other errors are defined in the folder
  * that throws them.
  */
 

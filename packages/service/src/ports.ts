@@ -2,7 +2,7 @@
  * The interfaces of the system on one page. Only the code that starts a process (`agent/`) knows the classes behind them.
  *
  * `Members`, `Pins` and `PinTracker` separate what a process does from how it learns about the cluster: a server has consensus and the
- * pinset itself, another kind of node can ask a server. The terms are those of IPFS Cluster.
+ * pinset itself, and a client asks a server. The terms are those of IPFS Cluster.
  */
 
 import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
@@ -229,7 +229,7 @@ export interface CopyPage {
 }
 
 export interface StatusOptions extends AbortOptions {
-  /** A client waits for the copy. So it is made before others, and the answer comes when it is made, or after a second. */
+  /** A caller waits for the copy. So it is made before others, and the answer comes when it is made, or after a second. */
   readonly isAwaited?: boolean | undefined
 }
 
@@ -365,7 +365,7 @@ export interface AccessTokens {
 
 // --- events -----------------------------------------------------------------------------------------------------------------
 
-/** An event as it is sent to a client. */
+/** An event as it is sent to a caller. */
 export interface SentEvent {
   readonly type: EventType
   /** The JSON of a `ClusterEvent`. */

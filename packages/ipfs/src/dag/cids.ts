@@ -1,5 +1,5 @@
 /**
- * CIDs and the hashes and codecs that the IPFS connectors and the adder understand. Blocks are stored and compared by multihash, as
+ * CIDs and the hashes and codecs that the IPFS connectors and the importer understand. Blocks are stored and compared by multihash, as
  * every IPFS node does, so that the same bytes under a version 0 and a version 1 CID are one block. Node's crypto computes the common hashes:
  * synchronous, and faster than a round trip through the thread pool for blocks of up to 2 MiB. The others need a library.
  */

@@ -1,6 +1,6 @@
 /**
  * Parses the `--chunker` option of Kubo: `size-<bytes>`, `rabin`, `rabin-<average>` or `rabin-<min>-<average>-<max>`. Syntax and limits are the
- * same as in Kubo, because the chunks determine the CID. Each chunk is a copy, so its reader may free it or pass it to another thread. Called by
+ * same as in Kubo, because the chunks determine the CID. Each chunk is a copy, so its reader may pass it to another thread. Called by
  * `unixfs.ts`.
  * @see https://github.com/ipfs/boxo/blob/main/chunker/parse.go for the grammar and the messages
  */

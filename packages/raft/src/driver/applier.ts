@@ -1,7 +1,7 @@
 /**
  * Applies committed entries to the state machine, in slices, while the log is being written. The core limits how many entries may wait here
  * (`maxApplyEntries`), so a slow state machine neither delays commits nor fills the memory.
- * All other calls to the state machine go through the same queue, because it gets one call at a time. Used by `driver.ts` and `snapshotter.ts`.
+ * All other calls to the state machine go through the same queue, because it gets one call at a time. Created by `parts.ts`.
  */
 
 import { payloadOf } from '../core/record.ts'

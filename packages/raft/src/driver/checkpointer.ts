@@ -1,6 +1,6 @@
 /**
  * Makes the state durable from time to time, so that the log can be compacted: after a number of entries, a number of bytes, or some time, whichever
- * comes first. Used by `driver.ts`.
+ * comes first. Created by `parts.ts`.
  */
 
 import { isDiskFull } from '@quorate/base/disk'

@@ -1,6 +1,6 @@
 /**
  * Group commit: one write to the log runs at a time, and everything requested meanwhile becomes the next write. So a slow disk gets large batches,
- * and on an idle disk no write waits. Used by `driver.ts`.
+ * and on an idle disk no write waits. Created by `parts.ts`.
  *
  * Compaction and reset go through the same queue, so that they see the log as it was when they were requested. The first error is final, because the
  * failed data may or may not be on disk, and a second sync could succeed without them.

@@ -1,7 +1,7 @@
 /**
  * Sends messages through the transport. All are sent at once, except an AppendEntries without entries, which only tells a follower the leader's
  * commit index: it waits for the next turn. Under load that turn has entries for the same follower, which carry the commit index as well, and the
- * empty message is dropped. This saves a message that would cost each side as much as a full one. Used by `driver.ts`.
+ * empty message is dropped. This saves a message that would cost each side as much as a full one. Created by `parts.ts`.
  *
  * Dropping it is safe, because Raft tolerates lost messages and the later message carries a commit index and a read position at least as high.
  */

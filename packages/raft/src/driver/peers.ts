@@ -1,4 +1,4 @@
-/** Calls to the other members from a node that has not started yet, each with a time limit. Used by `repair.ts` and `startup.ts`. */
+/** Calls to the other members from a node that has not started yet, each with a time limit. Used by `repair.ts` and `healing.ts`. */
 
 import { errorMessage } from '@quorate/base'
 import { isDiskFull } from '@quorate/base/disk'

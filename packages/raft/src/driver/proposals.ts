@@ -1,7 +1,7 @@
 /**
  * Follows commands from the caller to the state machine and back. Commands that are proposed together become one input for the core, one batch on
  * disk, and one message to each peer. These cost more than the commands in them, on every node, so under load the leader gathers commands while
- * earlier ones are being committed (group commit). Used by `driver.ts`.
+ * earlier ones are being committed (group commit). Created by `parts.ts`.
  *
  * After its entries are appended, a call waits until the entries at its indexes are applied. If the entry there has the term in which the call was
  * appended, it is the call's own; otherwise another leader replaced it.

@@ -1,6 +1,6 @@
 /**
  * Callers that wait until the state is fresh enough: at an index that they name (`waitApplied`), or at one that a leader confirms to include
- * everything acknowledged before (`readBarrier`, dissertation §6.4). All barriers of one turn share one request to the core. Used by `driver.ts`.
+ * everything acknowledged before (`readBarrier`, dissertation §6.4). All barriers of one turn share one request to the core. Created by `parts.ts`.
  */
 
 import type { Index, RefusalReason } from '../core/types.ts'

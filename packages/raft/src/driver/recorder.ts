@@ -5,7 +5,7 @@
  *
  * It keeps two generations, each a checkpoint and the inputs that followed. When the newer one is full or old, the older one is dropped and a new one
  * begins, so there is always a checkpoint some time back. Inputs and entries are kept by reference, which avoids copies and holds them in memory a
- * little longer. Used by `driver.ts`.
+ * little longer. Created by `parts.ts`.
  */
 
 import { membersOf } from '../core/members.ts'

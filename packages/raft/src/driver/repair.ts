@@ -1,7 +1,7 @@
 /**
  * Repairs a damaged log from the peers, before the node takes part (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
  * '18). The lost entries may have been counted for a commit, so the node must not vote as if it never had them. It stays out of the group until it
- * has them back; the others continue without it. Called by `startup.ts`.
+ * has them back; the others continue without it. Called by `healing.ts`.
  *
  * The log is rebuilt backwards from an entry whose index and chain are known. Equal chains mean equal histories, so whatever connects to that entry
  * is correct, whichever peer sends it. There are two such entries:

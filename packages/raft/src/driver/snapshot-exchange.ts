@@ -1,6 +1,6 @@
 /**
  * Carries out the core's effects for snapshots: `need-snapshot` prepares one for a peer, `install-snapshot` replaces log and state by the leader's.
- * `snapshotter.ts` handles the bytes. Used by `driver.ts`.
+ * `snapshotter.ts` handles the bytes. Created by `parts.ts`.
  */
 
 import { errorMessage } from '@quorate/base'

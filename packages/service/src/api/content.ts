@@ -55,7 +55,7 @@ export class ContentOperations implements ContentApi {
 
   /**
    * Imports files into this peer's IPFS node, which copies the blocks to other peers at the same time, and then pins the root. The root is the last
-   * item. It is sent only when the minimum number of copies is on disk, because clients then treat the upload as complete. The call fails
+   * item. It is sent only when the minimum number of copies is on disk, because callers then treat the upload as complete. The call fails
    * before the first item if the IPFS node or the leader is unavailable.
    */
   async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions = {}): AsyncIterable<AddedOutput> {

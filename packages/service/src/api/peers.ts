@@ -87,7 +87,7 @@ export class PeerOperations implements PeersApi {
           )
         }
       } catch (error) {
-        // It is still a member, so it may hold pins again, also if the client has cancelled the request.
+        // It is still a member, so it may hold pins again, also if the caller has cancelled the request.
         await this.undrain(peer).catch(() => undefined)
         throw error
       }

@@ -1,4 +1,4 @@
-/** Reads the options for joining whose values are not plain texts. Called by `daemon-command.ts`. */
+/** Reads the options for joining whose values are not plain texts. Called by `config-flags.ts`. */
 
 import { joinListText } from '../config/addresses/join-lookup.ts'
 import type { ConfigFlag } from '../config/load.ts'

@@ -1,6 +1,6 @@
 /**
  * Commits changes of the pinset through `@quorate/raft` (step 5 of `docs/life-of-a-pin.md`). Works on any peer: it finds the leader, proposes
- * the operation there, and returns once the entry is committed and applied on this peer. So a client that writes and reads at the same peer
+ * the operation there, and returns once the entry is committed and applied on this peer. So a caller that writes and reads at the same peer
  * sees its own write.
  *
  * A write is retried until its deadline, also when the leader changes. All attempts have the same number in a session (`write-session.ts`), so
@@ -75,7 +75,7 @@ export interface WriteOptions extends AbortOptions {
 }
 
 export interface PinsWriteOptions extends WriteOptions {
-  /** The CIDs were not pinned when the caller looked. A pin that another client has added since then stays as it is. */
+  /** The CIDs were not pinned when the caller looked. A pin that another caller has added since then stays as it is. */
   readonly onlyNew?: boolean
 }
 
@@ -176,7 +176,7 @@ export class RaftConsensus {
   }
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
-    // Every pin of a client is newer than 1970. A member of an older version would apply the condition differently.
+    // Every pin of a caller is newer than 1970. A member of an older version would apply the condition differently.
     const isConditional =
       options.onlyNew === true && this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
     const condition = isConditional ? { untilMs: 0 } : {}
@@ -212,7 +212,7 @@ export class RaftConsensus {
   }
 
   /**
-   * Removes a pin that is not needed any more, unless it has changed. Without this condition, a client's request to keep the pin would be lost if it is
+   * Removes a pin that is not needed any more, unless it has changed. Without this condition, a caller's request to keep the pin would be lost if it is
    * committed just before.
    *
    * @returns whether it was removed
@@ -230,7 +230,7 @@ export class RaftConsensus {
     throw new Error(`Cannot unpin ${pin.cid}: ${result.message}`)
   }
 
-  /** Commits a part of an import. Pins that clients have changed since it was read stay as they are. */
+  /** Commits a part of an import. Pins that callers have changed since it was read stay as they are. */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: AbortOptions = {}): Promise<void> {
     // A member of an older version would apply the log differently.
     const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches

@@ -4,7 +4,7 @@
  * - `raft/group.json` is part of the consensus data. It names the cluster of that data, and this peer's name in the Raft configuration.
  *   When the data is moved to a backup, the file moves with it.
  * - `membership.json` says whether this peer is a member or was removed. It stays when the consensus data is moved or lost. A member
- *   without data then rejoins under a new name, and a removed peer does not start. Neither forms a new cluster (`plan.ts` decides).
+ *   without data then rejoins under a new name, and a removed peer does not start. Neither forms a new cluster (`bootstrap/plan.ts` decides).
  * - `raft/promise.json` says which new cluster this server has promised to form (`bootstrap-expect.ts`), until it has done so.
  *
  * The files have a checksum, and are replaced atomically and synced. `group.json` also has a copy, which is used if the file is damaged or

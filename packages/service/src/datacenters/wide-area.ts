@@ -1,6 +1,6 @@
 /**
  * The wide-area pool on a server: the servers of all datacenters, which find each other by gossip on a network of their own. Each has the name
- * `NODE.DATACENTER`. Requests for another datacenter go to one of its servers, as HTTP. Opened by `agent/open-node.ts`.
+ * `NODE.DATACENTER`. Requests for another datacenter go to one of its servers, as HTTP. Opened by `agent/node/wide-area-link.ts`.
  *
  * One successful join is enough: the pools of both sides merge, and each server lets the other servers of its datacenter join (`keepMeeting`).
  */

@@ -1,6 +1,6 @@
 /**
  * Sends what happens in the cluster to any number of readers: changes of the pinset, of this peer's copies, of the members, the leader and the alerts,
- * and measured numbers. `endpoints/rest/routes/events.ts` sends it to clients, and `client-role/follow-pins.ts` reads the changes of the pinset from here.
+ * and measured numbers. `endpoints/rest/routes/events.ts` sends it to callers, and `client-role/follow-pins.ts` reads the changes of the pinset from here.
  *
  * All events are in one `EventLog` in memory. A reader that is too slow for it continues with `restored`. Nothing runs while nobody reads.
  */

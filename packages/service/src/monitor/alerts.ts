@@ -1,7 +1,7 @@
 /**
  * Raises alerts when a peer or an IPFS node is down, a disk is almost full, pins fail or have too few copies, or the cluster has no leader. The
- * log shows each alert when it is raised and when it is cleared. Every peer computes all alerts from the metrics of the members, so clients
- * can ask any peer. Read by `health.ts`.
+ * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
+ * can ask any of them. Read by `health.ts`.
  */
 
 import type { Logger } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
  * Finds out whether a node accepts new TCP connections. An open connection proves nothing, because it still looks open when a firewall drops its
- * packets. Nothing is sent. Called by `monitor/checks.ts`, which passes only addresses of members.
+ * packets. Nothing is sent. Called by `monitor/port-checks.ts`, which passes only addresses of known nodes.
  */
 
 import { connect, isIPv6 } from 'node:net'

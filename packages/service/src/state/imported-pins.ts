@@ -4,7 +4,7 @@
  * that make the pinset of the cluster equal to the import. All members receive the import this way.
  *
  *   import/pins         a database like that of the state (`state-store.ts`)
- *   import/started-at   the time of the import. Pins that clients made later are kept
+ *   import/started-at   the time of the import. Pins that callers made later are kept
  */
 
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'

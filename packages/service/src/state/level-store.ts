@@ -20,7 +20,7 @@ const PAGE_ENTRIES = 512
 const FIRST_PAGE_ENTRIES = 32
 /** A page ends at this size. With the default, 16 KiB, it would have about 100 pins. */
 const PAGE_BYTES = 64 * 1024
-/** The limit for the pages of all scans together, because thousands of clients may ask for a list and read it slowly. */
+/** The limit for the pages of all scans together, because thousands of callers may ask for a list and read it slowly. */
 const ALL_PAGES_ENTRIES = 16 * 1024
 const SHORTEST_PAGE_ENTRIES = 8
 

@@ -1,7 +1,7 @@
 /**
  * Searches the pinset by name and metadata, one page at a time. There is no index: a search reads the records in the order of the CIDs, and decodes only
  * their names. It ends after a short time even if it has found nothing, and the next call continues. So no search blocks a peer, however many pins there
- * are. Called by `pins/requests/local-pins.ts`.
+ * are. Called by `pinset-state.ts`.
  */
 
 import { type CidString, cidFromBytes, type Pin, type PinPage, type PinSearch } from '@quorate/client/api'

@@ -1,6 +1,6 @@
 /**
  * Opens databases whose content the peer finds again by itself: its pending pins and unpins, the addresses of the cluster network, and which blocks its
- * IPFS node has pinned. A damaged one must not keep the peer from starting. Used by `tracker/`, `network/` and `data-folder/`.
+ * IPFS node has pinned. A damaged one must not keep the peer from starting. Used by `tracker/`, `network/` and `migrations/`.
  */
 
 import { existsSync, writeFileSync } from 'node:fs'

@@ -1,9 +1,9 @@
-/** Passes the log of this process on to clients that follow it (`quorate-ctl monitor`). Filled by `logger.ts`. */
+/** Passes the log of this process on to callers that follow it (`quorate-ctl monitor`). Filled by `logger.ts`. */
 
 import type { LogLine, LogQuery } from '@quorate/client/api'
 import { formatLine } from './line-format.ts'
 
-/** Lines that wait for a slow client. Later ones are left out. */
+/** Lines that wait for a slow caller. Later ones are left out. */
 const MAX_WAITING_LINES = 1_000
 const levels = { debug: 20, info: 30, warn: 40, error: 50 } as const
 
@@ -16,7 +16,7 @@ export class LogFollowers {
     for (const follower of this.#followers.keys()) follower(record)
   }
 
-  /** Whether a client wants the lines of this level. */
+  /** Whether a caller wants the lines of this level. */
   readonly isFollowed = (level: LogQuery['level']): boolean =>
     this.#followers.size > 0 && this.#followers.values().some((lowest) => lowest <= levels[level])
 

@@ -1,6 +1,6 @@
 /**
  * The log of a peer, written by pino to stderr: readable lines, or JSON with `QUORATE_LOG_FORMAT=json`. The daemon creates it once, and passes
- * a child logger to each component as `Logger` of `ports.ts`.
+ * a child logger to each component as `Logger` of `@quorate/base`.
  *
  * Callers must not log secrets. As an additional protection, fields with the names of secrets are redacted.
  */

@@ -12,7 +12,7 @@ import type { Runner } from './runner.ts'
 
 /** The number of pins in a question about older ones; some more, because they are read in pages. */
 const GROUP = 256
-/** The number of new pins in a question, as long as none of them are available. Clients may add thousands a second. */
+/** The number of new pins in a question, as long as none of them are available. Callers may add thousands a second. */
 const FEW = 32
 const PAUSE_MS = 200
 /**

@@ -1,4 +1,4 @@
-/** A process for `memory.test.ts`: starts again as the daemon does, and tells what it is then. */
+/** A process for `small-heap.test.ts`: starts again as the daemon does, and tells what it is then. */
 
 import { restartWithSmallHeap } from '../../src/agent/small-heap.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Decides in which order a libp2p host dials the addresses of a peer. Used by `host.ts`, and by the host of the embedded IPFS node.
+ * Decides in which order a libp2p host dials the addresses of a peer. Used by the cluster network and by the embedded IPFS node.
  *
  * libp2p dials one address after the other, public ones first. But members should use their private network if they have one. Also, an address behind a
  * firewall may use up the time limit of every attempt, so it goes to the end of the list once it has done that.

@@ -1,4 +1,4 @@
-/** Decides which of its addresses a libp2p host tells to others, and in which order. Used by `host.ts`, and by the hosts of the embedded IPFS node and of the HTTP API. */
+/** Decides which of its addresses a libp2p host tells to others, and in which order. Used by the cluster network and by the embedded IPFS node. */
 
 import { BlockList } from 'node:net'
 import { isPrivateIp } from '@libp2p/utils'

@@ -4,7 +4,7 @@
  * - Node prepares a key that is given as bytes again for each message, which takes longer than encrypting 10 KB. `KeyObject`s are prepared once.
  * - `quiet-lengths.ts` avoids an error for each received message, and `fewer-copies.ts` some copies of it.
  *
- * This uses private fields of the encrypter. If they are not as expected, messages are encrypted as before.
+ * This uses private fields of the encrypter. If they are not as expected, the library encrypts the messages itself.
  */
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'

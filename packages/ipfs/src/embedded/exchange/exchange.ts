@@ -1,10 +1,10 @@
 /**
  * Fetches blocks from other IPFS nodes. It first asks its sources over the block protocol (`block-client.ts`),
  * then all connected peers by `@helia/bitswap`, on the libp2p host of the embedded node. On a private node, that host contains no strangers, and
- * `suppliers.ts` asks them instead. Called by `node.ts`.
+ * `suppliers.ts` asks them instead. Created by `network.ts`, and called by `node.ts`.
  *
  * `@helia/bitswap` expects a Helia node. This file passes it only the few parts that it uses, because `import('helia')` also loads WebRTC,
- * UPnP and more: 0.8 s and 125 MB instead of 0.2 s and 41 MB. This file also works around five limitations of `@helia/bitswap` 4.0.19:
+ * UPnP and more (decision 0010). This file also works around five limitations of `@helia/bitswap` 4.0.19:
  *
  * - If a block is requested while the first message to a new peer is being sent, that peer does not get the request
  *   (`WantList.peerConnected`).

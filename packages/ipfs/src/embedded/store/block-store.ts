@@ -9,7 +9,7 @@
  * 2. **`pinned` means that the bytes are there**, as far as the node can know without reading them all. A block counts as stored only while its pack is
  *    long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
  *
- * Why packs: with one file for each block, each block needs its own fsync. 400 blocks of 10 KB took 500 ms as files and 15 ms in a pack
+ * Why packs: with one file for each block, each block needs its own fsync
  * (`docs/decisions/0025-blocks-in-packs.md`).
  *
  * **Writing.** New blocks wait in memory while the previous group is written. The store appends a group to the newest pack and syncs the

@@ -1,4 +1,4 @@
-/** The files in `ipfs/packs`: their sizes, and reading from them. Used by `block-store.ts` and `store-check.ts`. */
+/** The files in the folder `packs` of the node: their sizes, and reading from them. Used by `block-store.ts` and `store-check.ts`. */
 
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 /**
- * The format of the files that contain blocks, and of the location of a block. Used by `block-store.ts`, `pack-buffer.ts` and `pack-writer.ts`.
+ * The format of the files that contain blocks, and of the location of a block. `pack-buffer.ts` writes the records.
  *
  * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
  * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.

@@ -1,6 +1,6 @@
 /**
  * Reads every block from time to time, so that the block store notices damage. Without this, damage is found only when the block is needed, and by then the
- * other copies may be damaged too. The progress is stored, because a pass can take longer than a peer runs. Started by `upkeep.ts`.
+ * other copies may be damaged too. The progress is stored, because a pass can take longer than a peer runs. Started by `node.ts` after the check of the store.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,5 +1,5 @@
 /**
- * What clients talk to: the REST API, Consul's HTTP API, DNS, the gateway, the IPFS proxy and the Pinning Service API. They open once for each process,
+ * What callers talk to: the REST API, Consul's HTTP API, DNS, the gateway, the IPFS proxy and the Pinning Service API. They open once for each process,
  * before the peer has a cluster, so no connection is lost while it starts. Created by `run.ts`.
  */
 
@@ -72,7 +72,7 @@ export class Endpoints implements AsyncDisposable {
     return { [Symbol.dispose]: () => this.#progress.setRole(undefined) }
   }
 
-  /** Tells clients what the peer does while it has no role. @param step - such as `it is joining its cluster` */
+  /** Tells callers what the peer does while it has no role. @param step - such as `it is joining its cluster` */
   setStep(step: string): void {
     this.#progress.setStep(step)
   }

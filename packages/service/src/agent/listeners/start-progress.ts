@@ -138,7 +138,7 @@ export class StartProgress implements StartGate {
     while (this.reason(awaited) !== undefined && this.#mayEndSoon() && performance.now() < endMs) {
       await delay(LOOK_INTERVAL_MS)
       this.#closing.throwIfAborted()
-      // A handler that begins after the client has gone would never learn of it.
+      // A handler that begins after the caller has gone would never learn of it.
       if (socket.destroyed) throw new ApiError('not-ready', 'the client went away')
     }
     const reason = this.reason(need)

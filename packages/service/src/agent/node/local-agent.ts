@@ -1,4 +1,4 @@
-/** Implements what clients ask about this node and the nodes around it, as long as its network is open. */
+/** Implements what callers ask about this node and the nodes around it, as long as its network is open. */
 
 import type { AbortOptions } from '@quorate/base'
 import {

@@ -1,4 +1,4 @@
-/** What a peer does whatever its role is: it holds its copies, measures itself, and answers API clients and members. */
+/** What a peer does whatever its role is: it holds its copies, measures itself, and answers callers and members. */
 
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
@@ -86,7 +86,7 @@ export interface PeerSources {
 }
 
 export interface Peer {
-  /** What clients call. */
+  /** What the endpoints call. */
   readonly api: ClusterPeer
   readonly events: ClusterEvents
   readonly tracker: LocalPinTracker

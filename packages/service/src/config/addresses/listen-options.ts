@@ -1,6 +1,6 @@
 /**
- * Converts the listen addresses of the configuration to options of Node's servers. Called by the endpoints and
- * `endpoints/metrics/metrics-server.ts`.
+ * Converts the listen addresses of the configuration to options of Node's servers. Called by the listeners for
+ * HTTP, DNS and metrics.
  */
 
 import { multiaddr } from '@multiformats/multiaddr'

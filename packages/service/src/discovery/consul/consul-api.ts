@@ -1,6 +1,6 @@
 /**
  * Consul's HTTP API: registers its routes on an `HttpListener`, which applies the same rules for web pages, host names and passwords as for the REST API.
- * Created by `agent/listeners/endpoints.ts`.
+ * Created by `agent/listeners/discovery.ts`.
  *
  * The routes, parameters, headers and error texts are Consul's, so that its clients need no change. `unsupported.ts` lists what Quorate lacks.
  *

@@ -1,5 +1,5 @@
 /**
- * Answers DNS queries over UDP and TCP, on the same port. Created by `agent/listeners/endpoints.ts`. `message.ts` reads and writes the messages, `zone.ts`
+ * Answers DNS queries over UDP and TCP, on the same port. Created by `agent/listeners/discovery.ts`. `message.ts` reads and writes the messages, `zone.ts`
  * finds the records.
  */
 

@@ -152,7 +152,7 @@ function compareNumbers(a: readonly number[], b: readonly number[]): number {
 export function allocate(input: AllocationInput): readonly PeerIdString[] {
   const result = chooseAllocations(input)
   if (result.ok) return result.allocations
-  // Starts like the message of IPFS Cluster, because clients may match on it.
+  // Starts like the message of IPFS Cluster, because callers may match on it.
   const counts = `Needed at least: ${result.needed}. Wanted at most: ${result.wanted}. Available candidates: ${result.available}.`
   const reasons = [...result.reasons]
     .slice(0, MAX_NAMED_PEERS)

@@ -3,7 +3,7 @@
  *
  * A peer is lost if it is no longer a member, is being drained, is a client that holds no pins any more, or has been down for the grace period. Its
  * pins are allocated to other peers, if there are enough. Each move is a conditional operation in the log (`reallocate`), so it cannot overwrite a
- * concurrent change by a client or restore a pin that was removed meanwhile.
+ * concurrent change by a caller or restore a pin that was removed meanwhile.
  *
  * The previous peer keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */

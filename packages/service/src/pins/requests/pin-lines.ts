@@ -35,7 +35,7 @@ export async function* pinLines(
   try {
     while (next !== undefined || batches.length > 0) {
       const [oldest] = batches
-      // Answers are sent as soon as they are known, because a client may wait for them before it sends more.
+      // Answers are sent as soon as they are known, because a caller may wait for them before it sends more.
       const step: IteratorResult<readonly PinLine[]> | 'answered' =
         next === undefined || batches.length >= CONCURRENT_BATCHES
           ? 'answered'

@@ -1,6 +1,6 @@
 /**
  * Manages the copies of added content: chooses the peers that get the blocks during the upload, and waits until enough of them have the content on
- * disk before the client gets its answer. Called by `api/content.ts` (`add`).
+ * disk before the caller gets its answer. Called by `api/content.ts` (`add`).
  */
 
 import type { AbortOptions, Logger } from '@quorate/base'

@@ -63,7 +63,7 @@ export class ShardedUploads {
     this.#self = self
   }
 
-  /** Yields the output for the client. The root is the last item, when all shards have enough copies and the root is pinned. */
+  /** Yields the output for the caller. The root is the last item, when all shards have enough copies and the root is pinned. */
   async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: AbortOptions): AsyncGenerator<AddedOutput> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])

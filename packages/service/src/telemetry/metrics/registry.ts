@@ -1,6 +1,6 @@
 /**
  * Provides the metrics of `table.ts` as a registry of prom-client, which formats them for Prometheus and adds metrics of the process. The
- * values are read at each request. Used by `server.ts`.
+ * values are read at each request. Used by `endpoints/metrics/metrics-server.ts`.
  */
 
 import type { HistogramSnapshot } from '@quorate/raft'

@@ -1,6 +1,6 @@
 /**
  * Bugs outside the core that a test can plant: in how the driver waits for the disk, in the storage, in how a service treats a machine that lost its
- * data, in the application. Nearly all are wrappers around a port (`ports.ts` and `storage/file-system.ts` of `packages/raft/src`), so the shipped
+ * data, in the application. Nearly all are wrappers around a port (`raft/src/ports.ts` and `base/src/disk/file-system.ts`), so the shipped
  * code contains no trace of them. `../bugs/core-patches.ts` has the bugs of the core.
  */
 

@@ -1,7 +1,7 @@
 /**
  * The content of a simulated disk. Each file has the content that a reader sees (the page cache), the content after a power cut (the durable
- * content), and the changes in between. Each folder has the same for its names. The disk guarantees only what `storage/file-system.ts` of
- * `packages/raft` says: any part of the unsynced changes may survive a power cut, in units of sectors. Of the changes to the names in a folder, the
+ * content), and the changes in between. Each folder has the same for its names. The disk guarantees only what `disk/file-system.ts` of
+ * `packages/base` says: any part of the unsynced changes may survive a power cut, in units of sectors. Of the changes to the names in a folder, the
  * first few survive.
  *
  * Damage is applied when data is read, and never changes the durable content, so the judges can compare with the correct data. Used by
