@@ -1,15 +1,18 @@
 /**
  * `npm run bench` runs all benchmarks one after the other, so that they do not affect each other. `docs/benchmarks.md` explains them.
  *
- *   npm run bench -- [--only=NAME,NAME] [--short]
+ *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
 
+import { realpathSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
 import { measureNames, runClusterBench } from './cluster/run.ts'
+import { coldNames, runColdBench } from './cold/run.ts'
 import { runCtlStartBench } from './ctl-start.ts'
 import { runDatacentersBench } from './datacenters/run.ts'
 import { runDnsBench } from './dns.ts'
@@ -39,17 +42,62 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   install: (short) => runInstallBench(short ? shortInstall : {})
 }
 
-const { values } = parseArgs({ options: { only: { type: 'string' }, short: { type: 'boolean' } } })
-const short = values.short === true
-const names = values.only?.split(',') ?? [...Object.keys(benchmarks), ...measureNames]
-const known = [...Object.keys(benchmarks), ...measureNames]
-const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) {
-  console.error(`There is no benchmark ${unknown}. Choose from ${known.join(', ')}`)
+function refuse(message: string): never {
+  console.error(message)
   process.exit(1)
 }
+
+const text = { type: 'string' } as const
+const { values } = parseArgs({
+  options: {
+    only: text,
+    short: { type: 'boolean' },
+    runs: text,
+    profile: text,
+    tree: text,
+    file: text,
+    files: text,
+    'cid-version': text
+  }
+})
+
+function numberOf(
+  flag: 'runs' | 'files' | 'cid-version',
+  form = /^[1-9]\d*$/,
+  wanted = 'a whole number, 1 or more'
+): number | undefined {
+  const value = values[flag]
+  if (value === undefined) return undefined
+  return form.test(value) ? Number(value) : refuse(`--${flag} must be ${wanted}, not ${value}`)
+}
+
+function pathOf(flag: 'tree' | 'file'): string | undefined {
+  const value = values[flag]
+  if (value === undefined) return undefined
+  // npm runs scripts in the root of the checkout.
+  const path = resolve(process.env.INIT_CWD ?? '', value)
+  const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory()
+  return isFolder === (flag === 'tree')
+    ? realpathSync(path)
+    : refuse(`--${flag}: ${path} is not a ${flag === 'tree' ? 'folder' : 'file'}`)
+}
+
+const init = {
+  short: values.short === true,
+  runs: numberOf('runs'),
+  profileFolder: values.profile,
+  tree: pathOf('tree'),
+  file: pathOf('file'),
+  files: numberOf('files'),
+  cidVersion: numberOf('cid-version', /^[01]$/, '0 or 1')
+}
+const known = [...coldNames, ...Object.keys(benchmarks), ...measureNames]
+const names = values.only?.split(',').flatMap((name) => (name === 'cold' ? coldNames : name)) ?? known
+const unknown = names.find((name) => !known.includes(name))
+if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, ${known.join(', ')}`)
 buildPrograms()
-for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(short)
-// These share their peers and their table.
+await runColdBench(names, init)
+for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)
+// These share their peers.
 const measured = measureNames.filter((name) => names.includes(name))
-if (measured.length > 0) await runClusterBench(measured, short)
+if (measured.length > 0) await runClusterBench(measured, init)

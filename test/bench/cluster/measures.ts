@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '../../e2e/support/daemon.ts'
+import type { Peers } from './peers.ts'
 import {
   absentCids,
   addFile,
@@ -13,17 +14,16 @@ import {
   randomUpload,
   read
 } from './requests.ts'
-import type { Peers } from './run.ts'
-import { inTurns, type Repetitions } from './turns.ts'
+import { BEHIND_LIMIT_MS, type Goal, type Unit } from './rows.ts'
+import { inTurns, type Repetitions, type Runs } from './turns.ts'
 
 export interface Figure {
   readonly what: string
-  /** A rate is better if it is higher, and a time if it is lower. */
-  readonly unit: '/s' | 's' | 'ms'
-  /** For the embedded IPFS node: how many times as fast as IPFS Cluster, or a value. */
-  readonly goal?: { readonly ratio: number } | { readonly value: number }
-  /** For each cluster, the value of each run. Empty if it has no such feature, infinite if the run was not waited for. */
-  readonly values: readonly (readonly number[])[]
+  readonly unit: Unit
+  /** For the embedded IPFS node. */
+  readonly goal?: Goal
+  /** For each cluster. A value is undefined if it has no such feature, and infinite if the run was not waited for. */
+  readonly values: readonly Runs<number | undefined>[]
 }
 
 interface Size extends Repetitions {
@@ -60,15 +60,13 @@ export const shortSize: Size = {
 }
 
 const SMALL_FILE_BYTES = 10_000
-const SMALL_AT_ONCE = 8
+export const SMALL_AT_ONCE = 8
 const IN_FLIGHT = 64
 const PATIENCE_MS = 120_000
 /** Pins whose status is asked for in one request. */
 const GROUP_CIDS = 50
 /** Pause between two questions for the status of pins. Asking without a pause would take half of the processor time of the peers. */
 const POLL_MS = 20
-/** A pin that takes longer is not waited for. */
-export const BEHIND_LIMIT_MS = 10_000
 
 /** For figures that are near their goals, and whose runs differ by a third. */
 const moreRuns = ({ warmUps, runs }: Repetitions): Repetitions => ({ warmUps, runs: 3 * runs })
@@ -122,12 +120,15 @@ async function* pins(clusters: readonly Peers[], size: Size): AsyncGenerator<Fig
     const cids = absentCids(size.bulkPins)
     const startMs = performance.now()
     // IPFS Cluster has no such route.
-    return (await pinMany(apis[0]!, cids)) ? [(cids.length * 1000) / (performance.now() - startMs)] : []
+    return (await pinMany(apis[0]!, cids)) ? (cids.length * 1000) / (performance.now() - startMs) : undefined
   })
-  yield { what: 'pins in one request', unit: '/s', goal: { value: 15_000 }, values: rates.map((runs) => runs.flat()) }
+  yield { what: 'pins in one request', unit: '/s', goal: { value: 15_000 }, values: rates }
   // Not in turns: the file is to be pinned while the peers are still busy with the other pins.
-  const values: number[][] = []
-  for (const { apis } of clusters) values.push(await behindAbsentPins(apis, size))
+  const values: Runs<number>[] = []
+  for (const { apis } of clusters) {
+    const counted = await behindAbsentPins(apis, size)
+    values.push({ cold: counted[0]!, counted })
+  }
   yield { what: `a file behind ${size.absentPins} pins that no peer has`, unit: 's', goal: { value: 1 }, values }
 }
 
@@ -144,7 +145,7 @@ async function behindAbsentPins(apis: readonly string[], { absentPins, runs }: S
     try {
       await pinnedEverywhere(apis, [cid], BEHIND_LIMIT_MS)
     } catch {
-      return [Number.POSITIVE_INFINITY]
+      return [...seconds, Number.POSITIVE_INFINITY]
     }
     seconds.push((performance.now() - startMs) / 1000)
   }
@@ -169,7 +170,8 @@ async function* lists(clusters: readonly Peers[], { listedPins, runs, warmUps }:
     if (rows < listedPins) throw new Error(`GET /pins has ${rows} rows, not ${listedPins}`)
     return { firstMs, rate: (rows * 1000) / (performance.now() - startMs) }
   })
-  const valuesOf = (key: 'firstMs' | 'rate') => results.map((each) => each.map((run) => run[key]))
+  const valuesOf = (key: 'firstMs' | 'rate') =>
+    results.map(({ cold, counted }) => ({ cold: cold[key], counted: counted.map((run) => run[key]) }))
   yield { what: `rows of GET /pins with ${listedPins} pins`, unit: '/s', goal: { ratio: 5 }, values: valuesOf('rate') }
   yield { what: 'its first row', unit: 'ms', goal: { value: 50 }, values: valuesOf('firstMs') }
 }
@@ -182,14 +184,14 @@ async function pinAll(api: string, cids: readonly string[]): Promise<void> {
   if (!(await pinMany(api, cids))) await pinEach(api, cids, IN_FLIGHT)
 }
 
-async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now()
   await work()
   return (performance.now() - startMs) / 1000
 }
 
 /** Asks for the last pins first: until these are there, the others need not be asked for. */
-async function pinnedEverywhere(
+export async function pinnedEverywhere(
   apis: readonly string[],
   cids: readonly string[],
   patienceMs = PATIENCE_MS

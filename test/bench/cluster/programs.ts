@@ -31,9 +31,13 @@ export class Programs {
     return this.#children.map(({ pid }) => pid!)
   }
 
+  pathOf(program: string): string {
+    return join(this.#bin, program)
+  }
+
   /** @returns what it writes until now */
   start(program: string, args: readonly string[], env: NodeJS.ProcessEnv): { readonly text: string } {
-    const child = spawn(join(this.#bin, program), args, {
+    const child = spawn(this.pathOf(program), args, {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe']
     })
@@ -49,7 +53,7 @@ export class Programs {
 
   /** Runs a program to its end. @returns its standard output */
   async must(program: string, args: readonly string[], env: NodeJS.ProcessEnv): Promise<string> {
-    const { code, stdout, stderr } = await run([join(this.#bin, program)], args, { env })
+    const { code, stdout, stderr } = await run([this.pathOf(program)], args, { env })
     if (code !== 0) throw new Error(`${program} ${args.join(' ')} ended with ${code}: ${stderr}`)
     return stdout
   }

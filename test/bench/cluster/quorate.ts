@@ -1,32 +1,53 @@
-/** Three peers of Quorate, as their users start them. Used by `run.ts`. */
+/** Three peers of Quorate, as their users start them. Used by `run.ts` and `../cold/run.ts`. */
 
 import { resolve } from 'node:path'
-import { bootstrapCluster, cleanUp, defaultPrograms, until } from '../../e2e/support/daemon.ts'
-import { type KuboNode, startKubos } from './kubo.ts'
+import { cleanUp, Daemon, defaultPrograms, freePort, secret, until } from '../../e2e/support/daemon.ts'
+import { initKubos, type KuboNode } from './kubo.ts'
+import type { Peers, PeersInit } from './peers.ts'
 import { Programs } from './programs.ts'
-import type { Peers } from './run.ts'
 
-/** @param nodes - Kubo daemons for the peers, instead of the embedded IPFS nodes */
-export async function startQuorate(profileFolder: string | undefined, nodes: readonly KuboNode[] = []): Promise<Peers> {
+/** @param nodes - Kubo daemons for the peers, instead of the embedded IPFS nodes. Each starts with its peer. */
+export async function startQuorate(
+  { withoutThird, profileFolder }: PeersInit,
+  nodes: readonly KuboNode[] = []
+): Promise<Peers> {
   const [program, ...words] = defaultPrograms.service
   const profiling = profileFolder === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${resolve(profileFolder)}`]
   const programs = { ...defaultPrograms, service: [program!, ...profiling, ...words] }
-  const daemons = await bootstrapCluster(3, { programs }, (at) => (nodes[at] ? ['--ipfs', nodes[at].api] : []))
+  const clusterSecret = secret()
+  const gatewayPorts = await Promise.all([1, 2, 3].map(freePort))
+  const daemons = await Promise.all(
+    gatewayPorts.map((port, at) =>
+      Daemon.init({
+        name: `peer${at + 1}`,
+        programs,
+        env: { CLUSTER_SECRET: clusterSecret, CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` },
+        initArgs: nodes[at] ? ['--ipfs', nodes[at].api] : []
+      })
+    )
+  )
+  const first = daemons[0]!
+  const start = async (at: number): Promise<void> => {
+    await nodes[at]?.start(nodes.slice(0, at))
+    const daemon = await daemons[at]!.start(at === 0 ? [] : ['--bootstrap', first.address]).ready()
+    await until('the IPFS node is connected', async () => (await daemon.client.id()).ipfs.id !== undefined)
+  }
+  const pids = () => daemons.flatMap(({ pid }) => pid ?? [])
   try {
-    await until('the IPFS nodes are connected', async () => {
-      const infos = await Promise.all(daemons.map(({ client }) => client.id()))
-      return infos.every(({ ipfs }) => ipfs.id !== undefined)
-    })
+    for (const at of withoutThird ? [0, 1] : [0, 1, 2]) await start(at)
     // The first peer is to lead. It refuses if it does so already.
-    await daemons[0]!.client.peersTransfer(daemons[0]!.id).catch(() => undefined)
+    await first.client.peersTransfer(first.id).catch(() => undefined)
     return {
       name: 'Quorate',
       apis: daemons.map(({ api }) => api),
-      folder: daemons[0]!.folder,
-      pids: daemons.map(({ pid }) => pid!),
+      gateways: gatewayPorts.map((port, at) => nodes[at]?.gateway ?? `http://127.0.0.1:${port}`),
+      ctl: [...programs.ctl, '--host', `/ip4/127.0.0.1/tcp/${first.apiPort}`],
+      folder: first.folder,
+      pids,
+      quoratePids: pids,
+      startThird: () => start(2),
       stop: async () => {
-        await Promise.all(daemons.map((daemon) => daemon.stop()))
-        await cleanUp(daemons)
+        await Promise.all(daemons.map((daemon) => daemon.stop())).finally(() => cleanUp(daemons))
       }
     }
   } catch (error) {
@@ -36,18 +57,17 @@ export async function startQuorate(profileFolder: string | undefined, nodes: rea
 }
 
 /** Undefined if Kubo is missing. */
-export async function startQuorateWithKubo(profileFolder: string | undefined): Promise<Peers | undefined> {
+export async function startQuorateWithKubo(init: PeersInit): Promise<Peers | undefined> {
   const name = 'Quorate and Kubo'
   const programs = await Programs.find(['ipfs'], name)
   if (programs === undefined) return undefined
   try {
-    const peers = await startQuorate(profileFolder, await startKubos(programs, 3))
+    const peers = await startQuorate(init, await initKubos(programs))
     return {
-      ...{ ...peers, name, pids: [...peers.pids, ...programs.pids] },
-      stop: async () => {
-        await peers.stop()
-        await programs.stop()
-      }
+      ...peers,
+      name,
+      pids: () => [...peers.pids(), ...programs.pids],
+      stop: () => peers.stop().finally(() => programs.stop())
     }
   } catch (error) {
     await programs.stop()

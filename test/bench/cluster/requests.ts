@@ -103,18 +103,23 @@ export async function pinMany(api: string, cids: readonly string[]): Promise<boo
 const BOUNDARY = 'end-of-a-part'
 
 /** A file of random bytes, ready to be sent. Made in advance, because this takes as long as adding it. */
-export function randomUpload(bytes: number): Buffer {
+export const randomUpload = (bytes: number): Buffer => uploadOf(randomBytes(bytes))
+
+export function uploadOf(content: Buffer): Buffer {
   const head = `--${BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n`
-  return Buffer.concat([Buffer.from(head), randomBytes(bytes), Buffer.from(`\r\n--${BOUNDARY}--\r\n`)])
+  return Buffer.concat([Buffer.from(head), content, Buffer.from(`\r\n--${BOUNDARY}--\r\n`)])
 }
 
 /** @returns the CID of the file */
-export async function addFile(api: string, upload: Buffer, query = ''): Promise<string> {
-  const sent = request(`${api}/add?raw-leaves=true&cid-version=1&stream-channels=false&${query}`, {
-    method: 'POST',
-    agent,
-    headers: { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`, 'Content-Length': upload.length }
-  })
+export async function addFile(api: string, upload: Buffer, query = '', cidVersion = 1): Promise<string> {
+  const sent = request(
+    `${api}/add?raw-leaves=${cidVersion === 1}&cid-version=${cidVersion}&stream-channels=false&${query}`,
+    {
+      method: 'POST',
+      agent,
+      headers: { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`, 'Content-Length': upload.length }
+    }
+  )
   sent.end(upload)
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
   const answer = await text(response)

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMsOf } from '../support/process.ts'
-import type { Peers } from './run.ts'
+import type { Peers } from './peers.ts'
 
 export interface Repetitions {
   /** These do not count. Node compiles JavaScript as it runs, and a peer runs for weeks. */
@@ -15,25 +15,30 @@ const QUIET_SHARE = 0.3
 const QUIET_MS = 200
 const LONGEST_WAIT_MS = 10_000
 
-/** @returns for each cluster, the result of each run that counts */
+export interface Runs<Result> {
+  /** The result of the very first run, whether it counts or not. */
+  readonly cold: Result
+  readonly counted: readonly Result[]
+}
+
+/** @returns the runs of each cluster */
 export async function inTurns<Result>(
   clusters: readonly Peers[],
   { warmUps, runs }: Repetitions,
   measure: (peers: Peers) => Promise<Result>
-): Promise<Result[][]> {
+): Promise<Runs<Result>[]> {
   const results = clusters.map((): Result[] => [])
   for (let run = -warmUps; run < runs; run++) {
     for (const [at, peers] of clusters.entries()) {
-      await untilQuiet(clusters.flatMap(({ pids }) => pids))
-      const result = await measure(peers)
-      if (run >= 0) results[at]!.push(result)
+      await untilQuiet(clusters.flatMap((each) => each.pids()))
+      results[at]!.push(await measure(peers))
     }
   }
-  return results
+  return results.map((all) => ({ cold: all[0]!, counted: all.slice(warmUps) }))
 }
 
 /** Peers continue to work after their last answer, which must not slow down the next cluster. */
-async function untilQuiet(pids: readonly number[]): Promise<void> {
+export async function untilQuiet(pids: readonly number[]): Promise<void> {
   for (let waitedMs = 0; waitedMs < LONGEST_WAIT_MS; waitedMs += QUIET_MS) {
     const beforeMs = await cpuMsOf(pids)
     await delay(QUIET_MS)

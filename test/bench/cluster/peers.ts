@@ -1,0 +1,25 @@
+/** What the benchmarks know of a cluster, whichever system it is. */
+
+/** Three peers. The first one leads. */
+export interface Peers {
+  readonly name: string
+  readonly apis: readonly string[]
+  readonly gateways: readonly string[]
+  /** The system's own command line, for the first peer. */
+  readonly ctl: readonly string[]
+  readonly folder: string
+  /** Of all their processes that run. */
+  pids(): readonly number[]
+  /** Of the peers of Quorate among them. */
+  quoratePids(): readonly number[]
+  /** Starts the third peer, if `withoutThird` has left it out, and waits until it has joined. */
+  startThird(): Promise<void>
+  stop(): Promise<void>
+}
+
+export interface PeersInit {
+  /** The third peer is initialised, and does not run. */
+  readonly withoutThird?: boolean
+  /** The peers of Quorate write CPU profiles to it. */
+  readonly profileFolder?: string | undefined
+}

@@ -1,0 +1,88 @@
+/**
+ * Ordinary work on clusters that have just started: Quorate, then IPFS Cluster, then the limit of the machine, in each repetition. Only one of them runs at
+ * a time. `docs/benchmarks.md` explains the rows and their options. `test/bench/run.ts` calls `runColdBench`.
+ */
+
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { startIpfsCluster } from '../cluster/ipfs-cluster.ts'
+import { startQuorate, startQuorateWithKubo } from '../cluster/quorate.ts'
+import { printCell, printRow, textOf, verdict } from '../cluster/rows.ts'
+import { printMachine } from '../support/machine.ts'
+import { peakResidentMb } from '../support/process.ts'
+import { copies } from './copies.ts'
+import { readNames, reads } from './reads.ts'
+import type { Options, Scenario } from './scenario.ts'
+
+const MEMORY_GOAL_MB = 400
+
+export const coldNames: readonly string[] = [...readNames, ...Object.keys(copies)]
+
+interface ColdInit extends Omit<Options, 'scratch'> {
+  readonly runs: number | undefined
+  readonly profileFolder: string | undefined
+}
+
+export async function runColdBench(names: readonly string[], init: ColdInit): Promise<void> {
+  const chosenReads = readNames.filter((name) => names.includes(name))
+  const scenarios = [
+    ...(chosenReads.length > 0
+      ? [[chosenReads.join(', '), (options: Options) => reads(chosenReads, options)] as const]
+      : []),
+    ...Object.entries(copies).filter(([name]) => names.includes(name))
+  ]
+  for (const [name, scenarioOf] of scenarios) {
+    console.log(`${name}: a fresh cluster of three peers for each repetition`)
+    const scratch = await mkdtemp(join(tmpdir(), 'quorate-bench-'))
+    try {
+      await printMachine(scratch)
+      await repeat(scenarioOf({ ...init, scratch }), init)
+    } finally {
+      await rm(scratch, { recursive: true, force: true })
+    }
+  }
+}
+
+async function repeat(scenario: Scenario, { short, runs = short ? 1 : 5, profileFolder }: ColdInit): Promise<void> {
+  const { rows, limit, withKubo, withoutThird = false } = scenario
+  /** For each system and each run, the value of each row. */
+  const results = new Map<string, (readonly number[])[]>()
+  const peaksMb: number[] = []
+  // A failure of one system, such as a wrong answer or an input that it refuses, leaves the figures of the others.
+  const record = async (name: string, measuring: Promise<readonly number[]>): Promise<void> => {
+    const values = await measuring.catch((error: unknown) => {
+      console.error(`  ${name} failed: ${String(error)}`)
+      process.exitCode = 1
+      return rows.map(() => Number.NaN)
+    })
+    const all = [...(results.get(name) ?? []), values]
+    results.set(name, all)
+    console.log(
+      `  run ${all.length} of ${runs}, ${name}: ${rows.map(({ unit }, at) => textOf([values[at]!], unit)).join(', ')}`
+    )
+  }
+  for (let run = 0; run < runs; run++) {
+    for (const start of [withKubo ? startQuorateWithKubo : startQuorate, startIpfsCluster]) {
+      const peers = await start({ withoutThird, profileFolder })
+      if (peers === undefined) continue
+      try {
+        await record(peers.name, scenario.measure(peers))
+        peaksMb.push(...(await Promise.all(peers.quoratePids().map(peakResidentMb))))
+      } finally {
+        await peers.stop()
+      }
+    }
+    if (limit !== undefined) await record(limit.name, limit.measure())
+  }
+  if (results.size === 0) return
+  const peakMb = Math.max(...peaksMb)
+  for (const [at, { what, unit, goal }] of rows.entries()) {
+    const columns = [...results].map(([name, all]) => ({ name, values: all.map((values) => values[at]!) }))
+    const machine = limit === undefined ? undefined : columns.pop()
+    printRow(what, unit, columns, goal === undefined || short ? undefined : { ratio: goal })
+    if (machine !== undefined) printCell(`limit: ${machine.name}`, textOf(machine.values, unit))
+  }
+  const goal = short || Number.isNaN(peakMb) ? '' : `, goal ${MEMORY_GOAL_MB} MB: ${verdict(peakMb < MEMORY_GOAL_MB)}`
+  console.log(`  peak resident memory of the largest peer of Quorate, in any run: ${peakMb} MB${goal}`)
+}
