@@ -1,6 +1,7 @@
 /** The interface of an IPFS node. */
 
 import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
+import type { CID } from 'multiformats/cid'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
 export interface PinProgress {
@@ -117,6 +118,8 @@ export interface IpfsConnector extends Startable {
 
 /** What only the embedded node can do. */
 export interface EmbeddedFeatures {
+  /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */
+  readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined>
   /** `pinLsCid` for many roots. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
   /** Those of the roots whose first block this node or one of its sources has. */

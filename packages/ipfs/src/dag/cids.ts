@@ -124,6 +124,11 @@ export const multihashKey = (multihash: Uint8Array): string => Buffer.from(multi
 
 export const blockKey = (cid: CID): string => multihashKey(cid.multihash.bytes)
 
+/** A CID as a short string, for memory and for the other thread. It is quicker to make and to read than the usual text. */
+export const packCid = (cid: CID): string => Buffer.from(cid.bytes).toString('latin1')
+
+export const unpackCid = (packed: string): CID => CID.decode(Buffer.from(packed, 'latin1'))
+
 /** The bytes of an identity CID are in the CID; undefined for all others. */
 export function inlineBytes(cid: CID): Uint8Array | undefined {
   return cid.multihash.code === IDENTITY ? cid.multihash.digest : undefined

@@ -3,10 +3,16 @@
  * one small range after the other. Used by the embedded node, the gateway and the IPFS proxy.
  */
 
-import type { IdentityNode, RawNode, UnixFSFile } from 'ipfs-unixfs-exporter'
+import type { ExportContentOptions, UnixFSFile } from 'ipfs-unixfs-exporter'
+import type { CID } from 'multiformats/cid'
 
-/** Four blocks of the usual size. At most two of these ranges are in memory. */
+/** Four blocks of the usual size. */
 const RANGE_BYTES = 1024 * 1024
+/** The limits of the ranges that are read ahead: for one reader, and for all readers of this thread. */
+const MAX_AHEAD = 4
+const MAX_ALL_AHEAD = 32
+
+let allAheadCount = 0
 
 /** Offset and length are in bytes. */
 export interface ContentRange {
@@ -20,18 +26,28 @@ export interface ContentRange {
 
 /** A range that is being read. */
 interface Reading {
-  readonly end: number
   readonly pieces: AsyncGenerator<Uint8Array, void, undefined>
   readonly first: Promise<IteratorResult<Uint8Array, void>>
 }
 
-type ReadableEntry = UnixFSFile | RawNode | IdentityNode
+/** The part of a file's entry that is needed to read it. */
+export interface OpenFile {
+  readonly type: 'file' | 'raw' | 'identity'
+  readonly cid: CID
+  readonly size: bigint
+  content(options?: ExportContentOptions): AsyncGenerator<Uint8Array, void, undefined>
+}
 
-export const isSymlink = (file: ReadableEntry): file is UnixFSFile => 'unixfs' in file && file.unixfs.type === 'symlink'
+export const isSymlink = (file: OpenFile): file is UnixFSFile =>
+  (file as Partial<UnixFSFile>).unixfs?.type === 'symlink'
 
-/** Yields the bytes of a part of a file, or of the target of a symbolic link. @throws the error of the library if a block cannot be read, or the file is shorter than it says */
+/**
+ * Yields the bytes of a part of a file, or of the target of a symbolic link. A caller that stops early must call `return`.
+ *
+ * @throws the error of the library if a block cannot be read, or the file is shorter than it says
+ */
 export async function* contentOf(
-  file: ReadableEntry,
+  file: OpenFile,
   { offset = 0, length = Number(file.size) - offset, signal, inOrder = false }: ContentRange = {}
 ): AsyncGenerator<Uint8Array> {
   if (isSymlink(file)) {
@@ -39,8 +55,8 @@ export async function* contentOf(
     yield (file.unixfs.data ?? new Uint8Array()).subarray(offset, offset + length)
     return
   }
-  const begin = (start: number): Reading | undefined => {
-    if (start >= offset + length) return undefined
+  let start = offset
+  const begin = (): Reading => {
     const end = Math.min(offset + length, start - (start % RANGE_BYTES) + RANGE_BYTES)
     const pieces = file.content({
       offset: start,
@@ -51,13 +67,23 @@ export async function* contentOf(
     const first = pieces.next()
     // It may fail before it is awaited.
     first.catch(() => undefined)
-    return { end, pieces, first }
+    start = end
+    return { pieces, first }
   }
-  let next = begin(offset)
-  while (next !== undefined) {
-    const { end, pieces, first } = next
-    if (!inOrder) next = begin(end)
-    for (let step = await first; step.done !== true; step = await pieces.next()) yield step.value
-    if (inOrder) next = begin(end)
+  const ahead: Reading[] = []
+  try {
+    for (let count = 1; ahead.length > 0 || start < offset + length; count++) {
+      if (ahead.length > 0) allAheadCount--
+      const { pieces, first } = ahead.shift() ?? begin()
+      // The limit grows, because many readers leave early. Ranges begin together, so that their blocks share messages.
+      const limit = inOrder || ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
+      while (ahead.length < limit && allAheadCount < MAX_ALL_AHEAD && start < offset + length) {
+        ahead.push(begin())
+        allAheadCount++
+      }
+      for (let step = await first; step.done !== true; step = await pieces.next()) yield step.value
+    }
+  } finally {
+    allAheadCount -= ahead.length
   }
 }

@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export * from './byte-cache.ts'
 export * from './cids.ts'
 export * from './dag-walk.ts'
 export * from './file-content.ts'

@@ -3,64 +3,78 @@
  * below the second level cannot be read or is malformed. That would end the process.
  */
 
-import { exporter, type ReadableStorage, type UnixFSFile } from 'ipfs-unixfs-exporter'
+import { threadTurns } from '@quorate/base'
+import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
-import { RAW } from './cids.ts'
+import { RAW, unpackCid } from './cids.ts'
+import { type BlockSource, type FileNode, readNode, type UnixFsNode } from './unixfs-node.ts'
 
-type ContentOptions = NonNullable<Parameters<UnixFSFile['content']>[0]>
+/** A node from the cache comes without waiting for a turn. So a turn is taken before this many links are opened, where a node counts as `NODE_LINKS`. */
+const LINKS_PER_TURN = 2048
+const NODE_LINKS = 32
 
 /** A block of the file that was not yielded yet. */
 interface Part {
   readonly cid: CID
   /** The place of its first byte in the file, and the number of bytes in it and below it. */
-  readonly start: bigint
-  readonly size: bigint
-  reading?: Promise<Uint8Array>
+  readonly start: number
+  readonly size: number
+  reading?: Promise<UnixFsNode | Uint8Array>
 }
 
 /**
  * Yields the bytes of a part of the file in their order.
  *
- * @throws the error of `read`
+ * @throws the error of `blocks`
  * @throws {IpfsRequestError} `corrupt` if a block does not have the size that the one above it says
  */
 export async function* readContent(
-  file: UnixFSFile,
-  read: (cid: CID) => Promise<Uint8Array>,
-  { offset = 0, length = Number(file.size) - offset, blockReadConcurrency = 1 }: ContentOptions
+  root: CID,
+  file: FileNode,
+  blocks: BlockSource,
+  { offset: from = 0, length = file.size - from, blockReadConcurrency = 1 }: ExportContentOptions
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const from = BigInt(offset)
-  const to = from + BigInt(length)
-  const within = (bytes: Uint8Array, start: bigint): Uint8Array =>
-    bytes.subarray(Number(from > start ? from - start : 0n), Number(to > start ? to - start : 0n))
+  if (!Number.isSafeInteger(file.size))
+    throw new IpfsRequestError(`cannot read ${root}: a file cannot have ${file.size} bytes`, 'corrupt')
+  const to = from + length
+  const within = (bytes: Uint8Array, start: number): Uint8Array =>
+    bytes.subarray(Math.max(0, from - start), Math.max(0, to - start))
 
   /** The next one is the last. */
   const waiting: Part[] = []
   let readingCount = 0
   /** @returns the bytes in the block itself */
-  const open = ({ cid, node, unixfs }: UnixFSFile, start: bigint): Uint8Array => {
-    const { data = new Uint8Array(), blockSizes } = unixfs
-    if (node.Links.length !== blockSizes.length) throw corrupt(cid)
+  const open = (cid: CID, { data, links, ends }: FileNode, start: number): Uint8Array => {
+    if (links.length !== ends.length) throw corrupt(cid)
     const parts: Part[] = []
-    let at = start + BigInt(data.length)
-    for (const [index, { Hash }] of node.Links.entries()) {
-      const size = blockSizes[index]!
+    for (let index = firstAbove(ends, from - start); index < ends.length; index++) {
+      const at = ends[index - 1] ?? data.length
+      if (start + at >= to) break
+      const size = ends[index]! - at
       // Empty blocks are left out, because a few of them can be a tree without end.
-      if (size > 0n && at < to && at + size > from) parts.push({ cid: Hash, start: at, size })
-      at += size
+      if (size > 0) parts.push({ cid: unpackCid(links[index]!), start: start + at, size })
     }
     for (const part of parts.reverse()) waiting.push(part)
     return within(data, start)
   }
 
-  const first = open(file, 0n)
+  let linkCount = 0
+  const needsTurn = ({ links }: FileNode): boolean => {
+    if (links.length > 0) linkCount += NODE_LINKS + links.length
+    if (linkCount < LINKS_PER_TURN) return false
+    linkCount = 0
+    return true
+  }
+
+  if (needsTurn(file)) await threadTurns.next()
+  const first = open(root, file, 0)
   if (first.length > 0) yield first
   for (;;) {
     for (let at = waiting.length - 1; at >= 0 && readingCount < blockReadConcurrency; at--) {
       const part = waiting[at]!
       if (part.reading !== undefined) continue
-      part.reading = read(part.cid)
+      part.reading = readNode(blocks, part.cid)
       // It may fail before it is awaited, or never be awaited.
       part.reading.catch(() => undefined)
       readingCount++
@@ -68,19 +82,32 @@ export async function* readContent(
     const part = waiting.pop()
     if (part === undefined) return
     const { cid, start, size, reading } = part
-    const bytes = await (reading ?? read(cid))
+    const node = await (reading ?? readNode(blocks, cid))
     if (reading !== undefined) readingCount--
     let piece: Uint8Array
-    if (cid.code === RAW) {
-      if (BigInt(bytes.length) !== size) throw corrupt(cid)
-      piece = within(bytes, start)
+    if (node instanceof Uint8Array) {
+      // The library says why the block is malformed.
+      if (cid.code !== RAW) await exporter(cid, only(node))
+      if (cid.code !== RAW || node.length !== size) throw corrupt(cid)
+      piece = within(node, start)
     } else {
-      const entry = await exporter(cid, only(bytes))
-      if (entry.type !== 'file' || entry.size !== size) throw corrupt(cid)
-      piece = open(entry, start)
+      if (node.type !== 'file' || node.size !== size) throw corrupt(cid)
+      if (needsTurn(node)) await threadTurns.next()
+      piece = open(cid, node, start)
     }
     if (piece.length > 0) yield piece
   }
+}
+
+/** The position of the first of the ascending numbers that is greater than the value. */
+function firstAbove(numbers: Float64Array, value: number): number {
+  let [low, high] = [0, numbers.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (numbers[middle]! > value) high = middle
+    else low = middle + 1
+  }
+  return low
 }
 
 const corrupt = (cid: CID): IpfsRequestError =>

@@ -8,90 +8,114 @@
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
 
-import { decode as decodePb, type PBLink } from '@ipld/dag-pb'
+import { decode as decodePb } from '@ipld/dag-pb'
 import { murmur3128 } from '@multiformats/murmur3'
+import { threadTurns } from '@quorate/base'
 import {
   exporter as exportEntry,
   NotFoundError,
-  type ReadableStorage,
+  type ObjectNode,
   resolvers,
   type UnixFSEntry,
   type WalkPathOptions
 } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
-import { DAG_PB } from './cids.ts'
+import { DAG_PB, RAW, unpackCid } from './cids.ts'
+import type { OpenFile } from './file-content.ts'
 import { only, readContent } from './unixfs-content.ts'
+import { type BlockSource, fileNode, type NamedLinks, namedLinks, readBlock, readNode } from './unixfs-node.ts'
 
 export { walkPath } from 'ipfs-unixfs-exporter'
 
 /** The file or directory at a path. */
 export async function exporter(
   path: string | CID,
-  blocks: ReadableStorage,
+  blocks: BlockSource,
   options: WalkPathOptions = {}
 ): Promise<UnixFSEntry> {
   const entry = await exportEntry(path, blocks, options)
   if (entry.type !== 'file') return entry
-  return {
-    ...entry,
-    content: (range = {}) => readContent(entry, (cid) => readBlock(blocks, cid, range), range)
+  const node = fileNode(entry.node.Links, entry.unixfs)
+  return { ...entry, content: (range = {}) => readContent(entry.cid, node, blocks, range) }
+}
+
+export type OpenEntry = OpenFile | ObjectNode | { readonly type: 'directory'; readonly cid: CID }
+
+/** Like `exporter`, but without the entries of a directory and the metadata of a file. It uses the cache of `blocks`, and copies no bytes. */
+export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntry> {
+  if (cid.code !== DAG_PB && cid.code !== RAW) return await exporter(cid, blocks)
+  const node = await readNode(blocks, cid)
+  if (node instanceof Uint8Array) {
+    if (cid.code !== RAW) return await exporter(cid, only(node))
+    return {
+      type: 'raw',
+      cid,
+      size: BigInt(node.length),
+      async *content({ offset = 0, length = node.length } = {}) {
+        yield node.subarray(offset, offset + length)
+      }
+    }
   }
+  if (node.type === 'directory') return { type: 'directory', cid }
+  if (node.isSymlink) return await exporter(cid, blocks)
+  return { type: 'file', cid, size: BigInt(node.size), content: (range = {}) => readContent(cid, node, blocks, range) }
 }
 
 const HASH_BITS = 64
 /** As in Kubo. */
 const MAX_BRANCHES = 1024
+/** A directory from the cache comes without waiting for a turn. */
+const NAMES_PER_TURN = 32
 
 const resolveInSmallDirectory = resolvers[DAG_PB]!
 
 resolvers[DAG_PB] = async function* (directory, path, blocks, options) {
-  const bytes = await readBlock(blocks, directory, options)
-  const entry = await exportEntry(directory, only(bytes)).catch(() => undefined)
+  if (path.length % NAMES_PER_TURN === 0) await threadTurns.next()
+  const node = await readNode(blocks, directory)
   const [name = '', ...rest] = path
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
+  // The option keeps the library from its own search in shards, also if it reads the block in another way.
+  const askLibrary = (bytes: Uint8Array) =>
+    resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false })
+  if (node instanceof Uint8Array) return yield* askLibrary(node)
   // The library takes everything below a small file for the file itself.
-  if (entry?.type === 'file') throw missing()
-  if (entry?.type !== 'directory' || entry.unixfs.type !== 'hamt-sharded-directory') {
-    // The option keeps the library from its own search, also if it reads the block in another way.
-    yield* resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false })
-    return
-  }
-  const root = { links: entry.node.Links, branches: Number(entry.unixfs.fanout ?? 0) }
-  const cid = await find(name, root, (block) => readBlock(blocks, block, options))
-  if (cid === undefined) throw missing()
-  yield { cid, name, rest }
-}
-
-interface LargeDirectory {
-  readonly links: readonly PBLink[]
-  readonly branches: number
+  if (node.type === 'file') throw missing()
+  const { branches, links, names } = node
+  if (branches === undefined && !node.hasExactNames) return yield* askLibrary(await readBlock(blocks, directory))
+  const link = branches === undefined ? links[names.get(name) ?? -1] : await find(name, node, branches, blocks)
+  if (link === undefined) throw missing()
+  yield { cid: unpackCid(link), name, rest }
 }
 
 /** Each level of the tree takes the next bits of the hash. Its links have the number of their branch before the name, and links to the next level only that. */
 async function find(
   name: string,
-  { links: rootLinks, branches }: LargeDirectory,
-  read: (cid: CID) => Promise<Uint8Array>
-): Promise<CID | undefined> {
+  root: NamedLinks,
+  branches: number,
+  blocks: BlockSource
+): Promise<string | undefined> {
   const bits = Math.log2(branches)
   if (!Number.isInteger(bits) || bits < 1 || branches > MAX_BRANCHES)
     throw new IpfsRequestError(`a directory cannot have ${branches} branches`, 'corrupt')
   const digits = (branches - 1).toString(16).length
   const hash = Buffer.from(await murmur3128.encode(Buffer.from(name))).readBigUInt64BE()
-  let links = rootLinks
+  let shard = root
   for (let end = bits; end <= HASH_BITS; end += bits) {
     const branch = Number(BigInt.asUintN(bits, hash >> BigInt(HASH_BITS - end)))
     const prefix = branch.toString(16).toUpperCase().padStart(digits, '0')
-    const link = links.find(({ Name }) => Name === prefix || Name === prefix + name)
-    if (link === undefined || link.Name !== prefix) return link?.Hash
-    links = decodePb(await read(link.Hash)).Links
+    const below = shard.names.get(prefix) ?? Number.POSITIVE_INFINITY
+    const entry = shard.names.get(prefix + name) ?? Number.POSITIVE_INFINITY
+    const link = shard.links[Math.min(below, entry)]
+    if (link === undefined || entry < below) return link
+    shard = await readShard(blocks, unpackCid(link))
   }
   return undefined
 }
 
-async function readBlock(blocks: ReadableStorage, cid: CID, options?: WalkPathOptions): Promise<Uint8Array> {
-  const parts: Uint8Array[] = []
-  for await (const part of blocks.get(cid, options)) parts.push(part)
-  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+/** Only the links of a shard count, whatever its block says that it is. */
+async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
+  const node = await readNode(blocks, cid)
+  if (node instanceof Uint8Array) return namedLinks(decodePb(node).Links)
+  return node.type === 'directory' ? node : namedLinks(decodePb(await readBlock(blocks, cid)).Links)
 }

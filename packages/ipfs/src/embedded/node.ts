@@ -15,7 +15,7 @@ import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import type { AnnounceStatus, BlockCopies, IpfsBlock, PinProgress, RepoStat, SwarmRoles } from '../connector.ts'
-import { assertHashKnown, inlineBytes, parseCid } from '../dag/cids.ts'
+import { assertHashKnown, inlineBytes, parseCid, unpackCid } from '../dag/cids.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -31,6 +31,7 @@ import { COLLECT_AT, Collector } from './store/collector.ts'
 import { Garbage } from './store/garbage.ts'
 import { NewLeaves } from './store/new-leaves.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
+import type { Place } from './store/pack-format.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
@@ -326,6 +327,15 @@ export class EmbeddedNode {
     const bytes = inlineBytes(cid) ?? this.#blocks.get(cid)
     if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
     return bytes
+  }
+
+  /** For `pack-reader.ts`. A running garbage collection keeps these blocks, like all that are read. @param cids - as `packCid` makes them */
+  locate(cids: readonly string[]): (Place | undefined)[] {
+    return cids.map((packed) => {
+      const cid = unpackCid(packed)
+      this.#garbage.touch(cid)
+      return this.#blocks.locate(cid)
+    })
   }
 
   cat(cid: CidString, signal: AbortSignal): AsyncIterable<Uint8Array> {

@@ -172,6 +172,7 @@ export class FakeIpfs implements IpfsConnector {
         return cids.map((cid) => this.pins.get(cid))
       },
       findNear: async () => [],
+      readStored: async () => undefined,
       run: () => this.currentRun,
       setOwner: () => undefined,
       announceStatus: () => undefined,

@@ -20,7 +20,7 @@
  * **Deleting** removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
  *
  * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
- * must check and delete a block in one step.
+ * must check and delete a block in one step. Downloads only `locate` blocks here (`pack-reader.ts`).
  */
 
 import { join } from 'node:path'
@@ -185,6 +185,12 @@ export class BlockStore {
       this.#unreadable.add(key)
       return undefined
     }
+  }
+
+  /** Where another thread can read a block. Undefined if the block is missing, unreadable or not written yet. */
+  locate(cid: CID): Place | undefined {
+    const key = blockKey(cid)
+    return this.#unwritten(key) !== undefined || this.#unreadable.has(key) ? undefined : this.#find(key)
   }
 
   /** Reads a block from the file that is on disk now. If it is damaged, the store accepts it again. */

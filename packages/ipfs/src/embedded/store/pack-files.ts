@@ -7,6 +7,8 @@ import { type Place, readBlock } from './pack-format.ts'
 const OPEN_PACKS = 64
 const NAME = /^(\d{8,})\.pack$/
 
+export const packPath = (folder: string, pack: number): string => join(folder, `${String(pack).padStart(8, '0')}.pack`)
+
 export class PackFiles {
   readonly folder: string
   readonly #sizes = new Map<number, number>()
@@ -42,7 +44,7 @@ export class PackFiles {
   }
 
   path(pack: number): string {
-    return join(this.folder, `${String(pack).padStart(8, '0')}.pack`)
+    return packPath(this.folder, pack)
   }
 
   /** Undefined if the file is missing. */

@@ -3,9 +3,11 @@
  * the timers of the main thread. The connector runs on the main thread. It starts the worker, forwards calls to it, and restarts it after a crash.
  */
 
+import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
+import type { CID } from 'multiformats/cid'
 import type {
   AnnounceStatus,
   EmbeddedFeatures,
@@ -19,12 +21,15 @@ import type {
   SwarmOptions,
   SwarmRoles
 } from '../../connector.ts'
+import { packCid } from '../../dag/cids.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../../errors.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
+import type { Place } from '../store/pack-format.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
+import { PackReader } from './pack-reader.ts'
 import type { Comparison, WorkerEvent, WorkerFunctions } from './worker.ts'
 
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
@@ -84,6 +89,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   putBlocks: 'putBlocks',
   release: 'release',
   getBlock: 'getBlock',
+  locate: 'locate',
   cat: 'cat',
   repoGc: 'repoGc',
   repoStat: 'repoStat',
@@ -118,6 +124,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
+  readonly #packs: PackReader
   #running: Running | undefined
   #owner: PinOwner | undefined
   #stopping = false
@@ -131,6 +138,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     this.#init = init
     this.#logger = logger
     this.#limits = { ...DEFAULT_LIMITS, ...limits }
+    this.#packs = new PackReader(
+      join(init.folder, 'packs'),
+      async (cids) => (await this.#ask(functions.locate, [cids])) as readonly (Place | undefined)[]
+    )
   }
 
   // --- start and stop -----------------------------------------------------------------------------------------------------------------
@@ -159,6 +170,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     }, STOP_TIMEOUT_MS)
     await running.ended
     clearTimeout(timeout)
+    this.#packs.close()
   }
 
   async #launch(): Promise<void> {
@@ -381,6 +393,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {
     return (await this.#ask(functions.getBlock, [cid, options?.isLocal], options)) as Uint8Array
+  }
+
+  readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined> {
+    return this.#packs.read(packCid(cid), options?.signal)
   }
 
   async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {

@@ -87,6 +87,7 @@ const handlers = {
     node.putBlocks(call.upload as AsyncIterable<IpfsBlock>, call.id, call.signal, copyTo as BlockCopies | undefined),
   release: async ([id]) => node.release(id as number),
   getBlock: ([cid, isLocal], call) => node.getBlock(cid as CidString, isLocal === true, call.signal),
+  locate: async ([cids]) => node.locate(cids as readonly string[]),
   cat: ([cid], call) => node.cat(cid as CidString, call.signal),
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),

@@ -10,17 +10,20 @@ import { errorMessage, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, RouteNotFoundError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
+  ByteCache,
   contentOf,
   DAG_PB,
   inlineBytes,
   isSymlink,
   linksOf,
+  type NodeCache,
+  type OpenFile,
   type ReadableBlocks,
   readableBlocks,
   SHA2_256
 } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { PathEntry, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { ObjectNode, PathEntry, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { HttpApiSection } from '../../config/sections/api.ts'
 import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
@@ -33,7 +36,7 @@ import { answerBytes } from '../rest/stream-answer.ts'
 import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
-import { mediaTypeOf, SNIFFED_BYTES } from './media-type.ts'
+import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
 import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
 import { type ContentRequest, readContentRequest, subdomainHost, uriTarget } from './request.ts'
 import { tarFile } from './tar.ts'
@@ -44,12 +47,29 @@ const MAX_PAGE_CHARACTERS = 2_000_000
 const ENTRIES_PER_TURN = 500
 /** After this time, a block that could not be found may have arrived. */
 const RETRY_SECONDS = '10'
+const NODE_CACHE_BYTES = 32 * 1024 * 1024
+const TYPE_CACHE_BYTES = 1024 * 1024
+
+/** What requests have learned about content, which never changes. It is used only after the check that the cluster holds the root. */
+interface Caches {
+  readonly nodes: NodeCache
+  /** The media types that the first bytes of files have shown, by entity tag. */
+  readonly types: ByteCache<string>
+}
+
+let unixfs: Promise<typeof import('@quorate/ipfs/unixfs')> | undefined
+
+/** The library is large, so the first request loads it. Each `import` would resolve the name again. */
+function loadUnixfs(): NonNullable<typeof unixfs> {
+  unixfs ??= import('@quorate/ipfs/unixfs')
+  return unixfs
+}
 
 export interface GatewayComponents extends Gated {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
   /** Whether `pins` asks a server, which may be down. @default false */
   readonly asksServer?: () => boolean
-  readonly connector: Pick<IpfsConnector, 'getBlock'>
+  readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
   readonly tokens?: AccessTokens
   readonly logger: Logger
 }
@@ -83,6 +103,7 @@ function errorResponse(error: unknown): ErrorResponse {
 
 function register(app: FastifyInstance, { stopping, report }: EndpointContext, parts: GatewayComponents): void {
   holdDuringStart(app, parts, () => 'role')
+  const caches: Caches = { nodes: new ByteCache(NODE_CACHE_BYTES), types: new ByteCache(TYPE_CACHE_BYTES) }
   app.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -92,7 +113,7 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
       if (target !== undefined) return await reply.redirect(target, 301)
       const wanted = readContentRequest(request.raw)
       if (wanted === undefined) throw new RouteNotFoundError()
-      const answer = new Answer(parts, request, reply, wanted, requestSignal(reply, stopping, parts))
+      const answer = new Answer(parts, caches, request, reply, wanted, requestSignal(reply, stopping, parts))
       try {
         return await answer.send()
       } catch (error) {
@@ -109,6 +130,7 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
 /** The answer to one request. */
 class Answer {
   readonly #parts: GatewayComponents
+  readonly #types: Caches['types']
   readonly #request: FastifyRequest
   readonly #reply: FastifyReply
   readonly #wanted: ContentRequest
@@ -117,6 +139,7 @@ class Answer {
 
   constructor(
     parts: GatewayComponents,
+    caches: Caches,
     request: FastifyRequest,
     reply: FastifyReply,
     wanted: ContentRequest,
@@ -127,7 +150,8 @@ class Answer {
     this.#reply = reply
     this.#wanted = wanted
     this.#signal = signal
-    this.#blocks = readableBlocks(parts.connector, signal)
+    this.#blocks = readableBlocks(parts.connector, signal, caches.nodes)
+    this.#types = caches.types
   }
 
   async send(): Promise<FastifyReply> {
@@ -143,7 +167,7 @@ class Answer {
     let path: readonly PathEntry[]
     const above: CID[] = []
     try {
-      path = await this.#walk(names, above)
+      path = await this.#walk(names, form === 'car' ? above : undefined)
     } catch (error) {
       const redirect =
         isSubdomain && form === 'file' && codeOf(error) === 'content-not-found' ? await this.#redirectRule() : undefined
@@ -162,10 +186,11 @@ class Answer {
     }
     if (form === 'raw') return this.#sendBlock(cid)
     if (form === 'car') return this.#sendCar(cid, above)
-    const { exporter } = await import('@quorate/ipfs/unixfs')
-    const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
-    if (form === 'tar') return this.#sendTar(entry, names.at(-1) ?? cid.toString())
-    return entry.type === 'directory' ? this.#sendDirectory(entry) : this.#sendFile(entry, names.at(-1) ?? '')
+    const { exporter, openEntry } = await loadUnixfs()
+    if (form === 'tar')
+      return this.#sendTar(await exporter(cid, this.#blocks, { signal: this.#signal }), names.at(-1) ?? cid.toString())
+    const entry = await openEntry(cid, this.#blocks)
+    return entry.type === 'directory' ? this.#sendDirectory(cid) : this.#sendFile(entry, names.at(-1) ?? '')
   }
 
   #redirectToSubdomain(host: string): FastifyReply {
@@ -211,7 +236,7 @@ class Answer {
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
   async #redirectRule(): Promise<Redirect | undefined> {
     const { root, names } = this.#wanted
-    const { exporter } = await import('@quorate/ipfs/unixfs')
+    const { exporter } = await loadUnixfs()
     let file: UnixFSEntry
     try {
       file = await exporter(`${root}/_redirects`, this.#blocks, { signal: this.#signal })
@@ -233,10 +258,10 @@ class Answer {
     const names = decodeURIComponent(to.split(/[?#]/, 1)[0]!)
       .split('/')
       .filter((name) => name !== '')
-    const { exporter } = await import('@quorate/ipfs/unixfs')
+    const { openEntry } = await loadUnixfs()
     const { cid } = (await this.#walk(names)).at(-1)!
-    const entry = await exporter(cid, this.#blocks, { signal: this.#signal })
-    const page = entry.type === 'directory' ? await this.#indexOf(entry) : entry
+    const entry = await openEntry(cid, this.#blocks)
+    const page = entry.type === 'directory' ? await this.#indexOf(cid) : entry
     if (page === undefined) throw new Error(`_redirects leads to ${to}, which is not a page`)
     return this.#sendFile(page, names.at(-1) ?? 'index.html', status)
   }
@@ -244,20 +269,21 @@ class Answer {
   /**
    * The nodes from the root to the content.
    *
-   * @param needed - receives each block that is read on the way, also the shards of large directories
+   * @param needed - receives each block that is read on the way, also the shards of large directories. The cache is not used then
    * @throws {ApiError} if there is no such path
    */
-  async #walk(names: readonly string[], needed: CID[] = []): Promise<readonly PathEntry[]> {
+  async #walk(names: readonly string[], needed?: CID[]): Promise<readonly PathEntry[]> {
     const { root } = this.#wanted
-    const { walkPath } = await import('@quorate/ipfs/unixfs')
+    const { walkPath } = await loadUnixfs()
     const path = [root.toString(), ...names].join('/')
     const entries: PathEntry[] = []
     const get = (cid: CID): AsyncGenerator<Uint8Array> => {
-      needed.push(cid)
+      needed?.push(cid)
       return this.#blocks.get(cid)
     }
+    const blocks = needed === undefined ? this.#blocks : { get }
     try {
-      for await (const entry of walkPath(path, { get }, { signal: this.#signal })) entries.push(entry)
+      for await (const entry of walkPath(path, blocks, { signal: this.#signal })) entries.push(entry)
     } catch (cause) {
       this.#signal.throwIfAborted()
       if (codeOf(cause) !== 'internal') throw cause
@@ -295,7 +321,7 @@ class Answer {
     // The number changes whenever the choice of blocks does, so that caches do not keep other files.
     const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}"`
     if (isCached(this.#request.raw, etag)) return this.#notModified(etag)
-    const { exporter } = await import('@quorate/ipfs/unixfs')
+    const { exporter } = await loadUnixfs()
     const entry =
       range !== null || scope === 'entity' ? await exporter(root, this.#blocks, { signal: this.#signal }) : undefined
     const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
@@ -332,11 +358,7 @@ class Answer {
   }
 
   /** @param rewritten - the status of a page that a rule of the site sends instead */
-  async #sendFile(
-    entry: Exclude<UnixFSEntry, UnixFSDirectory>,
-    name: string,
-    rewritten?: number
-  ): Promise<FastifyReply> {
+  async #sendFile(entry: OpenFile | ObjectNode, name: string, rewritten?: number): Promise<FastifyReply> {
     const { query } = this.#wanted
     if (entry.type === 'object') {
       throw new ApiError(
@@ -353,12 +375,22 @@ class Answer {
     const { start, length } = range ?? { start: 0, length: size }
     const filename = query.get('filename') ?? name
     const kind = query.get('download') === 'true' ? 'attachment' : 'inline'
+    const isHead = this.#request.method === 'HEAD'
     const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.#signal })
+    const sniffedBytes = Math.min(size, SNIFFED_BYTES)
+    // An answer without a body reads a block too, so that it fails if the content is not there.
+    const chunks = isHead ? content(0, sniffedBytes) : content(start, length)
+    await using _chunks = { [Symbol.asyncDispose]: async () => void (await chunks.return(undefined)) }
+    const first: Uint8Array = (await chunks.next()).value ?? new Uint8Array()
+    // As in Kubo, a link is not followed.
+    let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#types.get(etag))
+    if (type === undefined && (isHead || (start === 0 && length >= sniffedBytes))) type = mediaTypeOf(filename, first)
+    else if (type === undefined) {
+      type = mediaTypeOf(filename, await firstOf(content(0, sniffedBytes)))
+      this.#types.add(etag, type, 2 * type.length)
+    }
     const headers = {
-      // As in Kubo, a link is not followed.
-      'Content-Type': isSymlink(entry)
-        ? 'inode/symlink'
-        : await mediaTypeOf(filename, await firstOf(content(0, Math.min(size, SNIFFED_BYTES)))),
+      'Content-Type': type,
       'Content-Length': String(length),
       'Accept-Ranges': 'bytes',
       'Cache-Control': FOREVER,
@@ -368,25 +400,27 @@ class Answer {
         : { 'Content-Disposition': contentDisposition(kind, filename || `${entry.cid}`) }),
       ...(range === undefined ? {} : { 'Content-Range': `bytes ${start}-${start + length - 1}/${size}` })
     }
-    return this.#stream(
-      range === undefined ? (rewritten ?? 200) : 206,
-      headers,
-      length === 0 ? nothing() : content(start, length)
-    )
+    const status = range === undefined ? (rewritten ?? 200) : 206
+    if (isHead || first.length < length) return await this.#stream(status, headers, startingWith(first, chunks))
+    const reply = this.#reply.headers(headers).code(status).hijack()
+    reply.raw.writeHead(status, headersOf(reply)).end(first)
+    return reply
   }
 
   /** Sends the `index.html` of a directory, or a list of its entries. */
-  async #sendDirectory(directory: UnixFSDirectory): Promise<FastifyReply> {
+  async #sendDirectory(cid: CID): Promise<FastifyReply> {
     const { root, names, isDirectoryPath, isSubdomain, query } = this.#wanted
     if (!isDirectoryPath && !(isSubdomain && names.length === 0)) {
       const path = (this.#request.raw.url ?? '/').split('?', 1)[0]!
       // One slash at the beginning, because two would be the beginning of a host name.
       return this.#reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${query.size === 0 ? '' : `?${query}`}`, 301)
     }
-    const index = await this.#indexOf(directory)
+    const index = await this.#indexOf(cid)
     if (index !== undefined) return this.#sendFile(index, 'index.html')
-    const etag = `"DirIndex-${PAGE_VERSION}_CID-${directory.cid}"`
+    const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (isCached(this.#request.raw, etag)) return this.#notModified(etag)
+    const { exporter } = await loadUnixfs()
+    const directory = (await exporter(cid, this.#blocks, { signal: this.#signal })) as UnixFSDirectory
     const entries: PageEntry[] = []
     let characters = 0
     let isCut = false
@@ -409,10 +443,13 @@ class Answer {
       .send(this.#request.method === 'HEAD' ? undefined : Buffer.from(page))
   }
 
-  async #indexOf(directory: UnixFSDirectory): Promise<Exclude<UnixFSEntry, UnixFSDirectory> | undefined> {
-    const { exporter } = await import('@quorate/ipfs/unixfs')
+  async #indexOf(directory: CID): Promise<OpenFile | undefined> {
+    const { openEntry, walkPath } = await loadUnixfs()
     try {
-      const entry = await exporter(`${directory.cid}/index.html`, this.#blocks, { signal: this.#signal })
+      let last = directory
+      for await (const { cid } of walkPath(`${directory}/index.html`, this.#blocks, { signal: this.#signal }))
+        last = cid
+      const entry = await openEntry(last, this.#blocks)
       return entry.type === 'directory' || entry.type === 'object' ? undefined : entry
     } catch (error) {
       if ((error as Error).name === 'NotFoundError') return undefined
@@ -452,10 +489,11 @@ function isInCid(cid: CID): boolean {
   }
 }
 
-/** A pin may have the CID in version 0 or 1. */
-function formsOf(cid: CID): readonly CidString[] {
+/** A pin may have the CID in version 0 or 1. The given version comes first, because it is more likely. */
+function* formsOf(cid: CID): Generator<CidString> {
+  yield cid.toString()
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
-  return [cid.toV1().toString(), ...(hasVersion0 ? [cid.toV0().toString()] : [])]
+  if (hasVersion0) yield (cid.version === 0 ? cid.toV1() : cid.toV0()).toString()
 }
 
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
@@ -463,4 +501,7 @@ async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   return new Uint8Array(0)
 }
 
-async function* nothing(): AsyncGenerator<never> {}
+async function* startingWith(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield first
+  yield* rest
+}

@@ -1,5 +1,7 @@
 /** The media type of a file, from its name and its first bytes. Called by `gateway.ts`. */
 
+import mime from 'mime/lite'
+
 /** Extensions that `mime/lite` lacks, or for which it has a type that IPFS gateways do not use. */
 const OWN_TYPES: ReadonlyMap<string, string> = new Map([
   ['cjs', 'text/javascript'],
@@ -32,13 +34,17 @@ const BY_START: readonly (readonly [number, string, string])[] = [
 /** How many bytes of a file `mediaTypeOf` looks at. */
 export const SNIFFED_BYTES = 512
 
-export async function mediaTypeOf(name: string, start: Uint8Array): Promise<string> {
-  const { default: mime } = await import('mime/lite')
+/** Undefined if the content decides. */
+export function mediaTypeOfName(name: string): string | undefined {
   const extension = /\.([a-z\d]+)$/i.exec(name)?.[1]?.toLowerCase() ?? ''
   const named = OWN_TYPES.get(extension) ?? mime.getType(extension) ?? UNKNOWN
-  const type = named === UNKNOWN || AMBIGUOUS.has(extension) ? sniff(start) : named
-  return type.startsWith('text/') ? `${type}; charset=utf-8` : type
+  return named === UNKNOWN || AMBIGUOUS.has(extension) ? undefined : withCharset(named)
 }
+
+export const mediaTypeOf = (name: string, start: Uint8Array): string =>
+  mediaTypeOfName(name) ?? withCharset(sniff(start))
+
+const withCharset = (type: string): string => (type.startsWith('text/') ? `${type}; charset=utf-8` : type)
 
 function sniff(start: Uint8Array): string {
   const bytes = start.subarray(0, SNIFFED_BYTES)

@@ -68,7 +68,7 @@ export async function serveFiles(
     for await (const part of response) parts.push(part as Buffer)
     return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }
   }
-  return { blocks, cids, committed, root, port, get, stop: () => api.stop() }
+  return { blocks, cids, pinned, committed, root, port, get, stop: () => api.stop() }
 }
 
 /** The CIDs of the blocks. Checks each block. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { mediaTypeOf } from '../../../src/endpoints/gateway/media-type.ts'
 
-it('takes the media type from a known extension, and otherwise from the content', async () => {
+it('takes the media type from a known extension, and otherwise from the content', () => {
   const page = '<html><script></script>'
   for (const [name, content, type] of [
     ['a.CSS', page, 'text/css; charset=utf-8'],
@@ -20,5 +20,5 @@ it('takes the media type from a known extension, and otherwise from the content'
     ['', page, 'text/html; charset=utf-8'],
     ['', '<svg>', 'image/svg+xml']
   ] as const)
-    assert.equal(await mediaTypeOf(name, Buffer.from(content)), type, name)
+    assert.equal(mediaTypeOf(name, Buffer.from(content)), type, name)
 })

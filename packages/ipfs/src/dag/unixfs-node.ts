@@ -1,0 +1,132 @@
+/**
+ * Decodes the blocks of UnixFS into a form that is quick to search, and caches those that only lead to other blocks. Used by `unixfs-exporter.ts` and
+ * `unixfs-content.ts`. Links are kept as strings, because a `CID` object is large and keeps its whole block in memory.
+ */
+
+import { decode as decodePb, type PBLink } from '@ipld/dag-pb'
+import { UnixFS } from 'ipfs-unixfs'
+import type { ReadableStorage } from 'ipfs-unixfs-exporter'
+import type { CID } from 'multiformats/cid'
+import type { ByteCache } from './byte-cache.ts'
+import { blockKey, DAG_PB, IDENTITY, packCid } from './cids.ts'
+
+/** Upper bounds for the memory of a node without its links, and of a link and a name without their characters. */
+const NODE_BYTES = 1024
+const LINK_BYTES = 48
+const NAME_BYTES = 96
+
+export interface FileNode {
+  readonly type: 'file'
+  readonly isSymlink: boolean
+  /** The bytes in the block itself. They come before those of the children. */
+  readonly data: Uint8Array
+  /** As `packCid` makes them. */
+  readonly links: readonly string[]
+  /** For each child, the offset after its last byte. */
+  readonly ends: Float64Array
+  readonly size: number
+}
+
+export interface NamedLinks {
+  /** As `packCid` makes them. */
+  readonly links: readonly string[]
+  /** The position of the first link with each name. */
+  readonly names: ReadonlyMap<string, number>
+}
+
+export interface DirectoryNode extends NamedLinks {
+  readonly type: 'directory'
+  /** Undefined if the directory is not sharded. */
+  readonly branches: number | undefined
+  /** False if decoding may have changed a name. */
+  readonly hasExactNames: boolean
+}
+
+export type UnixFsNode = FileNode | DirectoryNode
+
+export interface BlockSource extends ReadableStorage {
+  /** Quicker than `get`. */
+  read?(cid: CID): Promise<Uint8Array>
+  /** Blocks that are found here are not read. It never has bytes of a file. */
+  readonly cache?: ByteCache<UnixFsNode> | undefined
+}
+
+export async function readBlock(blocks: BlockSource, cid: CID): Promise<Uint8Array> {
+  if (blocks.read !== undefined) return await blocks.read(cid)
+  const parts: Uint8Array[] = []
+  for await (const part of blocks.get(cid)) parts.push(part)
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+}
+
+/** @returns the bytes of the block if it is not UnixFS in DAG-PB. @throws the error of `blocks` */
+export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNode | Uint8Array> {
+  if (cid.code !== DAG_PB) return await readBlock(blocks, cid)
+  const cache = cid.multihash.code === IDENTITY ? undefined : blocks.cache
+  const key = blockKey(cid)
+  const known = cache?.get(key)
+  if (known !== undefined) return known
+  const bytes = await readBlock(blocks, cid)
+  // Another request may have decoded the block meanwhile.
+  const node = cache?.get(key) ?? decodeNode(bytes)
+  if (node === undefined) return bytes
+  if (node.links.length > 0 && (node.type === 'directory' || node.data.length === 0))
+    cache?.add(key, node, memoryOf(node))
+  return node
+}
+
+const NO_BYTES = new Uint8Array()
+const NO_ENDS = new Float64Array()
+
+function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
+  try {
+    const { Data, Links } = decodePb(bytes)
+    if (Data === undefined) return undefined
+    const unixfs = UnixFS.unmarshal(Data)
+    if (!unixfs.isDirectory()) return fileNode(Links, unixfs)
+    const branches = unixfs.type === 'hamt-sharded-directory' ? Number(unixfs.fanout ?? 0) : undefined
+    const hasExactNames = !mayHaveByteOrderMark(bytes) && !Links.some(({ Name }) => Name?.includes('\ufffd'))
+    return { type: 'directory', branches, hasExactNames, ...namedLinks(Links) }
+  } catch {
+    return undefined
+  }
+}
+
+export function fileNode(links: readonly PBLink[], { type, data = NO_BYTES, blockSizes }: UnixFS): FileNode {
+  let size = data.length
+  const ends = blockSizes.length === 0 ? NO_ENDS : new Float64Array(blockSizes.length)
+  for (const [at, bytes] of blockSizes.entries()) {
+    size += Number(bytes)
+    ends[at] = size
+  }
+  return {
+    type: 'file',
+    isSymlink: type === 'symlink',
+    // An empty view would keep the block in memory.
+    data: data.length === 0 ? NO_BYTES : data,
+    links: links.map(({ Hash }) => packCid(Hash)),
+    ends,
+    size
+  }
+}
+
+export function namedLinks(links: readonly PBLink[]): NamedLinks {
+  const names = new Map<string, number>()
+  for (const [at, { Name }] of links.entries()) if (Name !== undefined && !names.has(Name)) names.set(Name, at)
+  return { names, links: links.map(({ Hash }) => packCid(Hash)) }
+}
+
+/** The decoder drops this mark from the start of a name. A name follows the tag 0x12 and a length of up to three bytes. */
+function mayHaveByteOrderMark(block: Uint8Array): boolean {
+  const bytes = Buffer.from(block.buffer, block.byteOffset, block.length)
+  for (let at = bytes.indexOf('\ufeff'); at >= 0; at = bytes.indexOf('\ufeff', at + 1))
+    if (bytes[at - 2] === 0x12 || bytes[at - 3] === 0x12 || bytes[at - 4] === 0x12) return true
+  return false
+}
+
+function memoryOf(node: UnixFsNode): number {
+  let bytes = NODE_BYTES
+  for (const link of node.links) bytes += LINK_BYTES + link.length
+  if (node.type === 'file') return bytes + node.ends.byteLength
+  for (const name of node.names.keys()) bytes += NAME_BYTES + 2 * name.length
+  return bytes
+}

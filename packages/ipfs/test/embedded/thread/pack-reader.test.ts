@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import { crc32 } from 'node:zlib'
+import type { IpfsBlock } from '../../../src/connector.ts'
+import { parseCid } from '../../../src/dag/cids.ts'
+import { contentOf, type OpenFile } from '../../../src/dag/file-content.ts'
+import { readableBlocks } from '../../../src/dag/readable-blocks.ts'
+import { openEntry } from '../../../src/dag/unixfs-exporter.ts'
+import { packPath } from '../../../src/embedded/store/pack-files.ts'
+import { PackReader } from '../../../src/embedded/thread/pack-reader.ts'
+import { collect, randomBlock, streamOf } from '../../blocks.ts'
+import { bytesOf, file, importAll } from '../../import/uploads.ts'
+import { embeddedNode } from '../embedded-node.ts'
+
+const { connector, folder, remove } = await embeddedNode()
+after(remove)
+const packs = join(folder, 'packs')
+const store = async (blocks: readonly IpfsBlock[]) => (await connector.putBlocks(streamOf(blocks))).release()
+const readStored = (cid: string) => connector.embedded!.readStored(parseCid(cid))
+
+function hasDeletedPackOpen(): boolean {
+  if (!existsSync('/proc/self/fd')) return false
+  return readdirSync('/proc/self/fd').some((name) => {
+    try {
+      return readlinkSync(`/proc/self/fd/${name}`).endsWith('.pack (deleted)')
+    } catch {
+      return false
+    }
+  })
+}
+
+describe('reading packs on the main thread', () => {
+  it('continues a file whose pack is compacted, finds no deleted block, and closes the old pack', async () => {
+    const content = bytesOf(4_000_000, 'file')
+    const { root, blocks } = await importAll([file('f', content)])
+    const garbage = randomBlock(2_000_000)
+    await store([...blocks, garbage])
+    await connector.pin(root, { mode: 'recursive' })
+    assert.deepEqual(await readStored(garbage.cid), garbage.bytes)
+    const entry = await openEntry(parseCid(root), readableBlocks(connector, new AbortController().signal))
+    const reader = contentOf(entry as OpenFile)
+    const first = (await reader.next()).value as Uint8Array
+    const [oldPack] = readdirSync(packs)
+    await collect(connector.repoGc())
+    assert.ok(!readdirSync(packs).includes(oldPack!))
+    assert.equal(await readStored(garbage.cid), undefined)
+    assert.ok(Buffer.concat([first, ...(await collect(reader))]).equals(content))
+    const deadline = AbortSignal.timeout(10_000)
+    while (hasDeletedPackOpen()) await delay(50, undefined, { signal: deadline })
+  })
+
+  it('gives no block with a flipped bit, and leaves it to the node to withdraw the pin', async () => {
+    const block = randomBlock(1000)
+    await store([block])
+    await connector.pin(block.cid, { mode: 'recursive' })
+    assert.deepEqual(await readStored(block.cid), block.bytes)
+    const path = join(packs, readdirSync(packs).sort().at(-1)!)
+    const bytes = readFileSync(path)
+    bytes[bytes.indexOf(block.bytes) + 500]! ^= 1
+    writeFileSync(path, bytes, { flag: 'r+' })
+    assert.equal(await readStored(block.cid), undefined)
+    const done = new AbortController()
+    const reading = readableBlocks(connector, done.signal).read(parseCid(block.cid))
+    const deadline = AbortSignal.timeout(10_000)
+    while ((await connector.pinLsCid(block.cid)) !== undefined) await delay(10, undefined, { signal: deadline })
+    done.abort()
+    await assert.rejects(reading)
+  })
+
+  it('locates blocks together, and gives none from a pack that is gone or too short', async () => {
+    const bytes = Buffer.from('block')
+    writeFileSync(packPath(folder, 1), bytes)
+    const place = { pack: 1, offset: 0, bytes: bytes.length, checksum: crc32(bytes) }
+    const places = [place, { ...place, pack: 2 }, { ...place, offset: 1 }, undefined]
+    const reader = new PackReader(folder, async () => places)
+    const read = await Promise.all(places.map(() => reader.read('', undefined)))
+    reader.close()
+    assert.deepEqual(read, [bytes, undefined, undefined, undefined])
+  })
+})
