@@ -17,7 +17,8 @@ import {
   type ObjectNode,
   resolvers,
   type UnixFSEntry,
-  type WalkPathOptions
+  type WalkPathOptions,
+  walkPath
 } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
@@ -38,6 +39,22 @@ export async function exporter(
   if (entry.type !== 'file') return entry
   const node = fileNode(entry.node.Links, entry.unixfs)
   return { ...entry, content: (range = {}) => readContent(entry.cid, node, blocks, range) }
+}
+
+/** The CIDs that `walkPath` yields, from the root to the last name. Directories are followed without writing and parsing the path as text. */
+export async function followPath(root: CID, names: readonly string[], blocks: BlockSource): Promise<CID[]> {
+  const path = [root]
+  // The library takes a backslash before a slash as an escape, and skips empty names.
+  const isPlain = names.every((name) => name !== '' && !name.endsWith('\\'))
+  let rest = [...names]
+  for (let cid = root; isPlain && rest.length > 0 && cid.code === DAG_PB; ) {
+    const { value } = await resolvers[DAG_PB]!(cid, rest, blocks).next()
+    if (value === undefined || cid.equals(value.cid)) break
+    ;({ cid, rest } = value)
+    path.push(cid)
+  }
+  if (rest.length > 0) for await (const { cid } of walkPath([path.pop(), ...rest].join('/'), blocks)) path.push(cid)
+  return path
 }
 
 export type OpenEntry = OpenFile | ObjectNode | { readonly type: 'directory'; readonly cid: CID }

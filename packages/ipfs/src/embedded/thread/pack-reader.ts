@@ -42,6 +42,7 @@ export class PackReader {
   readonly #located: (readonly [Wanted, Place])[] = []
   #waitingCount = 0
   #readCount = 0
+  #isLocating = false
 
   /** @param folder - the folder of the packs */
   constructor(folder: string, locate: Locate) {
@@ -61,7 +62,8 @@ export class PackReader {
         signal?.removeEventListener('abort', onAbort)
         resolve(bytes)
       }
-      if (this.#unlocated.push({ cid, signal, resolve: done }) === 1) setImmediate(() => void this.#locateAll())
+      this.#unlocated.push({ cid, signal, resolve: done })
+      this.#locateSoon()
     })
   }
 
@@ -71,11 +73,19 @@ export class PackReader {
     for (const pack of this.#open.keys()) this.#retire(pack)
   }
 
-  /** Asks for the blocks of one turn of the event loop in one call. */
+  /** One call runs at a time. It asks for all blocks that were wanted since the previous one began. */
+  #locateSoon(): void {
+    if (this.#isLocating || this.#unlocated.length === 0) return
+    this.#isLocating = true
+    setImmediate(() => void this.#locateAll())
+  }
+
   async #locateAll(): Promise<void> {
     const all = this.#unlocated
     this.#unlocated = []
     const places = await this.#locate(all.map(({ cid }) => cid)).catch(() => [])
+    this.#isLocating = false
+    this.#locateSoon()
     for (const [at, wanted] of all.entries()) {
       const place = places[at]
       if (place === undefined) wanted.resolve(undefined)

@@ -23,7 +23,7 @@ import {
   SHA2_256
 } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import type { ObjectNode, PathEntry, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { ObjectNode, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { HttpApiSection } from '../../config/sections/api.ts'
 import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
@@ -34,6 +34,7 @@ import type { AccessTokens, Pins } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes } from '../rest/stream-answer.ts'
 import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
+import { answerSignal } from './answer-signal.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
 import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
@@ -113,7 +114,11 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
       if (target !== undefined) return await reply.redirect(target, 301)
       const wanted = readContentRequest(request.raw)
       if (wanted === undefined) throw new RouteNotFoundError()
-      const answer = new Answer(parts, caches, request, reply, wanted, requestSignal(reply, stopping, parts))
+      const signal =
+        reply.raw.socket === null
+          ? requestSignal(reply, stopping, parts)
+          : answerSignal(reply.raw, parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()])
+      const answer = new Answer(parts, caches, request, reply, wanted, signal)
       try {
         return await answer.send()
       } catch (error) {
@@ -164,7 +169,7 @@ class Answer {
     if (form === 'file' && !isSubdomain && isLocal) return this.#redirectToSubdomain(host)
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await this.#isOnThisNode())) return this.#reply.code(412).send()
     await this.#assertHeld()
-    let path: readonly PathEntry[]
+    let path: readonly CID[]
     const above: CID[] = []
     try {
       path = await this.#walk(names, form === 'car' ? above : undefined)
@@ -174,10 +179,10 @@ class Answer {
       if (redirect === undefined) throw error
       return this.#followRule(redirect)
     }
-    const { cid } = path.at(-1)!
+    const cid = path.at(-1)!
     this.#reply.headers({
       'X-Ipfs-Path': ['', 'ipfs', root.toString(), ...names.map(encodeURIComponent)].join('/'),
-      'X-Ipfs-Roots': path.map((entry) => entry.cid.toString()).join(',')
+      'X-Ipfs-Roots': path.join(',')
     })
     if (form !== 'file' && !this.#wanted.query.has('format')) {
       // Caches must not confuse the forms, which have the same address.
@@ -259,7 +264,7 @@ class Answer {
       .split('/')
       .filter((name) => name !== '')
     const { openEntry } = await loadUnixfs()
-    const { cid } = (await this.#walk(names)).at(-1)!
+    const cid = (await this.#walk(names)).at(-1)!
     const entry = await openEntry(cid, this.#blocks)
     const page = entry.type === 'directory' ? await this.#indexOf(cid) : entry
     if (page === undefined) throw new Error(`_redirects leads to ${to}, which is not a page`)
@@ -272,18 +277,16 @@ class Answer {
    * @param needed - receives each block that is read on the way, also the shards of large directories. The cache is not used then
    * @throws {ApiError} if there is no such path
    */
-  async #walk(names: readonly string[], needed?: CID[]): Promise<readonly PathEntry[]> {
+  async #walk(names: readonly string[], needed?: CID[]): Promise<readonly CID[]> {
     const { root } = this.#wanted
-    const { walkPath } = await loadUnixfs()
-    const path = [root.toString(), ...names].join('/')
-    const entries: PathEntry[] = []
+    const { followPath } = await loadUnixfs()
     const get = (cid: CID): AsyncGenerator<Uint8Array> => {
       needed?.push(cid)
       return this.#blocks.get(cid)
     }
     const blocks = needed === undefined ? this.#blocks : { get }
     try {
-      for await (const entry of walkPath(path, blocks, { signal: this.#signal })) entries.push(entry)
+      return await followPath(root, names, blocks)
     } catch (cause) {
       this.#signal.throwIfAborted()
       if (codeOf(cause) !== 'internal') throw cause
@@ -291,7 +294,6 @@ class Answer {
         cause
       })
     }
-    return entries
   }
 
   async #sendBlock(cid: CID): Promise<FastifyReply> {
@@ -444,12 +446,10 @@ class Answer {
   }
 
   async #indexOf(directory: CID): Promise<OpenFile | undefined> {
-    const { openEntry, walkPath } = await loadUnixfs()
+    const { followPath, openEntry } = await loadUnixfs()
     try {
-      let last = directory
-      for await (const { cid } of walkPath(`${directory}/index.html`, this.#blocks, { signal: this.#signal }))
-        last = cid
-      const entry = await openEntry(last, this.#blocks)
+      const path = await followPath(directory, ['index.html'], this.#blocks)
+      const entry = await openEntry(path.at(-1)!, this.#blocks)
       return entry.type === 'directory' || entry.type === 'object' ? undefined : entry
     } catch (error) {
       if ((error as Error).name === 'NotFoundError') return undefined

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { BadRequestError } from '@quorate/client/api'
+import { ByteCache } from '@quorate/ipfs/dag'
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { CID } from 'multiformats/cid'
@@ -82,9 +83,21 @@ export function subdomainHost(root: CID, host: string): string {
   return `${name.length <= 63 ? name : cid.toString(base36)}.ipfs.${host}`
 }
 
+/** Parsing base 58 is slow, and most requests name the same few roots. */
+const roots = new ByteCache<CID>(1024 * 1024)
+/** The memory of a `CID` object, and what each character adds to it and to its texts. */
+const CID_BYTES = 2048
+const CHARACTER_BYTES = 8
+
 function parseRoot(text: string): CID {
+  const known = roots.get(text)
+  if (known !== undefined) return known
   try {
-    return text.startsWith('k') ? CID.parse(text, base36) : CID.parse(text)
+    // A part of a string would keep the whole address in memory.
+    const copy = Buffer.from(text).toString()
+    const root = copy.startsWith('k') ? CID.parse(copy, base36) : CID.parse(copy)
+    roots.add(copy, root, CID_BYTES + CHARACTER_BYTES * copy.length)
+    return root
   } catch (cause) {
     throw new BadRequestError(`invalid path: ${JSON.stringify(text.slice(0, 80))} is not a CID`, { cause })
   }
