@@ -1,11 +1,14 @@
 /**
  * Turns the files, directories and URLs of `add` into the parts of an upload. A directory comes before its contents, names are in bytewise
  * order, and symbolic links are sent as links. Each file is read only when it is sent.
+ *
+ * Folders and small files are read with synchronous calls, which cost a fraction of a round trip to the thread pool. No list of all files is kept,
+ * so the memory does not depend on the size of the tree.
  */
 
-import { createReadStream, type Stats } from 'node:fs'
-import { lstat, readdir, readlink } from 'node:fs/promises'
+import { createReadStream, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
 
@@ -27,10 +30,10 @@ function isOpenFile(path: string): boolean {
   return /^\/dev\/(?:stdin|fd\/\d+)$/.test(path)
 }
 
-async function statPath(path: string): Promise<Stats> {
+function statPath(path: string): Stats {
   let stats: Stats
   try {
-    stats = await lstat(path)
+    stats = lstatSync(path)
   } catch (error) {
     // Node replaces the bytes of a name that are not UTF-8, and then does not find the file.
     const reason = path.includes('\uFFFD') ? 'its name is not UTF-8' : (error as Error).message
@@ -40,15 +43,22 @@ async function statPath(path: string): Promise<Stats> {
   throw new CtlError(`cannot add ${JSON.stringify(path)}: it is neither a file, a directory nor a symbolic link`)
 }
 
+/** The event loop gets a turn after this many entries of a folder, so that a signal can abort the walk. */
+const entriesPerTurn = 256
+
 async function* children(
   path: string,
   options: WalkOptions
 ): AsyncGenerator<{ path: string; stats: Stats; name: string }> {
-  const names = (await readdir(path)).filter((name) => options.hidden || !name.startsWith('.'))
-  for (const name of names.sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))) {
+  const names = readdirSync(path)
+    .filter((name) => options.hidden || !name.startsWith('.'))
+    .map((name) => ({ name, bytes: Buffer.from(name) }))
+    .sort((a, b) => Buffer.compare(a.bytes, b.bytes))
+  for (const [at, { name }] of names.entries()) {
+    if (at % entriesPerTurn === 0) await setImmediate()
     options.signal.throwIfAborted()
     const child = join(path, name)
-    yield { path: child, name, stats: await statPath(child) }
+    yield { path: child, name, stats: statPath(child) }
   }
 }
 
@@ -70,7 +80,7 @@ export async function measureSources(paths: readonly string[], options: WalkOpti
       )
     }
     byName.set(name, path)
-    if (!isUrl(path) && !isOpenFile(path)) bytes += await measure(path, await statPath(path), options)
+    if (!isUrl(path) && !isOpenFile(path)) bytes += await measure(path, statPath(path), options)
   }
   return bytes
 }
@@ -89,13 +99,13 @@ export async function* openSources(paths: readonly string[], options: WalkOption
   for (const path of paths) {
     if (isUrl(path)) yield { path: nameOf(path), content: download(path, options.signal) }
     else if (isOpenFile(path)) yield { path: nameOf(path), content: read(path) }
-    else yield* open(path, nameOf(path), await statPath(path), options)
+    else yield* open(path, nameOf(path), statPath(path), options)
   }
 }
 
 async function* open(path: string, name: string, stats: Stats, options: WalkOptions): AsyncGenerator<AddSource> {
-  if (stats.isSymbolicLink()) yield { path: name, type: 'symlink', content: await readlink(path) }
-  else if (stats.isFile()) yield { path: name, content: read(path) }
+  if (stats.isSymbolicLink()) yield { path: name, type: 'symlink', content: readlinkSync(path) }
+  else if (stats.isFile()) yield { path: name, content: read(path, stats.size) }
   else {
     yield { path: name, type: 'directory' }
     for await (const child of children(path, options))
@@ -104,9 +114,11 @@ async function* open(path: string, name: string, stats: Stats, options: WalkOpti
 }
 
 /** Opens the file only when it is sent, so that no file stays open if the upload ends early. */
-async function* read(path: string): AsyncGenerator<Uint8Array> {
+async function* read(path: string, sizeBytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
   try {
-    yield* createReadStream(path, { highWaterMark: readBytes })
+    // The files of `/proc` have the size 0, whatever they contain.
+    if (sizeBytes > 0 && sizeBytes <= readBytes) yield readFileSync(path)
+    else yield* createReadStream(path, { highWaterMark: readBytes })
   } catch (error) {
     throw new CtlError(`cannot read ${JSON.stringify(path)}: ${(error as Error).message}`, { cause: error })
   }

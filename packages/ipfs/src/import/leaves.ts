@@ -7,7 +7,7 @@
 
 import { hash } from 'node:crypto'
 import { UnixFS } from 'ipfs-unixfs'
-import type { BufferImporter } from 'ipfs-unixfs-importer'
+import type { BufferImporter, BufferImporterResult } from 'ipfs-unixfs-importer'
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -32,19 +32,23 @@ export interface LeavesInit {
 }
 
 /** The chunker must not use a chunk after it has yielded it. */
-export function leaves({ type, cidVersion, put }: LeavesInit): BufferImporter {
-  const store = async (chunk: Uint8Array) => {
-    const unixfs = type && new UnixFS({ type, blockSizes: [BigInt(chunk.length)] })
-    const bytes = type === undefined ? chunk : wrap(chunk, TYPES[type])
-    const digest = Digest.create(SHA2_256, hash('sha256', bytes, 'buffer'))
-    const cid = type === undefined ? CID.createV1(RAW, digest) : CID.create(cidVersion, DAG_PB, digest)
-    const size = BigInt(bytes.length)
-    await put(cid, bytes)
-    return { cid, size, block: NO_BLOCK, ...(unixfs && { unixfs }) }
-  }
+export function leaves(init: LeavesInit): BufferImporter {
   return async function* importChunks({ content }) {
-    for await (const chunk of content) yield () => store(chunk)
+    for await (const chunk of content) yield () => storeLeaf(chunk, init)
   }
+}
+
+export async function storeLeaf(
+  chunk: Uint8Array,
+  { type, cidVersion, put }: LeavesInit
+): Promise<BufferImporterResult> {
+  const unixfs = type && new UnixFS({ type, blockSizes: [BigInt(chunk.length)] })
+  const bytes = type === undefined ? chunk : wrap(chunk, TYPES[type])
+  const digest = Digest.create(SHA2_256, hash('sha256', bytes, 'buffer'))
+  const cid = type === undefined ? CID.createV1(RAW, digest) : CID.create(cidVersion, DAG_PB, digest)
+  const size = BigInt(bytes.length)
+  await put(cid, bytes)
+  return { cid, size, block: NO_BLOCK, ...(unixfs && { unixfs }) }
 }
 
 /** Returns a dag-pb node that contains the chunk. */

@@ -1,22 +1,24 @@
 /**
  * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/) with `ipfs-unixfs-importer`, so that the CIDs are the
- * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds three things to the library:
+ * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds four things to the library:
  *
  * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `leaves.ts` and `lean` drop them.
  * - Correct directories. They are passed to the library one by one, children first. If it gets a whole tree, it ignores subdirectories when it decides
  *   whether to shard a directory (Kubo shards one with 8,000 subdirectories, the library does not). It also loses files if their directory
  *   comes after them in the upload.
+ * - Less work for small files. A file of one chunk is one leaf, which is made without the library's pipeline.
  * - More hash functions. The library supports only SHA2-256, and `rehash.ts` converts its blocks.
  */
 
 import { type ImporterOptions, type ImportResult, importer, type WritableStorage } from 'ipfs-unixfs-importer'
+import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { balanced, type FileLayout, trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
 import { hashFunctionNamed, SHA2_256 } from '../dag/cids.ts'
 import { parseChunker } from './chunker.ts'
 import { AddError } from './errors.ts'
-import { type LeavesInit, leaves } from './leaves.ts'
+import { type LeavesInit, leaves, storeLeaf } from './leaves.ts'
 import { Rehash } from './rehash.ts'
 
 /** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
@@ -47,6 +49,7 @@ export type PutBlock = (block: IpfsBlock) => Promise<void>
 
 export class UnixfsWriter {
   readonly #options: ImporterOptions
+  readonly #chunker: Chunker
   readonly #leaves: Omit<LeavesInit, 'put'>
   readonly #rehash: Rehash | undefined
 
@@ -63,9 +66,11 @@ export class UnixfsWriter {
     const cidVersion = isDefaultHash ? options.cidVersion : 1
     const leafType = isBalanced ? 'file' : 'raw'
     this.#leaves = { cidVersion, type: options.rawLeaves ? undefined : leafType }
+    this.#chunker = parseChunker(options.chunker)
     this.#options = {
       cidVersion,
-      chunker: parseChunker(options.chunker),
+      // `file` passes chunks.
+      chunker: (chunks) => chunks,
       layout: lean(layout({ maxChildrenPerNode: MAX_CHILDREN })),
       reduceSingleLeafToSelf: isBalanced,
       shardSplitStrategy: 'links-bytes',
@@ -78,13 +83,29 @@ export class UnixfsWriter {
 
   /** @param onRead - called with the number of bytes read so far */
   async file(content: AsyncIterable<Uint8Array>, put: PutBlock, onRead: (bytes: number) => void): Promise<DagNode> {
+    const init: LeavesInit = {
+      ...this.#leaves,
+      put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
+    }
+    const chunks = this.#chunker(content)[Symbol.asyncIterator]()
+    const first = (await chunks.next()).value as Uint8Array
+    const second = await chunks.next()
+    if (second.done === true && this.#options.reduceSingleLeafToSelf === true) {
+      onRead(first.length)
+      return this.#node(await storeLeaf(first, init))
+    }
+    async function* all(): AsyncGenerator<Uint8Array> {
+      try {
+        yield first
+        for (let next = second; next.done !== true; next = await chunks.next()) yield next.value
+      } finally {
+        await chunks.return?.()
+      }
+    }
     return this.#last(
-      importer([{ content }], this.#store(put), {
+      importer([{ content: all() }], this.#store(put), {
         ...this.#options,
-        bufferImporter: leaves({
-          ...this.#leaves,
-          put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
-        }),
+        bufferImporter: leaves(init),
         onProgress(event) {
           if (event.type === 'unixfs:importer:progress:file:read') onRead(Number(event.detail.bytesRead))
         }
@@ -124,7 +145,11 @@ export class UnixfsWriter {
     let root: ImportResult | undefined
     for await (const result of results) root = result
     if (root === undefined) throw new Error('the importer returned no root')
-    return this.#rehash?.take(root.cid) ?? { cid: root.cid, dagBytes: Number(root.size) }
+    return this.#node(root)
+  }
+
+  #node({ cid, size }: ImportResult): DagNode {
+    return this.#rehash?.take(cid) ?? { cid, dagBytes: Number(size) }
   }
 }
 
