@@ -3,9 +3,10 @@
 import { randomBytes } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { join, sep } from 'node:path'
+import { until } from '../../e2e/support/daemon.ts'
 import { pinnedEverywhere, SMALL_AT_ONCE, secondsOf } from '../cluster/measures.ts'
 import type { Peers } from '../cluster/peers.ts'
-import { addFile, inParallel, uploadOf } from '../cluster/requests.ts'
+import { addFile, arePinned, inParallel, uploadOf } from '../cluster/requests.ts'
 import { contentOf, filesIn, makeFile, makeTree, SMALL_FILE_BYTES, scattered, withContentOf } from './inputs.ts'
 import { copyWithTar } from './limits.ts'
 import { download } from './load.ts'
@@ -45,10 +46,16 @@ function fill(options: Options): Scenario {
       const cid = await add(peers, input, options)
       await pinnedEverywhere(peers.apis.slice(0, 2), [cid], PATIENCE_MS)
       await settle(peers)
-      const seconds = await secondsOf(async () => {
-        await peers.startThird()
-        await pinnedEverywhere(peers.apis.slice(2), [cid], PATIENCE_MS)
-      })
+      // The clock stops when the peer holds the file, which may be before it reports that it has joined.
+      let hasFailed = false
+      const isOver = () => hasFailed || arePinned(peers.apis[2]!, [cid])
+      const [seconds] = await Promise.all([
+        secondsOf(() => until('the third peer holds the file', isOver, PATIENCE_MS)),
+        peers.startThird().catch((error: unknown) => {
+          hasFailed = true
+          throw error
+        })
+      ])
       await readBack(peers, cid, input)
       return [seconds]
     },
