@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export { returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
 export * from './cids.ts'
 export * from './dag-walk.ts'

@@ -7,6 +7,7 @@ import { threadTurns } from '@quorate/base'
 import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
+import { markOnlyUse } from './block-buffers.ts'
 import { RAW, unpackCid } from './cids.ts'
 import { type BlockSource, type FileNode, readNode, type UnixFsNode } from './unixfs-node.ts'
 
@@ -95,6 +96,7 @@ export async function* readContent(
       if (needsTurn(node)) await threadTurns.next()
       piece = open(cid, node, start)
     }
+    markOnlyUse(piece)
     if (piece.length > 0) yield piece
   }
 }

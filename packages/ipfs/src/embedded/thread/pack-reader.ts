@@ -5,6 +5,7 @@
 
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
+import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { checksumOf } from '../store/checksum.ts'
 import { packPath } from '../store/pack-files.ts'
 import type { Place } from '../store/pack-format.ts'
@@ -108,7 +109,7 @@ export class PackReader {
     pack.users++
     try {
       const file = await pack.file
-      const data = Buffer.allocUnsafeSlow(bytes)
+      const data = takeBlockBuffer(bytes)
       const count = await new Promise<number>((resolve) =>
         read(file, data, 0, bytes, offset, (error, readBytes) => resolve(error === null ? readBytes : -1))
       )

@@ -37,6 +37,7 @@ import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf
 import { answerSignal } from './answer-signal.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
+import { endWith, piecesFor } from './file-body.ts'
 import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
 import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
 import { type ContentRequest, readContentRequest, subdomainHost, uriTarget } from './request.ts'
@@ -403,9 +404,10 @@ class Answer {
       ...(range === undefined ? {} : { 'Content-Range': `bytes ${start}-${start + length - 1}/${size}` })
     }
     const status = range === undefined ? (rewritten ?? 200) : 206
-    if (isHead || first.length < length) return await this.#stream(status, headers, startingWith(first, chunks))
+    if (isHead || first.length < length)
+      return await this.#stream(status, headers, piecesFor(this.#reply.raw, first, chunks))
     const reply = this.#reply.headers(headers).code(status).hijack()
-    reply.raw.writeHead(status, headersOf(reply)).end(first)
+    endWith(reply.raw.writeHead(status, headersOf(reply)), first)
     return reply
   }
 
@@ -499,9 +501,4 @@ function* formsOf(cid: CID): Generator<CidString> {
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   for await (const chunk of chunks) return chunk
   return new Uint8Array(0)
-}
-
-async function* startingWith(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  yield first
-  yield* rest
 }

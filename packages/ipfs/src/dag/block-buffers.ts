@@ -1,0 +1,51 @@
+/**
+ * Lets downloads read large blocks into the same memory again and again. New memory costs more than the read, and waits long for garbage collection.
+ * `pack-reader.ts` takes a buffer, `unixfs-content.ts` says which piece of a file is its only use, and the gateway returns that piece when it is sent.
+ * A buffer that is not returned is ordinary garbage.
+ */
+
+/** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
+const STEP_BYTES = 32 * 1024
+const MAX_SPARE_BYTES = 32 * 1024 * 1024
+/** Spare buffers are given up after this time without a return. */
+const IDLE_MS = 10_000
+
+const taken = new WeakSet<ArrayBufferLike>()
+const onlyUses = new WeakSet<Uint8Array>()
+/** By their size. */
+const spare = new Map<number, ArrayBufferLike[]>()
+let spareBytes = 0
+let idle: NodeJS.Timeout | undefined
+
+/** The buffer has any content. */
+export function takeBlockBuffer(bytes: number): Buffer {
+  if (bytes < STEP_BYTES) return Buffer.allocUnsafeSlow(bytes)
+  const size = Math.ceil(bytes / STEP_BYTES) * STEP_BYTES
+  const used = spare.get(size)?.pop()
+  if (used !== undefined) spareBytes -= size
+  const buffer = used ?? Buffer.allocUnsafeSlow(size).buffer
+  taken.add(buffer)
+  return Buffer.from(buffer, 0, bytes)
+}
+
+/** Declares that nothing but this piece refers to its block. */
+export function markOnlyUse(piece: Uint8Array): void {
+  if (taken.has(piece.buffer)) onlyUses.add(piece)
+}
+
+/** The caller must not use the piece afterwards. Does nothing unless it is the only use of a taken buffer. */
+export function returnPiece(piece: Uint8Array): void {
+  const { buffer } = piece
+  if (!onlyUses.delete(piece) || !taken.delete(buffer)) return
+  if (spareBytes + buffer.byteLength > MAX_SPARE_BYTES) dropSpare()
+  const sameSize = spare.get(buffer.byteLength) ?? []
+  sameSize.push(buffer)
+  spare.set(buffer.byteLength, sameSize)
+  spareBytes += buffer.byteLength
+  idle = idle?.refresh() ?? setTimeout(dropSpare, IDLE_MS).unref()
+}
+
+function dropSpare(): void {
+  spare.clear()
+  spareBytes = 0
+}
