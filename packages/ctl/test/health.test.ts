@@ -2,12 +2,14 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { assertRun, FakePeer, ipfsPeer, json, peerA, peerB, run } from './harness.ts'
 
-const nowNanoseconds = BigInt(Date.now()) * 1_000_000n
+const nowMs = Date.now()
+const nowNanoseconds = BigInt(nowMs) * 1_000_000n
 const metric = (name: string, value: string, weight: number): string =>
   `{"name":"${name}","peer":"${peerA}","value":"${value}","expire":${nowNanoseconds + 27_400_000_000n},"valid":true,` +
   `"weight":${weight},"partitionable":false,"received_at":${nowNanoseconds}}`
 
-it('prints metrics, alerts and traffic as ipfs-cluster-ctl does', async () => {
+it('prints metrics, alerts and traffic as ipfs-cluster-ctl does', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: nowMs })
   const alert = `{"triggered_at":"${new Date(Date.now() - 125_000).toISOString()}",${metric('ping', 'the peer does not answer', 0).slice(1)}`
   await using peer = await FakePeer.start({
     'GET /monitor/metrics': json('["freespace","ping"]'),

@@ -47,7 +47,11 @@ export async function startQuorate(
       quoratePids: pids,
       startThird: () => start(2),
       stop: async () => {
-        await Promise.all(daemons.map((daemon) => daemon.stop())).finally(() => cleanUp(daemons))
+        try {
+          await Promise.all(daemons.map((daemon) => daemon.stop()))
+        } finally {
+          await cleanUp(daemons)
+        }
       }
     }
   } catch (error) {
@@ -67,7 +71,13 @@ export async function startQuorateWithKubo(init: PeersInit): Promise<Peers | und
       ...peers,
       name,
       pids: () => [...peers.pids(), ...programs.pids],
-      stop: () => peers.stop().finally(() => programs.stop())
+      stop: async () => {
+        try {
+          await peers.stop()
+        } finally {
+          await programs.stop()
+        }
+      }
     }
   } catch (error) {
     await programs.stop()

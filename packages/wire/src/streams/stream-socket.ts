@@ -1,7 +1,7 @@
 /** Lets `node:http` and `node:tls` use a libp2p stream as their socket. */
 
 import { Duplex } from 'node:stream'
-import type { MessageStream } from '@libp2p/interface'
+import type { MessageStream, Stream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 import { ReadGate } from './read-gate.ts'
 
@@ -22,7 +22,7 @@ export class StreamSocket extends Duplex {
   #timer: NodeJS.Timeout | undefined
 
   /** @param init.allowHalfOpen - whether this side may go on writing after the other side has ended. @default true */
-  constructor(stream: MessageStream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
+  constructor(stream: Stream | MessageStream, peer: string, init: { readonly allowHalfOpen?: boolean } = {}) {
     super({ allowHalfOpen: init.allowHalfOpen ?? true })
     this.#stream = stream
     this.#gate = new ReadGate(stream)
