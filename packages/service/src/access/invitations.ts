@@ -3,8 +3,8 @@
  * `quorate-service join` uses it on the new machine (`accept-invitation.ts`).
  *
  * An invitation names the inviting peer, its addresses and a random secret of its own. The new machine connects to the port of the cluster network and
- * begins a Noise handshake instead of the greeting (`private-network.ts` of `@quorate/wire`). Noise proves the ID of the inviting peer, so nobody else can answer, and
- * hides what follows from everybody else. The new machine then sends the secret of the invitation, and gets that of the cluster.
+ * begins a Noise handshake instead of the greeting (`private-network.ts` of `@quorate/wire`). Noise proves the ID of the inviting peer, so no other node can answer.
+ * It also encrypts the connection. The new machine then sends the secret of the invitation, and gets that of the cluster.
  *
  * Invitations are only in the memory of the inviting peer. So each can be used once, by one machine, and none is valid after a restart. The same machine
  * may ask again until the invitation expires, because the first answer may have been lost.
