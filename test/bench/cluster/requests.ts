@@ -67,14 +67,17 @@ class LeanConnection {
   }
 }
 
-/** Pins each CID with a request of its own, `atOnce` at a time. */
-export async function pinEach(api: string, cids: readonly string[], atOnce: number): Promise<void> {
+/** Pins each CID with a request of its own, `atOnce` at a time. @returns the ms of each request */
+export async function pinEach(api: string, cids: readonly string[], atOnce: number): Promise<readonly number[]> {
+  const timesMs: number[] = []
   let next = 0
   const worker = async (): Promise<void> => {
     const connection = new LeanConnection(new URL(api))
     try {
       for (let cid = cids[next++]; cid !== undefined; cid = cids[next++]) {
+        const startMs = performance.now()
         const answer = await connection.post(`/pins/${cid}`)
+        timesMs.push(performance.now() - startMs)
         if (!answer.startsWith('HTTP/1.1 200')) throw new Error(`cannot pin ${cid}: ${answer}`)
       }
     } finally {
@@ -82,6 +85,7 @@ export async function pinEach(api: string, cids: readonly string[], atOnce: numb
     }
   }
   await Promise.all(Array.from({ length: atOnce }, worker))
+  return timesMs
 }
 
 /** Pins all CIDs in one request. @returns false if the peer has no such route */

@@ -42,5 +42,5 @@ export function textOf(values: readonly number[], unit: Unit): string {
   if (values.length === 0) return 'not possible'
   if (values.some(Number.isNaN)) return 'FAILED'
   if (!values.every(Number.isFinite)) return `more than ${BEHIND_LIMIT_MS / 1000} s`
-  return `${withSpread(values, unit === 's' ? 2 : 0)} ${unit}`
+  return `${withSpread(values, unit === 's' ? 2 : unit === 'ms' ? 1 : 0)} ${unit}`
 }

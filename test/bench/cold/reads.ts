@@ -3,6 +3,7 @@
 import { statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { pinnedEverywhere } from '../cluster/measures.ts'
+import type { Peers } from '../cluster/peers.ts'
 import { makeFile, makeFolder, scattered, withContentOf } from './inputs.ts'
 import { nginxProgram, withNginx } from './limits.ts'
 import { answersPerSecond, CONNECTIONS, download } from './load.ts'
@@ -15,7 +16,7 @@ const LOAD_SECONDS = 3
 export const readNames = ['gateway-files', 'gateway-whole', 'gateway-ranges'] as const
 type ReadName = (typeof readNames)[number]
 
-interface Read extends Row {
+export interface Read extends Row {
   /** The file or folder on disk. */
   readonly input: string
   /** @param path - of the input at the server */
@@ -42,20 +43,47 @@ export function reads(names: readonly ReadName[], options: Options): Scenario {
   return {
     rows: [...chosen, ...chosen.map(({ what, unit }) => ({ what: `${what}, warm`, unit }))],
     measure: async (peers) => {
-      const cids: string[] = []
-      for (const input of inputs) cids.push(await add(peers, input, options))
-      await pinnedEverywhere(peers.apis, cids, PATIENCE_MS)
-      return await measureTwice(
-        peers.gateways[0]!,
-        cids.map((cid) => `/ipfs/${cid}`),
-        () => settle(peers)
-      )
+      const paths = await addInputs(peers, chosen, options)
+      return await measureTwice(peers.gateways[0]!, [...paths.values()], () => settle(peers))
     },
     ...(nginxProgram === undefined ? {} : { limit })
   }
 }
 
-function readsOf(names: readonly ReadName[], { short, scratch, file, files }: Options): readonly Read[] {
+/** Only the first peer has a copy, and the gateway of the third is asked. Ranges are left out, because the whole file leaves its blocks there. */
+export function readsWithoutCopy(options: Options): Scenario {
+  const chosen = readsOf(['gateway-files', 'gateway-whole'], options)
+  return {
+    rows: chosen.map(({ what, unit }) => ({ what: `no-copy, ${what}`, unit })),
+    measure: async (peers) => {
+      const { id } = (await (await fetch(`${peers.apis[0]}/id`)).json()) as { id: string }
+      const paths = await addInputs(peers, chosen, options, id)
+      const values: number[] = []
+      for (const read of chosen) {
+        await settle(peers)
+        values.push(await read.measure(peers.gateways[2]!, paths.get(read.input)!))
+      }
+      return values
+    }
+  }
+}
+
+/** @param onlyAt - the ID of the first peer, if the others are to get no copy. @returns for each input, its path at a gateway */
+export async function addInputs(
+  peers: Peers,
+  chosen: readonly Read[],
+  options: Options,
+  onlyAt?: string
+): Promise<ReadonlyMap<string, string>> {
+  const flags =
+    onlyAt === undefined ? [] : ['--replication-min', '1', '--replication-max', '1', '--allocations', onlyAt]
+  const cids = new Map<string, string>()
+  for (const { input } of chosen) if (!cids.has(input)) cids.set(input, await add(peers, input, options, flags))
+  await pinnedEverywhere(onlyAt === undefined ? peers.apis : peers.apis.slice(0, 1), [...cids.values()], PATIENCE_MS)
+  return new Map(Array.from(cids, ([input, cid]) => [input, `/ipfs/${cid}`]))
+}
+
+export function readsOf(names: readonly ReadName[], { short, scratch, file, files }: Options): readonly Read[] {
   const seconds = short ? 0.2 : LOAD_SECONDS
   let large = file
   return names.map((name) => {

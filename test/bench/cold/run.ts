@@ -11,13 +11,16 @@ import { startQuorate, startQuorateWithKubo } from '../cluster/quorate.ts'
 import { printCell, printRow, textOf, verdict } from '../cluster/rows.ts'
 import { printMachine } from '../support/machine.ts'
 import { peakResidentMb } from '../support/process.ts'
+import { pinsBesideReads } from './beside-reads.ts'
 import { copies } from './copies.ts'
-import { readNames, reads } from './reads.ts'
+import { readNames, reads, readsWithoutCopy } from './reads.ts'
 import type { Options, Scenario } from './scenario.ts'
 
 const MEMORY_GOAL_MB = 400
 
-export const coldNames: readonly string[] = [...readNames, ...Object.keys(copies)]
+const ownCluster = { 'no-copy': readsWithoutCopy, 'pins-beside-reads': pinsBesideReads, ...copies }
+
+export const coldNames: readonly string[] = [...readNames, ...Object.keys(ownCluster)]
 
 interface ColdInit extends Omit<Options, 'scratch'> {
   readonly runs: number | undefined
@@ -30,7 +33,7 @@ export async function runColdBench(names: readonly string[], init: ColdInit): Pr
     ...(chosenReads.length > 0
       ? [[chosenReads.join(', '), (options: Options) => reads(chosenReads, options)] as const]
       : []),
-    ...Object.entries(copies).filter(([name]) => names.includes(name))
+    ...Object.entries(ownCluster).filter(([name]) => names.includes(name))
   ]
   for (const [name, scenarioOf] of scenarios) {
     console.log(`${name}: a fresh cluster of three peers for each repetition`)

@@ -37,8 +37,13 @@ export interface Scenario {
 }
 
 /** Adds a file or folder at the first peer, with the system's own command line. @returns its CID */
-export async function add({ ctl }: Peers, path: string, { cidVersion = 0 }: Options): Promise<string> {
-  const args = ['add', '-r', '-Q', '--hidden', '--cid-version', String(cidVersion), path]
+export async function add(
+  { ctl }: Peers,
+  path: string,
+  { cidVersion = 0 }: Options,
+  flags: readonly string[] = []
+): Promise<string> {
+  const args = ['add', '-r', '-Q', '--hidden', '--cid-version', String(cidVersion), ...flags, path]
   const { code, stdout, stderr } = await run(ctl, args, { timeoutMs: PATIENCE_MS })
   if (code !== 0 || !/^\w+$/.test(stdout.trim()))
     throw new Error(`${args.join(' ')} ended with ${code}: ${stdout}${stderr}`)
