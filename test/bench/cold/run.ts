@@ -13,6 +13,7 @@ import { printMachine } from '../support/machine.ts'
 import { peakResidentMb } from '../support/process.ts'
 import { pinsBesideReads } from './beside-reads.ts'
 import { copies } from './copies.ts'
+import { farInputs, measureFar } from './far.ts'
 import { readNames, reads, readsWithoutCopy } from './reads.ts'
 import type { Options, Scenario } from './scenario.ts'
 
@@ -20,7 +21,7 @@ const MEMORY_GOAL_MB = 400
 
 const ownCluster = { 'no-copy': readsWithoutCopy, 'pins-beside-reads': pinsBesideReads, ...copies }
 
-export const coldNames: readonly string[] = [...readNames, ...Object.keys(ownCluster)]
+export const coldNames: readonly string[] = [...readNames, ...Object.keys(ownCluster), ...Object.keys(farInputs)]
 
 interface ColdInit extends Omit<Options, 'scratch'> {
   readonly runs: number | undefined
@@ -28,6 +29,7 @@ interface ColdInit extends Omit<Options, 'scratch'> {
 }
 
 export async function runColdBench(names: readonly string[], init: ColdInit): Promise<void> {
+  const runs = init.runs ?? (init.short ? 1 : 5)
   const chosenReads = readNames.filter((name) => names.includes(name))
   const scenarios = [
     ...(chosenReads.length > 0
@@ -37,17 +39,30 @@ export async function runColdBench(names: readonly string[], init: ColdInit): Pr
   ]
   for (const [name, scenarioOf] of scenarios) {
     console.log(`${name}: a fresh cluster of three peers for each repetition`)
-    const scratch = await mkdtemp(join(tmpdir(), 'quorate-bench-'))
-    try {
-      await printMachine(scratch)
-      await repeat(scenarioOf({ ...init, scratch }), init)
-    } finally {
-      await rm(scratch, { recursive: true, force: true })
-    }
+    await withScratch((scratch) => repeat(scenarioOf({ ...init, scratch }), { ...init, runs }))
+  }
+  for (const [name, inputOf] of Object.entries(farInputs)) {
+    if (!names.includes(name)) continue
+    console.log(`${name}: two fresh peers for each repetition, with a long link between them`)
+    await withScratch(async (scratch) => {
+      const options = { ...init, runs, scratch }
+      const peakMb = await measureFar(name, inputOf(options), options)
+      if (peakMb !== undefined) printPeak(peakMb, init.short)
+    })
   }
 }
 
-async function repeat(scenario: Scenario, { short, runs = short ? 1 : 5, profileFolder }: ColdInit): Promise<void> {
+async function withScratch(use: (scratch: string) => Promise<void>): Promise<void> {
+  const scratch = await mkdtemp(join(tmpdir(), 'quorate-bench-'))
+  try {
+    await printMachine(scratch)
+    await use(scratch)
+  } finally {
+    await rm(scratch, { recursive: true, force: true })
+  }
+}
+
+async function repeat(scenario: Scenario, { short, runs, profileFolder }: ColdInit & { runs: number }): Promise<void> {
   const { rows, limit, withKubo, withoutThird = false } = scenario
   /** For each system and each run, the value of each row. */
   const results = new Map<string, (readonly number[])[]>()
@@ -79,13 +94,16 @@ async function repeat(scenario: Scenario, { short, runs = short ? 1 : 5, profile
     if (limit !== undefined) await record(limit.name, limit.measure())
   }
   if (results.size === 0) return
-  const peakMb = Math.max(...peaksMb)
   for (const [at, { what, unit, goal }] of rows.entries()) {
     const columns = [...results].map(([name, all]) => ({ name, values: all.map((values) => values[at]!) }))
     const machine = limit === undefined ? undefined : columns.pop()
     printRow(what, unit, columns, goal === undefined || short ? undefined : { ratio: goal })
     if (machine !== undefined) printCell(`limit: ${machine.name}`, textOf(machine.values, unit))
   }
+  printPeak(Math.max(...peaksMb), short)
+}
+
+function printPeak(peakMb: number, short: boolean): void {
   const goal = short || Number.isNaN(peakMb) ? '' : `, goal ${MEMORY_GOAL_MB} MB: ${verdict(peakMb < MEMORY_GOAL_MB)}`
   console.log(`  peak resident memory of the largest peer of Quorate, in any run: ${peakMb} MB${goal}`)
 }
