@@ -13,13 +13,14 @@ import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
-import { BlockClient } from './exchange/block-client.ts'
+import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
 import { serveBlocks } from './exchange/block-server.ts'
 import { Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
+import type { ServedBlocks } from './exchange/served-blocks.ts'
 import { Suppliers, type Supply } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
@@ -40,8 +41,8 @@ const BLOCKS_LIMITS = {
   // A message contains one block of the maximum size, or several smaller ones.
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
   maxCalls: 16,
-  windowBytes: 1024 * 1024,
-  streamWindowBytes: 4 * 1024 * 1024,
+  windowBytes: CALL_BYTES,
+  streamWindowBytes: 16 * 1024 * 1024,
   maxQueuedBytes: 8 * 1024 * 1024
 }
 
@@ -50,6 +51,7 @@ const READING_CALLS = ['get', 'has']
 
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
+  readonly served: ServedBlocks
   readonly keeper: BlockKeeper
   readonly logger: Logger
 }
@@ -88,13 +90,14 @@ export class Network {
       accept: mayRead,
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
-    serveBlocks(this.#rpc, blocks)
+    serveBlocks(this.#rpc, components.served)
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
     this.#client = new BlockClient({
       rpc: this.#rpc,
       sources: () => swarm.connectedSources(),
       relays: () => swarm.connectedRelays(),
+      isTrusted: (node) => swarm.isTrusted(node),
       unreached: () => swarm.unreachedTrusted(),
       peers: () => (isPublic ? this.peers() : swarm.connectedSources()),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes),
@@ -186,6 +189,11 @@ export class Network {
   get dht(): DhtClient {
     const addresses = () => this.#libp2p.getMultiaddrs().filter((address) => !isPrivate(address))
     return new DhtClient({ libp2p: this.#libp2p, protocol: AMINO_DHT_PROTOCOL, addresses })
+  }
+
+  /** See `BlockClient.usefulWants`. */
+  get usefulWants(): number {
+    return this.#client.usefulWants
   }
 
   /** Whether a source says that it has the block. */

@@ -20,6 +20,7 @@ import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
+import { ServedBlocks } from './exchange/served-blocks.ts'
 import type { Supply } from './exchange/suppliers.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network.ts'
@@ -72,6 +73,7 @@ export class EmbeddedNode {
   readonly #upkeep: Upkeep
   readonly #database: LevelDatastore
   readonly #blocks: BlockStore
+  readonly #served: ServedBlocks
   readonly #pins: PinStore
   readonly #garbage: Garbage
   readonly #collector: Collector
@@ -97,6 +99,7 @@ export class EmbeddedNode {
       onStuck: (error) => owner.onStuck(error),
       onLoss: () => this.#upkeep.audit()
     })
+    this.#served = new ServedBlocks(this.#blocks)
     this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
     this.#garbage = new Garbage({
       blocks: this.#blocks,
@@ -107,7 +110,12 @@ export class EmbeddedNode {
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     const shared = { blocks: this.#blocks, garbage: this.#garbage, newLeaves: new NewLeaves() }
-    this.#fetcher = new PinFetcher({ ...shared, read: (cid, signal) => this.#read(cid, signal), logger })
+    this.#fetcher = new PinFetcher({
+      ...shared,
+      read: (cid, signal) => this.#read(cid, signal),
+      usefulWants: () => this.#net.usefulWants,
+      logger
+    })
     this.#uploads = new Uploads({
       ...shared,
       store: (cid, bytes) => this.#store(cid, bytes),
@@ -144,7 +152,7 @@ export class EmbeddedNode {
       this.#upkeep.start(() => this.#scrubber.start())
       this.#collector.start()
       this.#network = await Network.start(
-        { blocks: this.#blocks, keeper: this.#uploads, logger: this.#logger },
+        { blocks: this.#blocks, served: this.#served, keeper: this.#uploads, logger: this.#logger },
         this.#init
       )
     } catch (error) {
@@ -217,6 +225,7 @@ export class EmbeddedNode {
     await this.#scrubber.stop()
     await this.#announcer?.stop()
     await this.#network?.stop()
+    this.#served.close()
     await collected
     await this.#blocks.close()
     await this.#database.close()

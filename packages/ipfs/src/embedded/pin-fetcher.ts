@@ -24,6 +24,8 @@ export interface PinFetcherComponents {
   readonly newLeaves: NewLeaves
   /** Reads a block from disk, or fetches it. */
   readonly read: ReadBlock
+  /** How many blocks the network can fetch at a time, if that is more than usual. */
+  readonly usefulWants: () => number
   readonly logger: Logger
 }
 
@@ -76,7 +78,8 @@ export class PinFetcher {
       if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
       else {
         const reread = (cid: CID, rereadSignal: AbortSignal) => this.#components.read(cid, rereadSignal)
-        const concurrency = () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_FETCHES / this.#fetching))
+        const concurrency = () =>
+          Math.min(Math.max(CONCURRENT_VISITS, this.#components.usefulWants()), Math.ceil(MAX_FETCHES / this.#fetching))
         await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
       }
       if (reporting !== undefined) report()

@@ -49,6 +49,8 @@ export class MetricsExchange implements Startable {
       const stored = metrics.filter((metric) => components.put(peer, metric))
       // A peer that joins does not know the members at first. After this error, they send their metrics again.
       if (stored.length === 0 && metrics.length > 0) throw new Error(`${peer} is not known as a member here yet`)
+      // A new member needs the addresses of the other IPFS nodes before it can fetch anything.
+      if (!this.#informed.has(peer) && components.servers().includes(peer)) this.#inform(peer)
       return null
     })
   }
@@ -104,15 +106,16 @@ export class MetricsExchange implements Startable {
     const { signal } = this.#stopping
     while (!signal.aborted) {
       const here = this.#components.connected()
-      const servers = this.#components.servers()
       for (const peer of this.#informed) if (!here.has(peer)) this.#informed.delete(peer)
-      for (const peer of servers) {
-        if (peer === this.#id || !here.has(peer) || this.#informed.has(peer) || this.#latest.size === 0) continue
-        this.#informed.add(peer)
-        this.#push(peer, this.#current())
-      }
+      for (const peer of this.#components.servers()) if (here.has(peer)) this.#inform(peer)
       await delay(NEWCOMER_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
     }
+  }
+
+  #inform(server: PeerIdString): void {
+    if (server === this.#id || this.#informed.has(server) || this.#latest.size === 0) return
+    this.#informed.add(server)
+    this.#push(server, this.#current())
   }
 
   /** The metrics that have not expired, each with its remaining time to live, so that it expires at all members at the same time. */

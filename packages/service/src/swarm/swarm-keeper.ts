@@ -12,7 +12,7 @@ import type { IpfsConnector, SwarmRoles } from '@quorate/ipfs'
 import type { Members } from '../ports.ts'
 import { KnownNodesFile } from './known-nodes.ts'
 
-/** Waits for more address changes, because several come together when a cluster starts. */
+/** The least time between two changes of the connections, because many addresses change together when a cluster starts. */
 const SETTLE_MS = 50
 /** How often the own node is asked for its ID: until the first answer, and afterwards. */
 const ASK_FIRST_MS = 200
@@ -69,6 +69,7 @@ export class SwarmKeeper {
   #connecting: NodeJS.Timeout | undefined
   #asking: NodeJS.Timeout | undefined
   #startedMs = 0
+  #connectedMs = Number.NEGATIVE_INFINITY
 
   /** @param firstDelayMs - `connect_swarms_delay`: how long after the start the first connections are made */
   constructor(components: SwarmKeeperComponents, firstDelayMs: number) {
@@ -202,7 +203,8 @@ export class SwarmKeeper {
 
   #connectSoon(): void {
     if (this.#stopping.signal.aborted) return
-    const waitMs = Math.max(SETTLE_MS, this.#startedMs + this.#firstDelayMs - performance.now())
+    const dueMs = Math.max(this.#connectedMs + SETTLE_MS, this.#startedMs + this.#firstDelayMs)
+    const waitMs = Math.max(0, dueMs - performance.now())
     clearTimeout(this.#connecting)
     this.#connecting = setTimeout(() => void this.#connect(), waitMs)
     this.#connecting.unref()
@@ -210,6 +212,7 @@ export class SwarmKeeper {
 
   async #connect(): Promise<void> {
     if (this.#stopping.signal.aborted) return
+    this.#connectedMs = performance.now()
     void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers })
     try {
       const addresses = [...[...this.#addresses.values()].flat(), ...this.#far]

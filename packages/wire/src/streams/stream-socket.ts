@@ -31,8 +31,7 @@ export class StreamSocket extends Duplex {
     stream.addEventListener('message', ({ data }) => {
       this.bytesRead += data.byteLength
       this.#timer?.refresh()
-      // Copies the bytes, because the buffer belongs to the network.
-      if (!this.push(Buffer.from(data.subarray()))) this.#gate.pause()
+      if (!this.push(data.subarray())) this.#gate.pause()
     })
     stream.addEventListener('end', () => this.push(null))
     stream.addEventListener('drain', () => this.#drained())

@@ -3,6 +3,8 @@
  * stream, and one message requests or returns many blocks. `exchange.ts` calls this first and then asks all other peers by bitswap.
  * `block-server.ts` answers the requests. Trusted nodes that are not connected are asked through a relay (`block-relay.ts`).
  *
+ * The blocks of a DAG are requested from all sources that have it (`holders.ts`).
+ *
  * Why not bitswap: it opens and negotiates new streams for each block, and every node that has a block sends it.
  *
  * This never delays bitswap for long. A source without the block says so at once. A source that does not respond within half a second is
@@ -13,12 +15,21 @@ import type { Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
+import { AheadBlocks } from './ahead-blocks.ts'
 import { inBatches, type Question } from './batches.ts'
 import { decodeRecords, encodeCids, encodeRelayed, MAX_CIDS } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
+import { Holders } from './holders.ts'
 
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
-const CONCURRENT_CALLS = 6
+const CONCURRENT_CALLS = 8
+/** The expected size of the answer to one request. A larger one would wait for credit, which takes a round trip. */
+export const CALL_BYTES = 2 * 1024 * 1024
+/** The bytes that keep a link with a round trip of 80 ms busy at 200 MB/s. */
+const FLIGHT_BYTES = CONCURRENT_CALLS * CALL_BYTES
+/** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
+const USUAL_BLOCK_BYTES = 256 * 1024
+const ESTIMATE_WEIGHT = 1 / 16
 /** A source hangs if it is silent for this time while it owes blocks. */
 const SILENCE_MS = 500
 /** The same for a source that is asked through a relay. */
@@ -26,13 +37,13 @@ const RELAYED_SILENCE_MS = 3000
 /** How long a source that hangs is skipped: the first time, and at most. */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
+/** The first pause of a source that fails and has never answered. A member refuses a new node until it has heard of it, which takes a moment. */
+const NEW_SOURCE_PAUSE_MS = 100
 const LIAR_PAUSE_MS = 600_000
 /** A request fails after this time without a message. On a slow link, it waits for the messages of all other requests. */
 const CALL_TIMEOUT_MS = 60_000
 /** If sources had none of the last `MISSES` blocks, and others can be asked, sources are asked only for one block in `MISSES`. */
 const MISSES = 16
-/** The maximum size of blocks that were received but not requested yet. */
-const AHEAD_BYTES = 4 * 1024 * 1024
 
 interface Want {
   readonly cid: CID
@@ -72,6 +83,8 @@ export interface BlockClientComponents {
   readonly sources: () => readonly string[]
   /** Those of them that are relays. */
   readonly relays: () => readonly string[]
+  /** False for the sources in other datacenters. */
+  readonly isTrusted: (node: string) => boolean
   /** The trusted nodes that are not connected. */
   readonly unreached: () => readonly string[]
   /** All connected nodes that bitswap may ask. */
@@ -89,8 +102,8 @@ export class BlockClient {
   readonly #ahead = new AheadBlocks()
   readonly #findConnected = inBatches<Holder>((questions) => this.#findAll(questions))
   readonly #findUnreached: (cid: CID) => Promise<Found>
-  /** The source that sent the last block. It often has the rest of the DAG too. */
-  #latest: string | undefined
+  readonly #holders = new Holders<Source>()
+  #blockBytes = USUAL_BLOCK_BYTES
   #missesInRow = 0
 
   constructor(components: BlockClientComponents) {
@@ -129,15 +142,25 @@ export class BlockClient {
     const sources = this.#usable()
     if (sources.length === 0) return
     if (this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
-    const last = this.#sources.get(this.#latest ?? '')
-    const latest = last !== undefined && (sources.includes(last) || isRelayed(last)) ? last : undefined
-    if (latest !== undefined && (await this.#get(latest, cid, signal))) return
-    const others = sources.filter((source) => source !== latest)
+    const likely = this.#holders.choose((source) => sources.includes(source) || isRelayed(source))
+    if (likely !== undefined) {
+      if (this.#holders.beginSearch(likely)) this.#searchHolders(cid, likely, sources)
+      if (await this.#get(likely, cid, signal)) return
+    }
+    // Another holder is asked without a search, which might find the slow one again.
+    const next = this.#holders.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
+    if (next !== undefined && !signal.aborted && (await this.#get(next, cid, signal))) return
+    const others = sources.filter((source) => source !== likely && source !== next)
     const holder = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
     if (typeof holder === 'object' && !signal.aborted && (await this.#get(holder, cid, signal))) return
     const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
     if (typeof distant === 'object' && !signal.aborted && (await this.#get(distant, cid, signal))) return
     if (!signal.aborted) this.#missesInRow++
+  }
+
+  /** How many blocks should be wanted at a time, to keep a long link busy. 0 if the sources lacked the last block, because bitswap has no flow control. */
+  get usefulWants(): number {
+    return this.#missesInRow > 0 ? 0 : Math.ceil(FLIGHT_BYTES / this.#blockBytes)
   }
 
   /** Whether a node is a source that answers requests. A new one may know this node before this node knows it, or the reverse. */
@@ -203,6 +226,18 @@ export class BlockClient {
     return source
   }
 
+  /** Adds the sources that have this block too. Another datacenter is not asked for what the own one has. */
+  #searchHolders(cid: CID, known: Source, sources: readonly Source[]): void {
+    const { rpc, isTrusted } = this.#components
+    const others = sources.filter((source) => source !== known && isTrusted(source.id) === isTrusted(known.id))
+    for (const source of others) {
+      rpc.call(source.id, 'has', encodeCids([cid]), { timeoutMs: SILENCE_MS }).then(
+        ([has]) => has === 1 && this.#holders.add(source),
+        () => undefined
+      )
+    }
+  }
+
   /** Asks all connected sources, with one request to each. A block gets the first source that says that it has it. */
   async #findAll(questions: readonly Question<Holder>[]): Promise<void> {
     const request = encodeCids(questions.map(({ cid }) => cid))
@@ -258,7 +293,7 @@ export class BlockClient {
     setImmediate(() => {
       source.flushScheduled = false
       if (source.queue.size === 0) return
-      const wants = [...source.queue].slice(0, MAX_CIDS)
+      const wants = [...source.queue].slice(0, Math.min(MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
       for (const [key, want] of wants) {
         source.queue.delete(key)
         source.asked.set(key, want)
@@ -299,6 +334,7 @@ export class BlockClient {
           wants.delete(key)
           source.owed.delete(key)
           if (bytes === undefined) {
+            this.#holders.onLacking(source)
             want.settle(false)
             continue
           }
@@ -310,7 +346,9 @@ export class BlockClient {
           }
           source.pausedUntilMs = 0
           source.pauseMs = FIRST_PAUSE_MS
-          this.#latest = source.id
+          // A block that comes too late says nothing about the next ones.
+          if (source.asked.has(key)) this.#holders.onSent(source)
+          this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
           this.#missesInRow = 0
           onBlock(cid, bytes)
           want.settle(true)
@@ -324,21 +362,33 @@ export class BlockClient {
       logger.debug({ peer: source.id, error: (error as Error).message }, 'a known IPFS node sends no blocks')
       // The next search may find another relay.
       source.relay = undefined
+      if (source.heardAtMs === 0 && source.pausedUntilMs === 0) source.pauseMs = NEW_SOURCE_PAUSE_MS
       this.#hangs(source)
     }
   }
 
-  /** Checks regularly, while blocks are expected, whether the source has been silent for too long. */
+  /** Checks regularly, while blocks are expected, whether the source has been silent for too long, or keeps a faster holder waiting. */
   #watch(source: Source): void {
     source.watch ??= setTimeout(() => {
       source.watch = undefined
       const wants = [...source.queue.values(), ...source.asked.values()]
       if (wants.length === 0) return
-      const sinceMs = Math.max(source.heardAtMs, Math.min(...wants.map((want) => want.sinceMs)))
+      const oldestMs = Math.min(...wants.map((want) => want.sinceMs))
+      const sinceMs = Math.max(source.heardAtMs, oldestMs)
       const silenceMs = source.relay === undefined ? SILENCE_MS : RELAYED_SILENCE_MS
       if (source.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(source)
-      else this.#watch(source)
+      else if (performance.now() - oldestMs < SILENCE_MS || !this.#relieve(source)) this.#watch(source)
     }, SILENCE_MS / 2)
+  }
+
+  /** Moves the blocks of a slow holder to an idle one. Returns false if there is none. */
+  #relieve(source: Source): boolean {
+    const connected = this.#usable()
+    if (source.blockedCalls > 0 || !this.#holders.hasIdleBeside(source, (other) => connected.includes(other)))
+      return false
+    this.#holders.onSlow(source)
+    this.#giveUp(source)
+    return true
   }
 
   #hangs(source: Source): void {
@@ -357,36 +407,3 @@ const isUsable = ({ pausedUntilMs, distrustedUntilMs }: Source): boolean =>
   Math.max(pausedUntilMs, distrustedUntilMs) <= performance.now()
 
 const isRelayed = (source: Source): boolean => source.relay !== undefined && isUsable(source)
-
-/** Blocks that were received but not requested yet. They are verified when they are used. New ones replace the oldest. */
-class AheadBlocks {
-  readonly #blocks = new Map<string, Uint8Array>()
-  #bytes = 0
-
-  add(cid: CID, bytes: Uint8Array): void {
-    if (bytes.length > AHEAD_BYTES / 4) return
-    this.#remove(blockKey(cid))
-    // Copied, because the bytes are part of a larger message that would stay in memory.
-    this.#blocks.set(blockKey(cid), new Uint8Array(bytes))
-    this.#bytes += bytes.length + 200
-    for (const key of this.#blocks.keys()) {
-      if (this.#bytes <= AHEAD_BYTES) break
-      this.#remove(key)
-    }
-  }
-
-  take(cid: CID): Uint8Array | undefined {
-    if (this.#blocks.size === 0) return undefined
-    const key = blockKey(cid)
-    const bytes = this.#blocks.get(key)
-    this.#remove(key)
-    return bytes !== undefined && matchesCid(cid, bytes) ? bytes : undefined
-  }
-
-  #remove(key: string): void {
-    const bytes = this.#blocks.get(key)
-    if (bytes === undefined) return
-    this.#blocks.delete(key)
-    this.#bytes -= bytes.length + 200
-  }
-}

@@ -8,59 +8,87 @@
 
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
-import { inlineBytes } from '../../dag/cids.ts'
+import { blockKey, inlineBytes } from '../../dag/cids.ts'
 import { isLeafCodec, linksOf } from '../../dag/links.ts'
-import { type BlockRecord, decodeCids, encodeRecord } from './block-frames.ts'
-import type { LocalBlocks } from './exchange.ts'
+import { decodeCids, encodeRecord } from './block-frames.ts'
+import type { ServedBlocks } from './served-blocks.ts'
 
 /** The size at which small blocks are sent as one message. */
 const MESSAGE_BYTES = 256 * 1024
 /** Limits the additional blocks of one response: their total size, and the number of links that are looked up. */
 const AHEAD_BYTES = 256 * 1024
 const AHEAD_BLOCKS = 1000
+/** The most blocks of one response that are read at a time. */
+const MESSAGE_BLOCKS = 128
 
-export function serveBlocks(rpc: RpcEndpoint, blocks: LocalBlocks): void {
-  rpc.handle('get', (request) => answer(blocks, decodeCids(request)))
+export function serveBlocks(rpc: RpcEndpoint, blocks: ServedBlocks): void {
+  rpc.handle('get', (request, { signal }) => answer(blocks, decodeCids(request), signal))
   rpc.handle('has', (request) => Uint8Array.from(decodeCids(request), (cid) => (blocks.has(cid) ? 1 : 0)))
 }
 
-async function* answer(blocks: LocalBlocks, cids: readonly CID[]): AsyncGenerator<Uint8Array> {
+async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
+  const known = new Set(cids.map(blockKey))
+  let level: SizedBlock[] = cids.map((cid) => ({ cid, bytes: blocks.sizeOf(cid) }))
+  let aheadBytes = 0
+  let aheadCount = 0
+  // The records of several levels share a message, so that they have arrived when the receiver wants them.
   let parts: Uint8Array[] = []
-  let bytes = 0
-  for (const record of records(blocks, cids)) {
-    const length = record.bytes?.length ?? 0
-    if (bytes > 0 && bytes + length > MESSAGE_BYTES) {
-      yield Buffer.concat(parts)
-      parts = []
-      bytes = 0
+  let messageBytes = 0
+  while (level.length > 0) {
+    const below: SizedBlock[] = []
+    for (const group of groupsOf(level)) {
+      if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
+        yield parts
+        parts = []
+        messageBytes = 0
+      }
+      const records = await Promise.all(
+        // A block that was stored after its size was looked up might not fit into the message.
+        group.blocks.map(async ({ cid, bytes }) => ({
+          cid,
+          bytes: bytes === undefined ? bytes : await blocks.read(cid, signal)
+        }))
+      )
+      for (const record of records) {
+        for (const part of encodeRecord(record)) {
+          parts.push(part)
+          messageBytes += part.length
+        }
+        if (record.bytes === undefined || aheadBytes > AHEAD_BYTES || aheadCount >= AHEAD_BLOCKS) continue
+        for (const cid of nodesBelow(record.cid, record.bytes)) {
+          if (aheadBytes > AHEAD_BYTES || aheadCount++ >= AHEAD_BLOCKS) break
+          const bytes = known.has(blockKey(cid)) ? undefined : blocks.sizeOf(cid)
+          known.add(blockKey(cid))
+          aheadBytes += bytes ?? 0
+          if (bytes !== undefined && aheadBytes <= AHEAD_BYTES) below.push({ cid, bytes })
+        }
+      }
     }
-    for (const part of encodeRecord(record)) {
-      parts.push(part)
-      bytes += part.length
-    }
+    level = below
   }
-  if (parts.length > 0) yield Buffer.concat(parts)
+  if (parts.length > 0) yield parts
 }
 
-function* records(blocks: LocalBlocks, cids: readonly CID[]): Generator<BlockRecord> {
-  const sent = new Set(cids.map(String))
-  const below: CID[] = []
-  for (const cid of cids) {
-    const bytes = blocks.get(cid)
-    yield { cid, bytes }
-    if (bytes !== undefined) below.push(...nodesBelow(cid, bytes))
+interface SizedBlock {
+  readonly cid: CID
+  /** Undefined if the block is missing. */
+  readonly bytes: number | undefined
+}
+
+/** Each group is one block, or fits into a message. */
+function* groupsOf(blocks: readonly SizedBlock[]): Generator<{ blocks: SizedBlock[]; bytes: number }> {
+  let group = { blocks: [] as SizedBlock[], bytes: 0 }
+  for (const block of blocks) {
+    const { bytes = 0 } = block
+    const count = group.blocks.length
+    if (count >= MESSAGE_BLOCKS || (count > 0 && group.bytes + bytes > MESSAGE_BYTES)) {
+      yield group
+      group = { blocks: [], bytes: 0 }
+    }
+    group.blocks.push(block)
+    group.bytes += bytes
   }
-  let aheadBytes = 0
-  for (let i = 0; i < below.length && i < AHEAD_BLOCKS; i++) {
-    const cid = below[i] as CID
-    const bytes = sent.has(cid.toString()) ? undefined : blocks.get(cid)
-    if (bytes === undefined) continue
-    aheadBytes += bytes.length
-    if (aheadBytes > AHEAD_BYTES) return
-    sent.add(cid.toString())
-    yield { cid, bytes }
-    below.push(...nodesBelow(cid, bytes))
-  }
+  yield group
 }
 
 /** Returns the links to blocks that may have links themselves. */

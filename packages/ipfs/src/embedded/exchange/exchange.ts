@@ -35,7 +35,7 @@ const AGAIN_MS = [500, 2000]
 const FIRST_ATTEMPT_MS = 6000
 const LONGEST_ATTEMPT_MS = 60_000
 /** When the sources are asked again for a missing block. The pause doubles each time up to the longest one. */
-const FIRST_SOURCES_PAUSE_MS = 1000
+const FIRST_SOURCES_PAUSE_MS = 125
 const LONGEST_SOURCES_PAUSE_MS = 30_000
 /** How often this looks for other peers while blocks are missing and only sources are connected. */
 const ALONE_MS = 250

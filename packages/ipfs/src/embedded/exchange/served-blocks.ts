@@ -1,0 +1,36 @@
+/** Reads blocks for `block-server.ts` in the thread pool, so that a slow read does not stop the other transfers of the node. Created by `node.ts`. */
+
+import type { CID } from 'multiformats/cid'
+import { packCid, unpackCid } from '../../dag/cids.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import { PackReader } from '../thread/pack-reader.ts'
+
+export class ServedBlocks {
+  readonly #blocks: BlockStore
+  readonly #packs: PackReader
+
+  constructor(blocks: BlockStore) {
+    this.#blocks = blocks
+    this.#packs = new PackReader(blocks.packs.folder, async (cids) => cids.map((cid) => blocks.locate(unpackCid(cid))))
+  }
+
+  has(cid: CID): boolean {
+    return this.#blocks.has(cid)
+  }
+
+  /** Undefined if the block is missing. Only a block that is not written yet, or was unreadable before, is read for this. */
+  sizeOf(cid: CID): number | undefined {
+    return this.#blocks.locate(cid)?.bytes ?? this.#blocks.get(cid)?.length
+  }
+
+  /** Undefined if the block is missing or damaged. The store is asked in every case of doubt, because it reports losses. */
+  async read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const bytes = await this.#packs.read(packCid(cid), undefined)
+    signal.throwIfAborted()
+    return bytes ?? this.#blocks.get(cid)
+  }
+
+  close(): void {
+    this.#packs.close()
+  }
+}
