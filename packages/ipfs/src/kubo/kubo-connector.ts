@@ -159,14 +159,14 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     let blocks = 0
     let pinned = false
     const params = { recursive: String(mode === 'recursive'), progress: 'true' }
-    for await (const line of this.#rpc.lines('pin/add', { args: [cid], params, signal })) {
-      const { Pins, Progress, Bytes } = line as { Pins?: unknown[]; Progress?: number; Bytes?: number }
+    await this.#rpc.run('pin/add', { args: [cid], params, signal }, (line) => {
+      const { Pins, Progress, Bytes } = (line ?? {}) as { Pins?: unknown[]; Progress?: number; Bytes?: number }
       if (Progress !== undefined && Progress > blocks) {
         blocks = Progress
         onProgress?.({ blocks, bytes: Bytes ?? 0 })
       }
       if (Pins !== undefined && Pins !== null && Pins.length > 0) pinned = true
-    }
+    })
     if (!pinned) throw new IpfsRequestError(`Kubo ended the pin of ${cid} without saying that it is pinned`)
   }
 
@@ -258,18 +258,18 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     root: CidString | undefined,
     signal: AbortSignal | undefined
   ): Promise<void> {
-    const lines = this.#rpc.lines('dag/import', {
+    const call = {
       signal,
       // A call that pins waits for a running garbage collection.
       timeoutMs: root === undefined ? this.#requestTimeoutMs : this.#gcTimeoutMs,
       params: { 'pin-roots': String(root !== undefined) },
       file: archiveOf(blocks, root)
-    })
-    for await (const line of lines) {
+    }
+    await this.#rpc.run('dag/import', call, (line) => {
       // The call succeeds even if the pin fails.
       const reason = (line as { Root?: { PinErrorMsg?: string } } | null)?.Root?.PinErrorMsg
       if (reason) throw new IpfsRequestError(`Kubo cannot protect the upload from its garbage collection: ${reason}`)
-    }
+    })
   }
 
   async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {

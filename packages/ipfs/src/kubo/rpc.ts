@@ -7,20 +7,18 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http'
+import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { ipfsDeadline } from '../deadline.ts'
 import { IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
+import { LineParser, readParts, refusalOf } from './answers.ts'
 import type { Breaker } from './breaker.ts'
 import type { Endpoint } from './endpoint.ts'
 
 /** Must exceed `concurrent_pins` plus all other concurrent calls, because each pin uses a connection until it is complete. */
 const MAX_SOCKETS = 256
-const MAX_ERROR_BYTES = 64 * 1024
-/** Maximum size of one line of a response. Most have about 100 bytes, but `swarm/peers` returns all peers in one line. */
-const MAX_LINE_BYTES = 4 * 1024 * 1024
 /** Long and random, so that it occurs in no file. */
 const BOUNDARY = `quorate-${randomUUID()}`
+const FILE_HEADERS = { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}` }
 const PART_HEADER = Buffer.from(
   `--${BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file"\r\nContent-Type: application/octet-stream\r\n\r\n`
 )
@@ -38,12 +36,22 @@ export interface KuboCall {
   readonly timeoutMs?: number | undefined
 }
 
+/** A call that has begun. Its owner must dispose of it. */
+interface RunningCall extends Disposable {
+  readonly answered: Promise<IncomingMessage>
+  /** Set when the headers have arrived. */
+  response: IncomingMessage | undefined
+  /** Set if this side has ended the call. */
+  ended: { readonly reason: unknown } | undefined
+  end(reason: unknown): void
+}
+
 export class KuboRpc {
   readonly #endpoint: Endpoint
   readonly #breaker: Breaker
   readonly #agent: Agent
-  /** Including those that wait for a connection. */
-  readonly #running = new Set<ClientRequest>()
+  /** The calls and their commands, including those that wait for a connection. */
+  readonly #running = new Map<RunningCall, string>()
   #isClosed = false
 
   constructor(endpoint: Endpoint, breaker: Breaker) {
@@ -56,34 +64,49 @@ export class KuboRpc {
   /** Aborts all running calls. */
   close(): void {
     this.#isClosed = true
-    for (const outgoing of this.#running) outgoing.destroy(new Error('the connector stops'))
+    for (const [running, command] of this.#running) running.end(stopError(command))
     this.#agent.destroy()
   }
 
   /** Returns the only object of a response, or the first one. */
   async object(command: string, call: KuboCall = {}): Promise<Readonly<Record<string, unknown>>> {
-    for await (const value of this.lines(command, call)) {
-      if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
-    }
-    throw new IpfsRequestError(`Kubo answered ${command} without an object`)
+    let first: object | undefined
+    await this.run(command, call, (value) => {
+      if (typeof value === 'object' && value !== null) first ??= value
+    })
+    if (first === undefined) throw new IpfsRequestError(`Kubo answered ${command} without an object`)
+    return first as Record<string, unknown>
   }
 
-  /** Makes a call, waits for its end, and ignores the response. */
-  async run(command: string, call: KuboCall = {}): Promise<void> {
-    for await (const _line of this.lines(command, call));
+  /**
+   * Makes a call and waits for its end. It costs less than `lines`, but the caller cannot slow the response down.
+   *
+   * @param onLine - receives the objects of the response, and may throw an {@link IpfsRequestError}
+   * @throws the errors of `stream`
+   */
+  async run(command: string, call: KuboCall = {}, onLine?: (value: unknown) => void): Promise<void> {
+    using running = this.#begin(command, call)
+    const parser = new LineParser(command)
+    const onPart = (part: Uint8Array | undefined): true => {
+      for (const value of parser.parse(part)) onLine?.(value)
+      return true
+    }
+    try {
+      const response = await running.answered
+      if (response.statusCode !== 200) throw new IpfsRequestError(await refusalOf(response, command))
+      await readParts(response, onPart)
+    } catch (error) {
+      throw this.#failure(command, running, error)
+    }
+    throwIfIncomplete(running)
+    onPart(undefined)
   }
 
   /** Streams the objects of a response. */
   async *lines(command: string, call: KuboCall = {}): AsyncGenerator<unknown> {
-    let rest = ''
-    const decoder = new TextDecoder()
-    for await (const part of this.stream(command, call)) {
-      const lines = (rest + decoder.decode(part, { stream: true })).split('\n')
-      rest = lines.pop() ?? ''
-      if (rest.length > MAX_LINE_BYTES) throw new IpfsRequestError(`Kubo answered ${command} with a line without end`)
-      for (const line of lines) if (line.trim() !== '') yield parseLine(command, line)
-    }
-    if (rest.trim() !== '') yield parseLine(command, rest)
+    const parser = new LineParser(command)
+    for await (const part of this.stream(command, call)) yield* parser.parse(part)
+    yield* parser.parse(undefined)
   }
 
   /**
@@ -92,88 +115,86 @@ export class KuboRpc {
    * @throws {IpfsUnavailableError}
    */
   async *stream(command: string, call: KuboCall = {}): AsyncGenerator<Uint8Array> {
-    call.signal?.throwIfAborted()
-    this.#breaker.check()
-    using deadline = ipfsDeadline(command, call.timeoutMs ?? 0, call.signal)
-    const throwIfEnded = (): void => {
-      deadline.signal.throwIfAborted()
-      if (this.#isClosed) throw new IpfsUnavailableError(`the connector stops; ${command} was not finished`)
-    }
-    throwIfEnded()
-    let response: IncomingMessage | undefined
+    using running = this.#begin(command, call)
     try {
-      response = await this.#send(command, call, deadline.signal)
-      this.#breaker.reached()
-      if (response.statusCode !== 200) throw new IpfsRequestError(await errorMessage(response, command))
+      const response = await running.answered
+      if (response.statusCode !== 200) throw new IpfsRequestError(await refusalOf(response, command))
       for await (const part of response) yield part as Uint8Array
     } catch (error) {
-      if (error instanceof IpfsRequestError) throw error
-      throwIfEnded()
-      if (error instanceof IpfsTimeoutError) throw error
-      const cause = error as Error
-      if (response === undefined) throw this.#breaker.unreachable(command, cause)
-      throw new IpfsUnavailableError(`Kubo broke off its answer to ${command}: ${cause.message}`, { cause })
-    } finally {
-      response?.destroy()
+      throw this.#failure(command, running, error)
     }
-    const late = response.trailers['x-stream-error']
-    if (late !== undefined) throw new IpfsRequestError(late)
+    throwIfIncomplete(running)
   }
 
-  #send(command: string, call: KuboCall, signal: AbortSignal): Promise<IncomingMessage> {
-    const { args = [], params, file, idleTimeoutMs = 0 } = call
+  /** Returns the error for the caller. */
+  #failure(command: string, { ended, response }: RunningCall, error: unknown): unknown {
+    if (ended !== undefined) return ended.reason
+    if (error instanceof IpfsRequestError) return error
+    const cause = error as Error
+    if (response === undefined) return this.#breaker.unreachable(command, cause)
+    return new IpfsUnavailableError(`Kubo broke off its answer to ${command}: ${cause.message}`, { cause })
+  }
+
+  #begin(command: string, call: KuboCall): RunningCall {
+    const { args = [], params, signal, file, timeoutMs = 0, idleTimeoutMs = 0 } = call
+    signal?.throwIfAborted()
+    this.#breaker.check()
+    if (this.#isClosed) throw stopError(command)
     const query = new URLSearchParams(params)
     for (const arg of args) query.append('arg', arg)
-    return new Promise((resolve, reject) => {
-      const outgoing = (this.#endpoint.secure ? httpsRequest : request)({
-        ...this.#endpoint,
-        method: 'POST',
-        path: `/api/v0/${command}?${query}`,
-        headers: file === undefined ? {} : { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}` },
-        agent: this.#agent
-      })
-      // The option `signal` of Node costs more, because it also watches for the end of the request.
-      signal.addEventListener('abort', () => outgoing.destroy(new Error('the call was aborted')))
-      this.#running.add(outgoing)
-      outgoing.on('close', () => this.#running.delete(outgoing))
-      outgoing.setTimeout(idleTimeoutMs, () => {
-        outgoing.destroy(new IpfsTimeoutError(`Kubo did not answer ${command} within ${idleTimeoutMs} ms`))
-      })
-      outgoing.on('error', reject)
-      outgoing.on('response', resolve)
-      if (file === undefined) outgoing.end()
-      else outgoing.end(Buffer.concat([PART_HEADER, file, PART_END]))
+    const outgoing = (this.#endpoint.secure ? httpsRequest : request)({
+      ...this.#endpoint,
+      method: 'POST',
+      path: `/api/v0/${command}?${query}`,
+      headers: file === undefined ? undefined : FILE_HEADERS,
+      agent: this.#agent
     })
+    const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()
+    const onAbort = (): void => running.end(signal?.reason)
+    const onTimeout = (limitMs: number): void =>
+      running.end(new IpfsTimeoutError(`Kubo did not answer ${command} within ${limitMs} ms`))
+    const timer = timeoutMs > 0 ? setTimeout(onTimeout, timeoutMs, timeoutMs) : undefined
+    const running: RunningCall = {
+      answered: promise,
+      response: undefined,
+      ended: undefined,
+      end: (reason) => {
+        running.ended ??= { reason }
+        // A request that waits for a connection reports its end only when it gets one.
+        reject(reason)
+        outgoing.destroy()
+      },
+      [Symbol.dispose]: () => {
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', onAbort)
+        this.#running.delete(running)
+        // The connection stays open if the whole response was read.
+        if (running.response?.readableEnded === false) running.response.destroy()
+      }
+    }
+    this.#running.set(running, command)
+    // The option `signal` of Node costs more, because it also watches for the end of the request.
+    signal?.addEventListener('abort', onAbort)
+    if (idleTimeoutMs > 0) outgoing.setTimeout(idleTimeoutMs, () => onTimeout(idleTimeoutMs))
+    outgoing.on('error', reject)
+    outgoing.on('response', (response) => {
+      running.response = response
+      this.#breaker.reached()
+      resolve(response)
+    })
+    if (file === undefined) outgoing.end()
+    else outgoing.end(Buffer.concat([PART_HEADER, file, PART_END]))
+    return running
   }
 }
 
-function parseLine(command: string, line: string): unknown {
-  let value: unknown
-  try {
-    value = JSON.parse(line)
-  } catch (cause) {
-    throw new IpfsRequestError(`Kubo answered ${command} with a line that is not JSON`, 'failed', { cause })
-  }
-  // Older versions of Kubo report an error after the first line as a separate line.
-  const { Type, Message } = (value ?? {}) as { Type?: unknown; Message?: unknown }
-  if (Type === 'error' && typeof Message === 'string') throw new IpfsRequestError(Message)
-  return value
+function stopError(command: string): IpfsUnavailableError {
+  return new IpfsUnavailableError(`the connector stops; ${command} was not finished`)
 }
 
-async function errorMessage(response: IncomingMessage, command: string): Promise<string> {
-  const parts: Uint8Array[] = []
-  let bytes = 0
-  for await (const part of response) {
-    parts.push(part as Uint8Array)
-    bytes += (part as Uint8Array).length
-    if (bytes > MAX_ERROR_BYTES) break
-  }
-  const text = Buffer.concat(parts).toString().trim()
-  try {
-    const { Message } = JSON.parse(text) as { Message?: unknown }
-    if (typeof Message === 'string') return Message
-  } catch {
-    // The response is not in Kubo's error format. It may come from a proxy, or from Kubo's HTTP server.
-  }
-  return `Kubo refused ${command} with status ${response.statusCode}${text === '' ? '' : `: ${text.slice(0, 500)}`}`
+/** A response also ends normally if Kubo has failed after its first byte, or if Node has dropped its rest because the call was ended. */
+function throwIfIncomplete({ ended, response }: RunningCall): void {
+  if (ended !== undefined) throw ended.reason
+  const late = response?.trailers['x-stream-error']
+  if (late !== undefined) throw new IpfsRequestError(late)
 }

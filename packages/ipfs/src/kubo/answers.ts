@@ -1,0 +1,80 @@
+/** Reads the answers of Kubo's RPC API: lines of JSON, and error messages. Used by `rpc.ts`. */
+
+import type { IncomingMessage } from 'node:http'
+import { StringDecoder } from 'node:string_decoder'
+import { IpfsRequestError } from '../errors.ts'
+
+const MAX_ERROR_BYTES = 64 * 1024
+/** Maximum size of one line of a response. Most have about 100 bytes, but `swarm/peers` returns all peers in one line. */
+const MAX_LINE_BYTES = 4 * 1024 * 1024
+
+export class LineParser {
+  readonly #command: string
+  readonly #decoder = new StringDecoder()
+  #rest = ''
+
+  constructor(command: string) {
+    this.#command = command
+  }
+
+  /** Yields the values of the lines that this part completes. @param part - undefined at the end of the response */
+  *parse(part: Uint8Array | undefined): Generator<unknown> {
+    const lines = (this.#rest + (part === undefined ? '\n' : this.#decoder.write(part))).split('\n')
+    this.#rest = lines.pop() ?? ''
+    if (this.#rest.length > MAX_LINE_BYTES)
+      throw new IpfsRequestError(`Kubo answered ${this.#command} with a line without end`)
+    for (const line of lines) if (line.trim() !== '') yield parseLine(this.#command, line)
+  }
+}
+
+function parseLine(command: string, line: string): unknown {
+  let value: unknown
+  try {
+    value = JSON.parse(line)
+  } catch (cause) {
+    throw new IpfsRequestError(`Kubo answered ${command} with a line that is not JSON`, 'failed', { cause })
+  }
+  // Older versions of Kubo report an error after the first line as a separate line.
+  const { Type, Message } = (value ?? {}) as { Type?: unknown; Message?: unknown }
+  if (Type === 'error' && typeof Message === 'string') throw new IpfsRequestError(Message)
+  return value
+}
+
+/**
+ * Reads a response through its events, which costs much less than its iterator.
+ *
+ * @param onPart - returns whether to read on. Its error rejects the result
+ */
+export function readParts(response: IncomingMessage, onPart: (part: Uint8Array) => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const onData = (part: Uint8Array): void => {
+      try {
+        if (onPart(part)) return
+        resolve()
+      } catch (error) {
+        reject(error)
+      }
+      response.off('data', onData)
+    }
+    response.on('data', onData).on('end', resolve).on('error', reject)
+  })
+}
+
+/** The message of a response whose status is not 200. */
+export async function refusalOf(response: IncomingMessage, command: string): Promise<string> {
+  const parts: Uint8Array[] = []
+  let bytes = 0
+  await readParts(response, (part) => {
+    parts.push(part)
+    bytes += part.length
+    return bytes <= MAX_ERROR_BYTES
+  })
+  const text = Buffer.concat(parts).toString().trim()
+  try {
+    const { Message } = JSON.parse(text) as { Message?: unknown }
+    if (typeof Message === 'string') return Message
+  } catch {
+    // The response is not in Kubo's error format. It may come from a proxy, or from Kubo's HTTP server.
+  }
+  return `Kubo refused ${command} with status ${response.statusCode}${text === '' ? '' : `: ${text.slice(0, 500)}`}`
+}
