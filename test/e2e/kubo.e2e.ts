@@ -1,6 +1,13 @@
 /** The tests for all IPFS connectors, with the connector for Kubo and a real Kubo. */
 
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { Breaker } from '../../packages/ipfs/src/kubo/breaker.ts'
+import { parseEndpoint } from '../../packages/ipfs/src/kubo/endpoint.ts'
 import { createKuboConnector } from '../../packages/ipfs/src/kubo/kubo-connector.ts'
+import { KuboRpc } from '../../packages/ipfs/src/kubo/rpc.ts'
+import { SharedPins } from '../../packages/ipfs/src/kubo/shared-pins.ts'
+import { node, randomBlock, streamOf } from '../../packages/ipfs/test/blocks.ts'
 import { ipfsConnectorSuite } from '../../packages/ipfs/test/connector-suite.ts'
 import { embeddedNode, quiet } from '../../packages/ipfs/test/embedded/embedded-node.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
@@ -27,4 +34,24 @@ ipfsConnectorSuite('Kubo', {
   },
   createOther: () => embeddedNode(),
   keepsRecursivePins: true
+})
+
+it('shares calls between pins, and does not wait for a missing block', { skip: withoutKubo }, async (test) => {
+  const kubo = await Kubo.init()
+  test.after(() => kubo.remove())
+  const { api } = await kubo.start()
+  const connector = createKuboConnector({ nodeMultiaddress: api, logger: quiet })
+  const rpc = new KuboRpc(parseEndpoint(api), new Breaker(api, quiet))
+  test.after(() => connector.stop())
+  test.after(() => rpc.close())
+  const shared = new SharedPins(rpc, 0)
+  const [first, second, missing] = [randomBlock(), node([]), randomBlock()]
+  const parent = node([missing])
+  await connector.putBlocks(streamOf([first, second, parent]))
+  const lacking = [missing, first, node([]), parent].map(({ cid }) => shared.lacks(cid, undefined))
+  assert.deepEqual(await Promise.all(lacking), [true, false, true, false])
+  const pin = (blocks: { cid: string }[]) => Promise.all(blocks.map(({ cid }) => shared.pinLeaf(cid, undefined)))
+  assert.deepEqual(await pin([missing, first]), [false, false])
+  assert.deepEqual(await pin([first, second]), [true, true])
+  for (const { cid } of [first, second]) assert.equal(await connector.pinLsCid(cid), 'recursive')
 })

@@ -5,7 +5,7 @@
  * waits for a call of others if at most one other item is in progress.
  */
 
-/** The longest time for which items are gathered. It matters only if calls take longer, for example without a leader. */
+/** The longest time for which items are gathered. It matters only if items are in progress for longer, for example without a leader. */
 const MAX_GATHER_MS = 25
 
 /**
@@ -19,6 +19,8 @@ export interface CallGroupsInit<Item> {
   /** A larger item gets a call of its own. */
   readonly maxBytes: number
   readonly bytesOf: (item: Item) => number
+  /** The number of callers that count as in progress although their call has ended, because they may soon return with another item. */
+  readonly busyCount?: () => number
 }
 
 interface Caller<Item, Result> {
@@ -79,7 +81,7 @@ export class CallGroups<Item, Result = void> {
   #schedule(): void {
     const { size } = this.#next.callers
     if (size === 0) return
-    if (size >= this.#sentCount) this.#turnEnd ??= setImmediate(() => this.#send())
+    if (size >= this.#sentCount + (this.#init.busyCount?.() ?? 0)) this.#turnEnd ??= setImmediate(() => this.#send())
     else this.#timer ??= setTimeout(() => this.#send(), MAX_GATHER_MS)
   }
 

@@ -50,6 +50,15 @@ describe('CallGroups', () => {
     assert.deepEqual((await sent()).at(-1), [5])
   })
 
+  it('also gathers while callers are busy after their calls', async () => {
+    const sizes: number[] = []
+    groups = new CallGroups(async (records) => void sizes.push(records().length), { ...limits, busyCount: () => 2 })
+    const first = add(1)
+    await nextTurn()
+    await Promise.all([first, add(2)])
+    assert.deepEqual(sizes, [2])
+  })
+
   it('reports a failure to all callers of the group, and continues with the next one', async () => {
     const failed = [add(1), add(2)].map((adding) => assert.rejects(adding, /no leader/))
     await nextTurn()

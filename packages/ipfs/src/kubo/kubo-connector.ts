@@ -15,7 +15,8 @@ import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot
 import { Breaker } from './breaker.ts'
 import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
-import { type KuboCall, KuboRpc } from './rpc.ts'
+import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
+import { SharedPins } from './shared-pins.ts'
 import { UploadPins } from './upload-pins.ts'
 
 /** The maximum number of origins of a pin to connect to. */
@@ -25,11 +26,10 @@ const CONNECT_TIMEOUT_MS = 10_000
 const EMPTY_BLOCK_DELAY_MS = 200
 /** A garbage collection may delete the empty block again. */
 const EMPTY_BLOCK_INTERVAL_MS = 5_000
-/** The limits of the CIDs in one question. They are part of the URL, and many proxies accept only 8 KiB. */
-const ASKED_CIDS = 100
-const ASKED_BYTES = 7000
 /** How often the connections to the nodes given to `connectSwarm` are checked. */
 const SWARM_INTERVAL_MS = 30_000
+/** How long `stop` waits for Kubo to remove the pins of finished uploads. */
+const STOP_TIMEOUT_MS = 1000
 
 const pinModes = ['recursive', 'direct'] as const
 
@@ -61,6 +61,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
   readonly #uploads: UploadPins
+  readonly #shared: SharedPins
   /** Tells whether a CID has a recursive pin. The result is undefined if a CID of its group has none, because it may be another one. */
   readonly #recursivePins = new CallGroups<CidString, boolean | undefined>(
     async (waiting, signal) => {
@@ -68,7 +69,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       const arePinned = await this.#arePinned(cids, 'recursive', { signal })
       return arePinned || cids.length === 1 ? arePinned : undefined
     },
-    { maxItems: ASKED_CIDS, maxBytes: ASKED_BYTES, bytesOf: ({ length }) => length }
+    { maxItems: MAX_ARGUMENTS, maxBytes: MAX_ARGUMENT_BYTES, bytesOf: ({ length }) => length }
   )
   /** When the empty block was stored, by `performance.now()`, for the code of each hash function. */
   readonly #emptyStoredMs = new Map<number, number>()
@@ -82,6 +83,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger))
     this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
     this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
+    this.#shared = new SharedPins(this.#rpc, this.#requestTimeoutMs)
     this.#uploads = new UploadPins({
       store: (blocks, root, signal) => this.#import(blocks, root, signal),
       unpin: (roots) => this.#unpin(roots),
@@ -99,6 +101,10 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   async stop(): Promise<void> {
     clearInterval(this.#swarmTimer)
     this.#stopped.abort()
+    // Closing ends the removal too. The pins that remain count as those of interrupted uploads.
+    const timer = setTimeout(() => this.#rpc.close(), STOP_TIMEOUT_MS)
+    await this.#uploads.flush()
+    clearTimeout(timer)
     this.#rpc.close()
   }
 
@@ -112,9 +118,14 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     const root = parseCid(cid)
     const { signal, mode, origins = [] } = options
-    // A recursive pin may have been made by another user of the daemon, and its blocks would then be lost with it. It includes the direct one.
-    if (await this.#arePinned([cid], 'recursive', options)) return
-    if (mode === 'direct' && (await this.#arePinned([cid], mode, options))) return
+    const isUploaded = this.#uploads.hasLeaf(cid)
+    if (isUploaded || !(await this.#shared.lacks(cid, signal))) {
+      if (await this.#hasPin(cid, options)) return
+    }
+    if (isUploaded && mode === 'recursive' && options.updateFrom === undefined) {
+      // A shared call that fails may have made some of its pins.
+      if ((await this.#shared.pinLeaf(cid, signal)) || (await this.#hasPin(cid, options))) return
+    }
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
     // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
     const timer = setInterval(() => void this.#storeEmptyBlock(root, options), EMPTY_BLOCK_DELAY_MS)
@@ -123,6 +134,13 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     } finally {
       clearInterval(timer)
     }
+  }
+
+  /** A pin must not be made twice, because Kubo first removes the existing one with its name, and does not restore it if the call is interrupted. */
+  async #hasPin(cid: CidString, options: IpfsPinOptions): Promise<boolean> {
+    // A recursive pin may have been made by another user of the daemon, and its blocks would then be lost with it. It includes the direct one.
+    if (await this.#arePinned([cid], 'recursive', options)) return true
+    return options.mode === 'direct' && (await this.#arePinned([cid], 'direct', options))
   }
 
   /**
@@ -216,7 +234,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     for (const mode of pinModes) {
       const cids = pins.filter((pin) => pin.mode === mode).map(({ cid }) => cid)
       const longest = Math.max(1, ...cids.map(({ length }) => length))
-      const count = Math.min(ASKED_CIDS, Math.ceil(ASKED_BYTES / longest))
+      const count = Math.min(MAX_ARGUMENTS, Math.ceil(MAX_ARGUMENT_BYTES / longest))
       while (cids.length > 0) if (!(await this.#arePinned(cids.splice(0, count), mode, options))) return false
     }
     return true
@@ -287,7 +305,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
-    await this.#uploads.removed()
+    await this.#uploads.flush()
     for await (const line of this.#rpc.lines('repo/gc', {
       params: { 'stream-errors': 'true' },
       signal: options?.signal,

@@ -14,6 +14,9 @@ import { LineParser, readParts, refusalOf } from './answers.ts'
 import type { Breaker } from './breaker.ts'
 import type { Endpoint } from './endpoint.ts'
 
+/** The limits of the arguments of one call. They are part of the URL, and many proxies accept only 8 KiB. */
+export const MAX_ARGUMENTS = 100
+export const MAX_ARGUMENT_BYTES = 7000
 /** Must exceed `concurrent_pins` plus all other concurrent calls, because each pin uses a connection until it is complete. */
 const MAX_SOCKETS = 256
 /** Long and random, so that it occurs in no file. */

@@ -6,6 +6,8 @@
 import type { Logger } from '@quorate/base'
 import { CallGroups, errorMessage } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
+import { parseCid } from '../dag/cids.ts'
+import { mayHaveLinks } from '../dag/links.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString } from '../types.ts'
 import { inBatches, uploadTime, withRoot } from './car-batch.ts'
@@ -17,6 +19,8 @@ const SHARED_UPLOADS = 64
 const BLOCK_OVERHEAD_BYTES = 256
 /** How many pins are removed in one call. */
 const RELEASED_AT_ONCE = 100
+/** Pins are gathered for this time before they are removed, because no caller waits for that. */
+const REMOVAL_DELAY_MS = 250
 /** Other peers may use the same Kubo, so a pin of an upload that this peer does not know is removed only after this time. */
 const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
 
@@ -39,8 +43,15 @@ export class UploadPins {
   readonly #uploadCounts = new Map<CidString, number>()
   /** The pins that no upload needs, and that Kubo may still have. */
   readonly #unneeded = new Set<CidString>()
+  /** The uploads that are stored and not released. `leaf` is the only block of an upload, if it has no links. */
+  readonly #stored = new Set<{ readonly leaf: CidString | undefined }>()
+  #removalTimer: NodeJS.Timeout | undefined
   #removing = Promise.resolve()
+  /** Whether a removal waits for the running one. More would pile up while Kubo does not answer. */
+  #isRemovalQueued = false
   readonly #groups = new CallGroups<Batch, boolean>((batches, signal) => this.#store(batches(), signal), {
+    // Uploads that are stored together are also committed and pinned together.
+    busyCount: () => this.#stored.size,
     maxItems: SHARED_UPLOADS,
     maxBytes: SHARED_BYTES,
     bytesOf: ({ blocks }) => blocks.reduce((sum, { bytes }) => sum + bytes.length + BLOCK_OVERHEAD_BYTES, 0)
@@ -53,17 +64,31 @@ export class UploadPins {
   /** Resolves when Kubo has all blocks. It keeps them at least until `release` is called. */
   async put(source: AsyncIterable<IpfsBlock>, signal: AbortSignal | undefined): Promise<{ release(): void }> {
     const pins: CidString[] = []
-    const release = () => this.release(pins.splice(0))
+    let leaf: CidString | undefined
     try {
       for await (const blocks of inBatches(source)) {
+        leaf = pins.length === 0 ? onlyLeafOf(blocks) : undefined
         const isStored = await this.#groups.add({ blocks, pins }, signal)
         if (!isStored) await this.#store([{ blocks, pins }], signal)
       }
     } catch (error) {
-      release()
+      this.release(pins.splice(0))
       throw error
     }
-    return { release }
+    const upload = { leaf }
+    this.#stored.add(upload)
+    return {
+      release: () => {
+        this.#stored.delete(upload)
+        this.release(pins.splice(0))
+      }
+    }
+  }
+
+  /** Whether this block has no links, and is the whole content of an upload that is not released yet. */
+  hasLeaf(cid: CidString): boolean {
+    for (const { leaf } of this.#stored) if (leaf === cid) return true
+    return false
   }
 
   /** Whether this is the pin of an upload that was never released, for example because this peer was killed. */
@@ -72,9 +97,8 @@ export class UploadPins {
     return ageMs > INTERRUPTED_UPLOAD_MS && !this.#uploadCounts.has(pin)
   }
 
-  /** Removes the pins unless another upload needs them. Those that cannot be removed now count as interrupted. */
+  /** Removes the pins soon, unless another upload needs them. Those that cannot be removed count as interrupted. */
   release(pins: readonly CidString[]): void {
-    const isRemoving = this.#unneeded.size > 0
     for (const pin of pins) {
       const count = this.#uploadCounts.get(pin) ?? 0
       if (count > 1) this.#uploadCounts.set(pin, count - 1)
@@ -83,12 +107,20 @@ export class UploadPins {
         this.#unneeded.add(pin)
       }
     }
-    // A running removal takes these pins too. One more for each upload would pile up while Kubo does not answer.
-    if (!isRemoving) this.#removing = this.#removing.then(() => this.#removeUnneeded())
+    if (this.#unneeded.size > 0) this.#removalTimer ??= setTimeout(() => void this.flush(), REMOVAL_DELAY_MS).unref()
   }
 
-  /** Resolves when the pins that were released so far are removed. */
-  removed(): Promise<void> {
+  /** Removes the pins that were released so far, without further delay. Never rejects. */
+  flush(): Promise<void> {
+    clearTimeout(this.#removalTimer)
+    this.#removalTimer = undefined
+    if (!this.#isRemovalQueued) {
+      this.#isRemovalQueued = true
+      this.#removing = this.#removing.then(() => {
+        this.#isRemovalQueued = false
+        return this.#removeUnneeded()
+      })
+    }
     return this.#removing
   }
 
@@ -121,4 +153,9 @@ export class UploadPins {
       for (const pin of some) this.#unneeded.delete(pin)
     }
   }
+}
+
+function onlyLeafOf(blocks: readonly IpfsBlock[]): CidString | undefined {
+  const { cid, bytes } = blocks[0]!
+  return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes) ? cid : undefined
 }

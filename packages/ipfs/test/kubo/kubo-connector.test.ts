@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer, type Server } from 'node:http'
+import { createServer, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -82,7 +82,7 @@ describe('createKuboConnector', () => {
     const connector = createKuboConnector({ nodeMultiaddress, logger: quiet })
     await connector.pin(randomBlock().cid, { mode: 'direct' })
     assert.deepEqual(
-      requests.filter((path) => !path.startsWith('/api/v0/pin/ls')),
+      requests.filter((path) => !/^\/api\/v0\/(pin\/ls|refs)/.test(path)),
       []
     )
     await connector.stop()
@@ -192,6 +192,58 @@ describe('createKuboConnector', () => {
     assert.equal(requests.length, 4)
     assert.equal(await connector.kubo!.hasAllPins([...pins, missing]), false)
     assert.deepEqual(await modesOf([missing, pins[0]!]), [undefined, 'recursive'])
+    await connector.stop()
+  })
+
+  /** Starts a fake daemon that has no pins. `answer` gets its other calls, with their arguments. */
+  async function connectorTo(answer: (command: string, args: string[], response: ServerResponse) => void) {
+    const connector = createKuboConnector({ nodeMultiaddress: await daemon({}), logger: quiet })
+    server?.removeAllListeners('request').on('request', (request, response) => {
+      const { pathname, searchParams } = new URL(request.url ?? '', 'http://kubo')
+      const [command, args] = [pathname.replace('/api/v0/', ''), searchParams.getAll('arg')]
+      requests.push(`${command} ${args.length}`)
+      request.resume()
+      if (command === 'pin/ls') response.writeHead(500).end(notPinned.body)
+      else answer(command, args, response)
+    })
+    return connector
+  }
+  const callsOf = (command: string) => requests.filter((line) => line.startsWith(command))
+
+  it('looks for the roots of concurrent pins in one call, and for a pin only if Kubo has its root', async () => {
+    const [present, ...missing] = [randomBlock().cid, randomBlock().cid, randomBlock().cid]
+    const connector = await connectorTo((command, args, response) => {
+      const errors = missing.map((cid) => JSON.stringify({ Err: `ipld: could not find ${cid}` }))
+      response.end(command === 'refs' ? errors.join('\n') : JSON.stringify({ Pins: args }))
+    })
+    await Promise.all([present, ...missing].map((cid) => connector.pin(cid, { mode: 'recursive' })))
+    assert.deepEqual(requests.toSorted(), ['pin/add 1', 'pin/add 1', 'pin/add 1', 'pin/ls 1', 'refs 3'])
+    await connector.stop()
+  })
+
+  it('removes the pins of released uploads after a delay, or when it stops', async () => {
+    const removed = Promise.withResolvers<void>()
+    const connector = await connectorTo((command, _args, response) => {
+      response.end()
+      if (command === 'pin/rm') removed.resolve()
+    })
+    const upload = async () => (await connector.putBlocks(streamOf([randomBlock()]))).release()
+    await upload()
+    await removed.promise
+    await upload()
+    await connector.stop()
+    assert.deepEqual(callsOf('pin/rm'), ['pin/rm 1', 'pin/rm 1'])
+  })
+
+  it('pins an uploaded block alone if the shared call fails', async () => {
+    const leaf = randomBlock()
+    const connector = await connectorTo((command, args, response) => {
+      if (command === 'pin/add' && callsOf(command).length === 1) response.writeHead(500).end('another one has failed')
+      else response.end(JSON.stringify({ Pins: args }))
+    })
+    await connector.putBlocks(streamOf([leaf]))
+    await connector.pin(leaf.cid, { mode: 'recursive' })
+    assert.deepEqual(requests, ['dag/import 0', 'pin/ls 1', 'pin/add 1', 'pin/ls 1', 'pin/add 1'])
     await connector.stop()
   })
 

@@ -5,7 +5,7 @@ import { beforeEach, describe, it } from 'node:test'
 import type { IpfsBlock } from '../../src/connector.ts'
 import { IpfsRequestError } from '../../src/errors.ts'
 import { UploadPins } from '../../src/kubo/upload-pins.ts'
-import { randomBlock, streamOf } from '../blocks.ts'
+import { node, randomBlock, streamOf } from '../blocks.ts'
 import { quiet } from '../embedded/embedded-node.ts'
 
 describe('UploadPins', () => {
@@ -15,7 +15,7 @@ describe('UploadPins', () => {
   let uploads: UploadPins
   const put = (block: IpfsBlock, signal?: AbortSignal) => uploads.put(streamOf([block]), signal)
   const isProtected = async (block: IpfsBlock): Promise<boolean> => {
-    await uploads.removed()
+    await uploads.flush()
     return [...pins.values()].flat().includes(block)
   }
 
@@ -60,6 +60,14 @@ describe('UploadPins', () => {
     assert.equal(await isProtected(first), true)
     kept.release()
     assert.equal(await isProtected(first), false)
+  })
+
+  it('knows the uploads of one block without links, until they are released', async () => {
+    const parent = node([second])
+    const [upload] = await Promise.all([put(first), put(parent)])
+    assert.deepEqual([uploads.hasLeaf(first.cid), uploads.hasLeaf(parent.cid)], [true, false])
+    upload.release()
+    assert.equal(uploads.hasLeaf(first.cid), false)
   })
 
   it('gives a large upload its own pin', async () => {
