@@ -25,7 +25,11 @@ const contentTypes = {
   symlink: 'application/symlink'
 } as const
 
+/** Small files are sent together until they have this size, because each piece costs a write here and a read at the peer. */
+const GATHERED_BYTES = 256 * 1024
+
 const encoder = new TextEncoder()
+const lineBreak = encoder.encode('\r\n')
 
 /** Long and random enough not to occur in any content. */
 export function createBoundary(): string {
@@ -43,25 +47,49 @@ export async function* encodeMultipart(
   boundary: string,
   onContent?: (bytes: number) => void
 ): AsyncGenerator<BodyPart> {
+  let gathered: Uint8Array[] = []
+  let [gatheredBytes, contentBytes] = [0, 0]
+  const gather = (bytes: Uint8Array): void => {
+    gathered.push(bytes)
+    gatheredBytes += bytes.length
+  }
+  function* flush(): Generator<Uint8Array> {
+    const joined = new Uint8Array(gatheredBytes)
+    let at = 0
+    for (const bytes of gathered) {
+      joined.set(bytes, at)
+      at += bytes.length
+    }
+    const sent = contentBytes
+    gathered = []
+    gatheredBytes = contentBytes = 0
+    yield joined
+    if (sent > 0) onContent?.(sent)
+  }
+  // The next of these sources may take any time, so nothing waits for it.
+  const maxBytes = Symbol.asyncIterator in sources ? 0 : GATHERED_BYTES
   for await (const { path, type = 'file', content } of sources) {
     const fileName = encodeURIComponent(path.toWellFormed())
-    yield encoder.encode(
-      `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${fileName}"\r\n` +
-        `Content-Type: ${contentTypes[type]}\r\n\r\n`
+    gather(
+      encoder.encode(
+        `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${fileName}"\r\n` +
+          `Content-Type: ${contentTypes[type]}\r\n\r\n`
+      )
     )
-    if (content !== undefined && type !== 'directory') {
-      for await (const piece of piecesOf(content)) {
+    const body = type === 'directory' ? undefined : typeof content === 'string' ? encoder.encode(content) : content
+    if (body instanceof Uint8Array && body.length <= GATHERED_BYTES) {
+      gather(body)
+      contentBytes += body.length
+    } else if (body !== undefined) {
+      yield* flush()
+      for await (const piece of body instanceof Uint8Array || body instanceof Blob ? [body] : body) {
         yield piece
         onContent?.(piece instanceof Blob ? piece.size : piece.byteLength)
       }
     }
-    yield encoder.encode('\r\n')
+    gather(lineBreak)
+    if (gatheredBytes > maxBytes) yield* flush()
   }
-  yield encoder.encode(`--${boundary}--\r\n`)
-}
-
-async function* piecesOf(content: AddContent): AsyncGenerator<BodyPart> {
-  if (typeof content === 'string') yield encoder.encode(content)
-  else if (content instanceof Uint8Array || content instanceof Blob) yield content
-  else yield* content
+  gather(encoder.encode(`--${boundary}--\r\n`))
+  yield* flush()
 }

@@ -54,7 +54,8 @@ function drained(outgoing: ClientRequest): Promise<void> {
     const done = (): void => {
       outgoing.off('drain', done)
       outgoing.off('close', done)
-      resolve()
+      // A fast connection drains without a turn of the event loop, which the answer and signals need.
+      setImmediate(resolve)
     }
     outgoing.on('drain', done)
     outgoing.on('close', done)

@@ -6,8 +6,18 @@
  * so the memory does not depend on the size of the tree.
  */
 
-import { createReadStream, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import {
+  closeSync,
+  createReadStream,
+  type Dirent,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  type Stats
+} from 'node:fs'
+import { basename, join, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
@@ -43,34 +53,54 @@ function statPath(path: string): Stats {
   throw new CtlError(`cannot add ${JSON.stringify(path)}: it is neither a file, a directory nor a symbolic link`)
 }
 
-/** The event loop gets a turn after this many entries of a folder, so that a signal can abort the walk. */
-const entriesPerTurn = 256
+/** While sources are checked, the event loop gets a turn after this many entries, so that a signal can abort the walk. */
+const entriesPerTurn = 1024
 
-async function* children(
-  path: string,
-  options: WalkOptions
-): AsyncGenerator<{ path: string; stats: Stats; name: string }> {
-  const names = readdirSync(path)
-    .filter((name) => options.hidden || !name.startsWith('.'))
-    .map((name) => ({ name, bytes: Buffer.from(name) }))
-    .sort((a, b) => Buffer.compare(a.bytes, b.bytes))
-  for (const [at, { name }] of names.entries()) {
-    if (at % entriesPerTurn === 0) await setImmediate()
+interface Entry {
+  readonly path: string
+  /** Its path in the upload. */
+  readonly name: string
+  readonly kind: Dirent | Stats
+}
+
+/** Yields a path and all that is below it. The listing of a folder tells the kind of each entry, so usually no entry is looked up. */
+function* walk(top: string, options: WalkOptions): Generator<Entry> {
+  const stack: Entry[] = [{ path: top, name: nameOf(top), kind: statPath(top) }]
+  for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
     options.signal.throwIfAborted()
-    const child = join(path, name)
-    yield { path: child, name, stats: statPath(child) }
+    yield entry
+    if (!entry.kind.isDirectory()) continue
+    if (!options.recursive) throw new CtlError(`${entry.path} is a directory, but Recursive option is not set`)
+    const folder = join(entry.path, sep)
+    const children = readdirSync(entry.path, { withFileTypes: true })
+      .filter(({ name }) => options.hidden || !name.startsWith('.'))
+      .map((kind) => ({
+        kind,
+        key: /^[ -~]*$/.test(kind.name) ? kind.name : Buffer.from(kind.name).toString('latin1')
+      }))
+      .sort((a, b) => (a.key < b.key ? 1 : -1))
+    for (const { kind } of children) {
+      const path = folder + kind.name
+      const isUsual = (kind.isFile() || kind.isDirectory() || kind.isSymbolicLink()) && !kind.name.includes('\uFFFD')
+      stack.push({ path, name: `${entry.name}/${kind.name}`, kind: isUsual ? kind : statPath(path) })
+    }
   }
 }
 
 /**
  * Checks that all sources exist and have different names, because several sources are added to one directory.
  *
- * @returns the total size of all files in bytes, without URLs and the standard input
+ * @param withSizes - false saves a system call for each file
+ * @returns the total size of all files in bytes, without URLs and the standard input. 0 without `withSizes`
  * @throws {CtlError} if a path does not exist, is a directory without `recursive`, or is neither a file, a directory nor a link
  */
-export async function measureSources(paths: readonly string[], options: WalkOptions): Promise<number> {
+export async function measureSources(
+  paths: readonly string[],
+  options: WalkOptions,
+  withSizes = true
+): Promise<number> {
   const byName = new Map<string, string>()
-  let bytes = 0
+  let [bytes, count] = [0, 0]
   for (const path of paths) {
     const name = nameOf(path)
     const other = byName.get(name)
@@ -80,52 +110,72 @@ export async function measureSources(paths: readonly string[], options: WalkOpti
       )
     }
     byName.set(name, path)
-    if (!isUrl(path) && !isOpenFile(path)) bytes += await measure(path, statPath(path), options)
+    if (isUrl(path) || isOpenFile(path)) continue
+    for (const entry of walk(path, options)) {
+      if (withSizes && entry.kind.isFile()) bytes += statPath(entry.path).size
+      if (++count % entriesPerTurn === 0) await setImmediate()
+    }
   }
-  return bytes
-}
-
-async function measure(path: string, stats: Stats, options: WalkOptions): Promise<number> {
-  if (stats.isFile()) return stats.size
-  if (stats.isSymbolicLink()) return 0
-  if (!options.recursive) throw new CtlError(`${path} is a directory, but Recursive option is not set`)
-  let bytes = 0
-  for await (const child of children(path, options)) bytes += await measure(child.path, child.stats, options)
   return bytes
 }
 
 /** @throws {CtlError} as {@link measureSources}, and when something cannot be read */
-export async function* openSources(paths: readonly string[], options: WalkOptions): AsyncGenerator<AddSource> {
-  for (const path of paths) {
-    if (isUrl(path)) yield { path: nameOf(path), content: download(path, options.signal) }
-    else if (isOpenFile(path)) yield { path: nameOf(path), content: read(path) }
-    else yield* open(path, nameOf(path), statPath(path), options)
+export function* openSources(paths: readonly string[], options: WalkOptions): Generator<AddSource> {
+  const small = new SmallFiles()
+  for (const top of paths) {
+    if (isUrl(top)) yield { path: nameOf(top), content: download(top, options.signal) }
+    else if (isOpenFile(top)) yield { path: nameOf(top), content: read(top) }
+    else {
+      for (const { path, name, kind } of walk(top, options)) {
+        if (kind.isFile()) yield { path: name, content: small.read(path) ?? read(path) }
+        else if (kind.isDirectory()) yield { path: name, type: 'directory' }
+        else yield { path: name, type: 'symlink', content: readlinkSync(path) }
+      }
+    }
   }
 }
 
-async function* open(path: string, name: string, stats: Stats, options: WalkOptions): AsyncGenerator<AddSource> {
-  if (stats.isSymbolicLink()) yield { path: name, type: 'symlink', content: readlinkSync(path) }
-  else if (stats.isFile()) yield { path: name, content: read(path, stats.size) }
-  else {
-    yield { path: name, type: 'directory' }
-    for await (const child of children(path, options))
-      yield* open(child.path, `${name}/${child.name}`, child.stats, options)
+const smallFileBytes = 256 * 1024
+const readBytes = 1024 * 1024
+
+/** Reads many files into one buffer. It does not ask for their sizes, which are also wrong for the files of `/proc`. */
+class SmallFiles {
+  #free = Buffer.alloc(0)
+
+  /** Returns undefined if the file is not small. */
+  read(path: string): Uint8Array | undefined {
+    if (this.#free.length < smallFileBytes) this.#free = Buffer.allocUnsafe(readBytes)
+    const buffer = this.#free
+    let file: number | undefined
+    try {
+      file = openSync(path, 'r')
+      for (let bytes = 0; bytes < smallFileBytes; ) {
+        const count = readSync(file, buffer, bytes, smallFileBytes - bytes, null)
+        bytes += count
+        if (count > 0) continue
+        this.#free = buffer.subarray(bytes)
+        return buffer.subarray(0, bytes)
+      }
+      return undefined
+    } catch (error) {
+      throw readError(path, error)
+    } finally {
+      if (file !== undefined) closeSync(file)
+    }
   }
 }
 
 /** Opens the file only when it is sent, so that no file stays open if the upload ends early. */
-async function* read(path: string, sizeBytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
+async function* read(path: string): AsyncGenerator<Uint8Array> {
   try {
-    // The files of `/proc` have the size 0, whatever they contain.
-    if (sizeBytes > 0 && sizeBytes <= readBytes) yield readFileSync(path)
-    else yield* createReadStream(path, { highWaterMark: readBytes })
+    yield* createReadStream(path, { highWaterMark: readBytes })
   } catch (error) {
-    throw new CtlError(`cannot read ${JSON.stringify(path)}: ${(error as Error).message}`, { cause: error })
+    throw readError(path, error)
   }
 }
 
-/** The size of a chunk of the default chunker. */
-const readBytes = 256 * 1024
+const readError = (path: string, cause: unknown): CtlError =>
+  new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
 
 /** The name in the upload of a path or URL of the command line. */
 function nameOf(path: string): string {

@@ -196,7 +196,7 @@ describe('add', () => {
 
   it('leaves nothing out that has become something else since the paths were checked', async () => {
     const sources = openSources(['/dev/null'], { recursive: true, hidden: false, signal: new AbortController().signal })
-    await assert.rejects(sources.next(), { message: /^cannot add "\/dev\/null": it is neither a file/ })
+    assert.throws(() => sources.next(), { message: /^cannot add "\/dev\/null": it is neither a file/ })
   })
 
   it('draws a bar on a terminal and leaves nothing of it behind', async () => {

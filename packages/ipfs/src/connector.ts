@@ -25,6 +25,8 @@ export interface IpfsPinOptions extends AbortOptions {
 export interface IpfsBlock {
   readonly cid: CidString
   readonly bytes: Uint8Array
+  /** The bytes of the same CID, one in each character. They are quicker to read than its text. */
+  readonly packedCid?: string
   /** True if this process computed the CID from these bytes. They are not hashed again. */
   readonly isHashed?: boolean
   /** True if the connector may move the bytes to another thread. They are empty in this one afterwards. */

@@ -25,6 +25,8 @@ export interface AddEntry {
   readonly path: string
   readonly type: 'file' | 'directory' | 'symlink'
   readonly content: AsyncIterable<Uint8Array>
+  /** All of the content, if it has arrived already. A reader that uses this need not read `content`. */
+  readonly bytes?: Uint8Array
 }
 
 /** The options of `ipfs add` that decide which blocks an upload becomes, and what is reported. */

@@ -43,8 +43,15 @@ function shown(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text)
 }
 
+/** The letters of base 58 are in the order of ASCII, so the CIDs of version 0 lie between those of the lowest and the highest digest. */
+const isVersion0 = (text: string): boolean =>
+  /^[1-9A-HJ-NP-Za-km-z]{46}$/.test(text) &&
+  text >= 'QmNLei78zWmzUdbeRB3CiUfAizWUrbeeZh5K1rhAQKCh51' &&
+  text <= 'QmfZy5bvk7a3DQAjCbGNtmrPXWkyVvPrdnZMyBZ5q5ieKG'
+
 /** Parses a CID in any base. Returns version 1 in base32, and version 0 unchanged. @throws {SyntaxError} when it is invalid */
 export function parseCid(text: string): CidString {
+  if (isVersion0(text)) return text
   return plainCidToBytes(text) === undefined ? decodeCid(text).toString() : text
 }
 

@@ -22,7 +22,20 @@ describe('CIDs', () => {
     }
   })
 
-  for (const text of ['', 'Q', 'nope', 'zzzz', `${cidV0}x`, ` ${cidV0}`, 'Qm', 'b'.repeat(600), '../etc']) {
+  // The last two are just outside the range of version 0.
+  for (const text of [
+    '',
+    'Q',
+    'nope',
+    'zzzz',
+    `${cidV0}x`,
+    ` ${cidV0}`,
+    'Qm',
+    'b'.repeat(600),
+    '../etc',
+    'QmNLei78zWmzUdbeRB3CiUfAizWUrbeeZh5K1rhAQKCh4z',
+    'QmfZy5bvk7a3DQAjCbGNtmrPXWkyVvPrdnZMyBZ5q5ieKH'
+  ]) {
     it(`refuses ${JSON.stringify(text.slice(0, 20))}`, () => {
       assert.throws(() => parseCid(text), SyntaxError)
     })

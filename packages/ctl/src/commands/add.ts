@@ -105,8 +105,8 @@ export const add: Command = {
       throw new CtlError('--wait cannot be combined with --no-pin, because there is no pin to wait for')
     const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), signal: context.signal }
     // All sources are checked before the upload starts, so that a missing path does not leave an incomplete upload.
-    const totalBytes = await measureSources(args.operands, walk)
-    const bar = await openBar(args, context, totalBytes)
+    const totalBytes = await measureSources(args.operands, walk, showsProgress(args))
+    const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {
       const outputs = context.client.add(openSources(args.operands, walk), options, {
@@ -130,10 +130,10 @@ export const add: Command = {
   }
 }
 
-async function openBar(args: Arguments, context: Context, totalBytes: number): Promise<ProgressBar | undefined> {
-  const { io } = context
-  const quiet = args.flag('quiet') || args.flag('quieter')
-  if (args.has('progress') ? !args.flag('progress') : quiet) return undefined
+const showsProgress = (args: Arguments): boolean =>
+  args.has('progress') ? args.flag('progress') : !args.flag('quiet') && !args.flag('quieter')
+
+async function openBar({ io }: Context, totalBytes: number): Promise<ProgressBar> {
   return io.stderrIsTty ? await showProgress(io.stderr, totalBytes) : showLines(io, totalBytes)
 }
 

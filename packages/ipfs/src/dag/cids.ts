@@ -92,6 +92,23 @@ export function parseCid(cid: CidString): CID {
   }
 }
 
+const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
+/** Five digits of base 58 are a small integer. */
+const FIVE_DIGITS = 58n ** 5n
+
+/** The same as `cid.toString()`. The library's base 58 costs more than the hash of a small file. */
+export function cidText(cid: CID): CidString {
+  if (cid.version !== 0 || cid.multihash.code !== SHA2_256 || cid.multihash.size !== 32) return cid.toString()
+  let number = BigInt(`0x${Buffer.from(cid.bytes).toString('hex')}`)
+  const letters = new Array<number>(46).fill(BASE58.charCodeAt(23))
+  // The first letter is always Q.
+  for (let at = 45; at > 0; number /= FIVE_DIGITS) {
+    let digits = Number(number % FIVE_DIGITS) | 0
+    for (const end = at - 5; at > end; digits = (digits / 58) | 0) letters[at--] = BASE58.charCodeAt(digits % 58)
+  }
+  return String.fromCharCode.apply(undefined, letters)
+}
+
 /** True if these bytes hash to this CID. @throws {IpfsRequestError} `unsupported` if the hash function is not known here */
 export function matchesCid(cid: CID, bytes: Uint8Array): boolean {
   const { code, digest } = cid.multihash
@@ -122,7 +139,13 @@ function unsupportedHash(cid: CID): IpfsRequestError {
 /** The key of a block in memory: its multihash as a latin1 string. */
 export const multihashKey = (multihash: Uint8Array): string => Buffer.from(multihash).toString('latin1')
 
-export const blockKey = (cid: CID): string => multihashKey(cid.multihash.bytes)
+/** The last result of `blockKey`, which each layer of the store asks for in turn. */
+let last: { readonly cid: CID; readonly key: string } | undefined
+
+export function blockKey(cid: CID): string {
+  if (last?.cid !== cid) last = { cid, key: multihashKey(cid.multihash.bytes) }
+  return last.key
+}
 
 /** A CID as a short string, for memory and for the other thread. It is quicker to make and to read than the usual text. */
 export const packCid = (cid: CID): string => Buffer.from(cid.bytes).toString('latin1')

@@ -33,7 +33,7 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   assertCodecKnown(cid)
   if (isLeafCodec(cid)) return []
   try {
-    if (cid.code === DAG_PB) return decodePb(bytes).Links.map((link) => link.Hash)
+    if (cid.code === DAG_PB) return isOnlyData(bytes) ? [] : decodePb(bytes).Links.map((link) => link.Hash)
     const links: CID[] = []
     collect(
       cid.code === DAG_CBOR ? decodeCbor(bytes) : JSON.parse(new TextDecoder().decode(bytes)),
@@ -48,11 +48,23 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
 
 /** True also if the links cannot be read. A walk of the DAG then tells why. */
 export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
+  if (cid.code === DAG_PB) return bytes.length > 0 && !isOnlyData(bytes)
   try {
     return linksOf(cid, bytes).length > 0
   } catch {
     return true
   }
+}
+
+/** Whether a dag-pb node consists of one field `Data`, as the chunks of a file do: its tag, its length as a varint, and that many bytes. */
+function isOnlyData(bytes: Uint8Array): boolean {
+  if (bytes[0] !== 0x0a) return false
+  let length = 0
+  for (let at = 1; at <= 4 && at < bytes.length; at++) {
+    length |= (bytes[at]! & 0x7f) << (7 * (at - 1))
+    if (bytes[at]! < 0x80) return at + 1 + length === bytes.length
+  }
+  return false
 }
 
 /** Without recursion, because a malicious block can be nested deeply enough to overflow the stack. */

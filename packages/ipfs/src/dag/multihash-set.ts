@@ -12,6 +12,7 @@
 
 import { hash as hashAtOnce } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
+import { DAG_PB } from './cids.ts'
 
 const WORDS = 4
 /** Few, because each pin and each upload has a set, and most of them stay small. */
@@ -48,8 +49,9 @@ class FingerprintSet {
     const old = this.#slots
     const slots = new Uint32Array(old.length * 2)
     for (let i = 0; i < old.length; i += WORDS) {
-      const fingerprint = old.subarray(i, i + WORDS)
-      if (!isEmpty(old, i)) slots.set(fingerprint, find(slots, fingerprint))
+      if (isEmpty(old, i)) continue
+      for (let word = 0; word < WORDS; word++) scratch[word] = old[i + word]!
+      slots.set(scratch, find(slots, scratch))
     }
     this.#slots = slots
   }
@@ -79,11 +81,23 @@ export class NodeSet extends FingerprintSet {
   }
 }
 
-const nodeBytes = (cid: CID): Uint8Array => (cid.version === 1 ? cid.bytes : cid.toV1().bytes)
+/** The bytes of the CID in version 1. */
+function nodeBytes({ version, bytes }: CID): Uint8Array {
+  if (version === 1) return bytes
+  if (bytes.length !== version1.length - 2) return Uint8Array.of(1, DAG_PB, ...bytes)
+  version1.set(bytes, 2)
+  return version1
+}
 
+/** These are used again for each element, because allocating them costs more than the hash. A valid CID of version 0 has 34 bytes. */
+const version1 = Uint8Array.of(1, DAG_PB, ...new Uint8Array(34))
+const scratch = new Uint32Array(WORDS)
+const scratchBytes = Buffer.from(scratch.buffer)
+
+/** The result is valid until the next call. */
 function fingerprintOf(bytes: Uint8Array): Uint32Array {
-  const hash = hashAtOnce('sha256', bytes, 'buffer')
-  return Uint32Array.of(hash.readUInt32LE(0), hash.readUInt32LE(4), hash.readUInt32LE(8), hash.readUInt32LE(12))
+  scratchBytes.write(hashAtOnce('sha256', bytes, 'binary'), 'latin1')
+  return scratch
 }
 
 /** Four zero words mark an empty slot. Finding input with this hash is infeasible. */

@@ -5,7 +5,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { BlockCopies, IpfsBlock } from '../connector.ts'
-import { inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid } from '../dag/cids.ts'
+import { inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { BlockKeeper } from './exchange/pushed-blocks.ts'
@@ -81,7 +81,7 @@ export class Uploads implements BlockKeeper {
   }
 
   async #putBlock(block: IpfsBlock, hold: Hold, pusher: BlockPusher): Promise<void> {
-    const cid = parseCid(block.cid)
+    const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
     await this.keep(cid, block.bytes, hold, block.isHashed)
     pusher.add(cid, block.bytes)
@@ -98,9 +98,10 @@ export class Uploads implements BlockKeeper {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     hold.blocks.add(cid)
-    // So that adding content again repairs a damaged copy.
-    this.#components.blocks.verify(cid)
-    if (await this.#components.store(cid, bytes)) this.#components.newLeaves.note(cid, bytes)
+    const { blocks, store, newLeaves } = this.#components
+    // An existing copy is read, so that adding content again repairs a damaged one.
+    const isNew = (await store(cid, bytes)) || (blocks.verify(cid) !== 'intact' && (await store(cid, bytes)))
+    if (isNew) newLeaves.note(cid, bytes)
   }
 
   end(uploadId: number): void {

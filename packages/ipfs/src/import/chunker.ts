@@ -5,7 +5,6 @@
  * @see https://github.com/ipfs/boxo/blob/main/chunker/parse.go for the grammar and the messages
  */
 
-import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { AddError } from './errors.ts'
 import { cutByContent } from './rabin.ts'
@@ -14,6 +13,12 @@ const DEFAULT_CHUNK_BYTES = 262_144
 /** The limit of Kubo: a chunk and its UnixFS header are one block, and IPFS nodes do not exchange larger blocks than this. */
 const MAX_CHUNK_BYTES = MAX_BLOCK_BYTES - 256
 const MIN_RABIN_BYTES = 16
+
+export interface Chunker {
+  /** Content of at most this size is one chunk. */
+  readonly minBytes: number
+  readonly cut: (content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
+}
 
 /** @throws {AddError} `invalid-parameter` */
 export function parseChunker(text: string): Chunker {
@@ -83,7 +88,7 @@ function assertNotTooLarge(bytes: number): void {
 
 /** Yields one empty chunk for an empty file, because the library needs at least one. */
 function bySize(chunkBytes: number): Chunker {
-  return async function* chunk(content) {
+  async function* cut(content: AsyncIterable<Uint8Array>) {
     let isEmpty = true
     const parts: Uint8Array[] = []
     let missing = chunkBytes
@@ -99,11 +104,12 @@ function bySize(chunkBytes: number): Chunker {
     }
     if (isEmpty || parts.length > 0) yield Buffer.concat(parts)
   }
+  return { minBytes: chunkBytes, cut }
 }
 
 /** Also yields one empty chunk for an empty file. */
 function byContent(min: number, average: number, max: number): Chunker {
-  return async function* chunk(content) {
+  async function* cut(content: AsyncIterable<Uint8Array>) {
     let isEmpty = true
     for await (const piece of cutByContent(content, min, average, max)) {
       isEmpty = false
@@ -111,4 +117,5 @@ function byContent(min: number, average: number, max: number): Chunker {
     }
     if (isEmpty) yield new Uint8Array()
   }
+  return { minBytes: min, cut }
 }

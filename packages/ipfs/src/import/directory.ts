@@ -2,18 +2,15 @@
  * Collects the names and CIDs of the entries in each directory until the upload is complete. Called by `import-files.ts`.
  */
 
-import { CID } from 'multiformats/cid'
+import { packCid } from '../dag/cids.ts'
+import { type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
-import type { DagNode, NamedNode } from './unixfs.ts'
+import type { DagNode } from './unixfs.ts'
 
 /** Limit of files and directories below one directory. Each takes about 250 bytes of memory until the upload is complete. */
 const MAX_ENTRIES = 1_000_000
 
-interface FileEntry {
-  /** The bytes of the CID, one in each character, because a CID object takes six times as much memory. */
-  readonly cid: string
-  readonly dagBytes: number
-}
+type FileEntry = Omit<NamedNode, 'name'>
 
 /** Creates the DAG node of one directory, and yields events meanwhile. */
 type MakeDirectory<T> = (entries: readonly NamedNode[], path: string) => AsyncGenerator<T, DagNode>
@@ -30,7 +27,7 @@ export class Directory {
     if (parent.#entries.has(name))
       throw new AddError('invalid-content', `the upload has more than one entry "${path.join('/')}"`)
     this.#countOne()
-    parent.#entries.set(name, { cid: Buffer.from(cid.bytes).toString('latin1'), dagBytes })
+    parent.#entries.set(name, { packedCid: packCid(cid), dagBytes })
   }
 
   /** Returns the directory at a path, and creates it if missing. @throws {AddError} if part of the path is a file */
@@ -73,18 +70,18 @@ export class Directory {
         open.pop()
         const parent = open.at(-1)
         if (parent === undefined) return node
-        parent.made.push({ name: current.name, ...node })
+        parent.made.push({ name: current.name, packedCid: packCid(node.cid), dagBytes: node.dagBytes })
         continue
       }
       const [name, entry] = next.value
       if (entry instanceof Directory)
         open.push(entry.#open(name, current.path === '' ? name : `${current.path}/${name}`))
-      else current.made.push({ name, cid: CID.decode(Buffer.from(entry.cid, 'latin1')), dagBytes: entry.dagBytes })
+      else current.made.push({ name, packedCid: entry.packedCid, dagBytes: entry.dagBytes })
     }
   }
 
   #open(name: string, path: string): OpenDirectory {
-    return { name, path, rest: [...this.#entries].sort(byName).values(), made: [] }
+    return { name, path, rest: sortedByName(this.#entries).values(), made: [] }
   }
 }
 
@@ -97,6 +94,8 @@ interface OpenDirectory {
 }
 
 /** Sorts by UTF-8 bytes, the order of entries in UnixFS directories. */
-function byName([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
-  return Buffer.compare(Buffer.from(a), Buffer.from(b))
+function sortedByName<T>(entries: ReadonlyMap<string, T>): (readonly [string, T])[] {
+  return Array.from(entries, (entry) => ({ entry, key: utf8Of(entry[0]) }))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+    .map(({ entry }) => entry)
 }

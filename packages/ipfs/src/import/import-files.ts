@@ -8,8 +8,10 @@
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
+import { cidText } from '../dag/cids.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { importCar } from './car.ts'
+import type { NamedNode } from './dag-pb.ts'
 import { Directory } from './directory.ts'
 import { AddError } from './errors.ts'
 import { handOff } from './hand-off.ts'
@@ -20,6 +22,8 @@ const PROGRESS_BYTES = 256 * 1024
 const MAX_SYMLINK_BYTES = 64 * 1024
 /** Far more than file systems have in practice. Each level creates a block, and a line of output with the whole path. */
 const MAX_PATH_LEVELS = 256
+/** This many small files or directories are one piece of work for `threadTurns`. */
+const STEPS_PER_TURN = 32
 
 export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
@@ -27,13 +31,12 @@ export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: Imp
  * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
  * @throws {AddError} `invalid-parameter` before anything is read, `invalid-content` if the upload cannot be encoded
  */
-export async function* importFiles(
+export function importFiles(
   entries: AsyncIterable<AddEntry>,
   options: ImportOptions,
   call: AbortOptions = {}
 ): AsyncGenerator<ImportEvent, CidString> {
-  if (options.format === 'car') return yield* importCar(entries, options, call)
-  return yield* new Importer(options, call.signal).run(entries)
+  return options.format === 'car' ? importCar(entries, options, call) : Importer.run(entries, options, call.signal)
 }
 
 /** Whether an output is a tree of its own, and not a part of another one. */
@@ -46,6 +49,8 @@ class Importer {
   readonly #options: ImportOptions
   readonly #signal: AbortSignal | undefined
   readonly #writer: UnixfsWriter
+  /** The number of files and directories that were begun. */
+  #steps = 0
 
   constructor(options: ImportOptions, signal: AbortSignal | undefined) {
     this.#options = options
@@ -53,30 +58,43 @@ class Importer {
     this.#writer = new UnixfsWriter(options)
   }
 
-  async *run(entries: AsyncIterable<AddEntry>): AsyncGenerator<ImportEvent, CidString> {
+  static async *run(
+    entries: AsyncIterable<AddEntry>,
+    options: ImportOptions,
+    signal: AbortSignal | undefined
+  ): AsyncGenerator<ImportEvent, CidString> {
+    const importer = new Importer(options, signal)
     let tree: { readonly name: string; readonly directory: Directory } | undefined
     let root: DagNode | undefined
     for await (const entry of entries) {
-      await this.#giveWay()
+      if (importer.#mustGiveWay()) await importer.#giveWay()
       const path = splitPath(entry.path)
-      const top = this.#options.wrapWithDirectory ? '' : (path.shift() ?? '')
+      const top = options.wrapWithDirectory ? '' : (path.shift() ?? '')
       // Without `wrapWithDirectory`, each top-level entry is a separate tree. It is completed before the next one starts.
       if (tree !== undefined && tree.name !== top) {
-        root = yield* this.#finish(tree.name, tree.directory)
+        root = yield* importer.#finish(tree.name, tree.directory)
         tree = undefined
       }
       if (entry.type === 'directory') {
         tree ??= { name: top, directory: new Directory() }
         tree.directory.directoryAt(path)
-        for await (const _piece of entry.content) this.#signal?.throwIfAborted()
+        if (entry.bytes === undefined) for await (const _piece of entry.content) signal?.throwIfAborted()
         continue
       }
-      const node = entry.type === 'file' ? yield* this.#file(entry) : yield* this.#symlink(entry)
+      const small =
+        entry.type === 'file' && entry.bytes !== undefined ? importer.#writer.smallFile(entry.bytes) : undefined
+      let node = small?.node
+      if (small !== undefined) {
+        const bytes = entry.bytes?.length ?? 0
+        yield { block: small.block }
+        if (options.progress && bytes > 0) yield { output: { name: entry.path, cid: undefined, bytes, size: 0 } }
+      }
+      node ??= entry.type === 'file' ? yield* importer.#file(entry) : yield* importer.#symlink(entry)
       yield { output: outputOf(entry.path, node) }
       if (path.length > 0) {
         tree ??= { name: top, directory: new Directory() }
         tree.directory.addFile(path, node)
-      } else if (this.#options.wrapWithDirectory) {
+      } else if (options.wrapWithDirectory) {
         // A file without a name gets its CID as its name, as in Kubo.
         tree ??= { name: '', directory: new Directory() }
         tree.directory.addFile([node.cid.toString()], node)
@@ -84,10 +102,10 @@ class Importer {
         throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
       else root = node
     }
-    if (tree !== undefined) root = yield* this.#finish(tree.name, tree.directory)
+    if (tree !== undefined) root = yield* importer.#finish(tree.name, tree.directory)
     if (root === undefined) {
-      if (!this.#options.wrapWithDirectory) throw new AddError('invalid-content', 'the upload has no files')
-      root = yield* this.#finish('', new Directory())
+      if (!options.wrapWithDirectory) throw new AddError('invalid-content', 'the upload has no files')
+      root = yield* importer.#finish('', new Directory())
     }
     return root.cid.toString()
   }
@@ -130,19 +148,29 @@ class Importer {
   }
 
   async *#finish(name: string, directory: Directory): AsyncGenerator<ImportEvent, DagNode> {
-    const writer = this.#writer
-    const giveWay = () => this.#giveWay()
-    return yield* directory.make<ImportEvent>(name, async function* make(entries, path) {
-      await giveWay()
-      const node = yield* handOff<ImportEvent, DagNode>((emit) => writer.directory(entries, (block) => emit({ block })))
-      yield { output: outputOf(path, node) }
-      return node
-    })
+    return yield* directory.make<ImportEvent>(name, (entries, path) => this.#directory(entries, path))
+  }
+
+  async *#directory(entries: readonly NamedNode[], path: string): AsyncGenerator<ImportEvent, DagNode> {
+    if (this.#mustGiveWay(entries.length)) await this.#giveWay()
+    const flat = this.#writer.flatDirectory(entries)
+    if (flat !== undefined) yield { block: flat.block }
+    const node =
+      flat?.node ??
+      (yield* handOff<ImportEvent, DagNode>((emit) =>
+        this.#writer.shardedDirectory(entries, (block) => emit({ block }))
+      ))
+    yield { output: outputOf(path, node) }
+    return node
   }
 
   /** Small files and directories never wait for I/O, so they wait for their turn. Throws if the upload was aborted. */
-  async #giveWay(): Promise<void> {
+  #mustGiveWay(links = 0): boolean {
     this.#signal?.throwIfAborted()
+    return this.#steps++ % STEPS_PER_TURN === 0 || links > STEPS_PER_TURN
+  }
+
+  async #giveWay(): Promise<void> {
     await threadTurns.next()
     this.#signal?.throwIfAborted()
   }
@@ -156,7 +184,7 @@ class Importer {
 }
 
 function outputOf(name: string, node: DagNode): ImportOutput {
-  return { name, cid: node.cid.toString(), bytes: 0, size: node.dagBytes }
+  return { name, cid: cidText(node.cid), bytes: 0, size: node.dagBytes }
 }
 
 /** @throws {AddError} if the path contains `..` or is too deep */

@@ -6,19 +6,19 @@
  * - Correct directories. They are passed to the library one by one, children first. If it gets a whole tree, it ignores subdirectories when it decides
  *   whether to shard a directory (Kubo shards one with 8,000 subdirectories, the library does not). It also loses files if their directory
  *   comes after them in the upload.
- * - Less work for small files. A file of one chunk is one leaf, which is made without the library's pipeline.
+ * - Less work for small files. A file of one chunk, and a directory that is not sharded, are one block each, which is made without the library.
  * - More hash functions. The library supports only SHA2-256, and `rehash.ts` converts its blocks.
  */
 
 import { type ImporterOptions, type ImportResult, importer, type WritableStorage } from 'ipfs-unixfs-importer'
-import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { balanced, type FileLayout, trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
-import { hashFunctionNamed, SHA2_256 } from '../dag/cids.ts'
-import { parseChunker } from './chunker.ts'
+import { cidText, DAG_PB, hashFunctionNamed, packCid, SHA2_256, unpackCid } from '../dag/cids.ts'
+import { type Chunker, parseChunker } from './chunker.ts'
+import { encodeDirectory, type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
-import { type LeavesInit, leaves, storeLeaf } from './leaves.ts'
+import { cidOf, type LeavesInit, leaves, makeLeaf } from './leaves.ts'
 import { Rehash } from './rehash.ts'
 
 /** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
@@ -40,8 +40,10 @@ export interface DagNode {
   readonly dagBytes: number
 }
 
-export interface NamedNode extends DagNode {
-  readonly name: string
+/** A file or directory that is one block. */
+export interface SingleBlock {
+  readonly node: DagNode
+  readonly block: IpfsBlock
 }
 
 /** Receives the blocks, children before parents. The next block is created after it resolves. */
@@ -81,18 +83,26 @@ export class UnixfsWriter {
     }
   }
 
+  /** Returns undefined if the file may need more than one block. The block may share memory with the content. */
+  smallFile(content: Uint8Array): SingleBlock | undefined {
+    const isOneBlock = content.length <= this.#chunker.minBytes && this.#options.reduceSingleLeafToSelf === true
+    return isOneBlock ? this.#leaf(content) : undefined
+  }
+
   /** @param onRead - called with the number of bytes read so far */
   async file(content: AsyncIterable<Uint8Array>, put: PutBlock, onRead: (bytes: number) => void): Promise<DagNode> {
     const init: LeavesInit = {
       ...this.#leaves,
       put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
     }
-    const chunks = this.#chunker(content)[Symbol.asyncIterator]()
+    const chunks = this.#chunker.cut(content)[Symbol.asyncIterator]()
     const first = (await chunks.next()).value as Uint8Array
     const second = await chunks.next()
     if (second.done === true && this.#options.reduceSingleLeafToSelf === true) {
       onRead(first.length)
-      return this.#node(await storeLeaf(first, init))
+      const { node, block } = this.#leaf(first)
+      await put({ ...block, isTransferable: true })
+      return node
     }
     async function* all(): AsyncGenerator<Uint8Array> {
       try {
@@ -117,13 +127,35 @@ export class UnixfsWriter {
     return this.#last(importer([{ path: 'link', link: target }], this.#store(put), this.#options))
   }
 
-  /** @param entries - in any order, with unique names */
-  async directory(entries: readonly NamedNode[], put: PutBlock): Promise<DagNode> {
+  /** Returns undefined if the directory must be sharded. @param entries - sorted by the UTF-8 of their names, which are unique */
+  flatDirectory(entries: readonly NamedNode[]): SingleBlock | undefined {
+    let [linkBytes, below] = [0, 0]
+    for (const { name, packedCid, dagBytes } of entries) {
+      linkBytes += utf8Of(name).length + packedCid.length
+      below += dagBytes
+    }
+    if (linkBytes > SHARDING_THRESHOLD_BYTES) return undefined
+    const bytes = encodeDirectory(entries)
+    return this.#single(cidOf(bytes, this.#leaves.cidVersion, DAG_PB), bytes, below + bytes.length)
+  }
+
+  async shardedDirectory(entries: readonly NamedNode[], put: PutBlock): Promise<DagNode> {
     async function* made() {
-      for (const { name, cid, dagBytes } of entries) yield async () => ({ path: name, cid, size: BigInt(dagBytes) })
+      for (const { name, packedCid, dagBytes } of entries)
+        yield async () => ({ path: name, cid: unpackCid(packedCid), size: BigInt(dagBytes) })
     }
     const options = { ...this.#options, wrapWithDirectory: true, dagBuilder: made }
     return this.#last(importer([], this.#store(put), options))
+  }
+
+  #leaf(chunk: Uint8Array): SingleBlock {
+    const { cid, bytes } = makeLeaf(chunk, this.#leaves.type, this.#leaves.cidVersion)
+    return this.#single(cid, bytes, bytes.length)
+  }
+
+  #single(cid: CID, bytes: Uint8Array, dagBytes: number): SingleBlock {
+    const block = this.#block(cid, bytes)
+    return { block, node: this.#rehash?.take(cid) ?? { cid, dagBytes } }
   }
 
   #store(put: PutBlock): WritableStorage {
@@ -137,7 +169,7 @@ export class UnixfsWriter {
 
   #block(cid: CID, bytes: Uint8Array): IpfsBlock {
     const block = this.#rehash?.remake({ cid, bytes }) ?? { cid, bytes }
-    return { cid: block.cid.toString(), bytes: block.bytes, isHashed: true }
+    return { cid: cidText(block.cid), packedCid: packCid(block.cid), bytes: block.bytes, isHashed: true }
   }
 
   /** Returns the last result, which is the root. */

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { importFiles } from '../../src/import/import-files.ts'
 import type { AddEntry, ImportOptions } from '../../src/types.ts'
-import { bytesOf, defaults, directory, file, importAll, symlink, upload } from './uploads.ts'
+import { bytesOf, defaults, directory, file, type Imported, importAll, symlink, upload } from './uploads.ts'
 
 const sized = (length: number) => [file('f', bytesOf(length, `file of ${length}`))]
 const tree = () => [
@@ -173,6 +173,27 @@ describe('importFiles', () => {
       assert.equal((await importAll(entries(), options)).root, cid)
     })
   }
+
+  it('makes the same blocks and outputs of files that have arrived whole', async () => {
+    const contents = [0, 1, 127, 128, 300, 301, 20_000].map((length) => bytesOf(length, 'whole'))
+    const variants = [
+      { progress: true },
+      { cidVersion: 1, rawLeaves: true },
+      { layout: 'trickle' },
+      { hash: 'sha2-512' },
+      { chunker: 'size-300' },
+      { chunker: 'rabin-128-256-512' }
+    ] as const
+    const files = () => contents.map((bytes, at) => file(`d/${at}`, bytes))
+    const plain = ({ outputs, blocks }: Imported) => [
+      outputs,
+      blocks.map(({ cid, bytes }) => [cid, Buffer.from(bytes)])
+    ]
+    for (const options of variants) {
+      const whole = files().map((entry, at) => ({ ...entry, bytes: contents[at]! }))
+      assert.deepEqual(plain(await importAll(whole, options)), plain(await importAll(files(), options)))
+    }
+  })
 
   it('shards a directory if its names and CIDs take at least 256 KiB', async () => {
     // Each entry has a name of 100 bytes and a CID of 34 bytes. The last one completes the total size.

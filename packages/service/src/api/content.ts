@@ -24,6 +24,8 @@ import { resolvePath } from './resolve-path.ts'
 const IPFS_TRUST_MS = 1_000
 /** For how many pins of one upload the copies are awaited at the same time. */
 const CONCURRENT_WAITS = 32
+/** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
+const TURN_BYTES = 256 * 1024
 
 export interface ContentOperationsComponents {
   readonly pins: Pins
@@ -168,5 +170,22 @@ export class ContentOperations implements ContentApi {
 
 /** The same entries. Their content arrives when it is the turn of the upload. */
 async function* inTurns(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
-  for await (const entry of entries) yield { ...entry, content: threadTurns.pace(entry.content) }
+  let bytesLeft = 0
+  /** Counts the bytes, and returns true if they begin a new piece of work. */
+  const mustWait = ({ length }: Uint8Array): boolean => {
+    bytesLeft -= length
+    if (bytesLeft >= 0) return false
+    bytesLeft = TURN_BYTES - length
+    return true
+  }
+  async function* paced(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      if (mustWait(piece)) await threadTurns.next()
+      yield piece
+    }
+  }
+  for await (const entry of entries) {
+    if (entry.bytes !== undefined && mustWait(entry.bytes)) await threadTurns.next()
+    yield entry.bytes === undefined ? { ...entry, content: paced(entry.content) } : entry
+  }
 }

@@ -1,4 +1,4 @@
-/** Makes the multipart parser Busboy accept the forms that clients of IPFS send. Used by the upload routes. */
+/** Makes the multipart parser Busboy accept the forms that clients of IPFS send. Only programs written against earlier releases use it. */
 
 import type { EventEmitter } from 'node:events'
 

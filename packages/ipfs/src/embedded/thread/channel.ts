@@ -18,6 +18,7 @@ const CREDIT_BYTES = 1024 * 1024
 /** A chunk is sent when it reaches this size, or at the end of the event-loop turn. */
 const CHUNK_BYTES = 1024 * 1024
 const CHUNK_ITEMS = 512
+const SMALL_BLOCK_BYTES = 32 * 1024
 /** The estimated size of an item without its bytes. */
 const ITEM_BYTES = 128
 
@@ -132,7 +133,7 @@ class StreamSender {
     this.#batch = []
     this.#batchBytes = 0
     const transfer: ArrayBuffer[] = []
-    const packed = items.map((item) => pack(item, this.#owned, transfer))
+    const packed = this.#owned ? items.map((item) => pack(item, true, transfer)) : packTogether(items, transfer)
     this.#port.postMessage({ type: 'chunk', id: this.#id, items: packed } satisfies Message, transfer)
   }
 }
@@ -149,6 +150,24 @@ function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
     whole && (owned || (item as Partial<IpfsBlock>).isTransferable === true) ? bytes : new Uint8Array(bytes)
   transfer.push(packed.buffer as ArrayBuffer)
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
+}
+
+/** Like `pack`, but small blocks share one buffer, because each transferred buffer costs more than a copy of a small block. */
+function packTogether(items: readonly unknown[], transfer: ArrayBuffer[]): unknown[] {
+  const isSmall = (item: unknown): item is IpfsBlock => {
+    const bytes = (item as { bytes?: unknown } | null)?.bytes
+    return bytes instanceof Uint8Array && bytes.length < SMALL_BLOCK_BYTES
+  }
+  const buffer = new ArrayBuffer(items.reduce<number>((sum, item) => sum + (isSmall(item) ? item.bytes.length : 0), 0))
+  transfer.push(buffer)
+  let at = 0
+  return items.map((item) => {
+    if (!isSmall(item)) return pack(item, false, transfer)
+    const bytes = new Uint8Array(buffer, at, item.bytes.length)
+    bytes.set(item.bytes)
+    at += bytes.length
+    return { ...item, bytes }
+  })
 }
 
 /** Receives a stream. It returns credit to the sender when items are consumed. */

@@ -2,24 +2,23 @@
  * Reads the body of `/add`, a multipart form with files, directories and symbolic links. The parts are streamed one at a time and never completely in
  * memory. The format is that of `ipfs-cluster-ctl` and Kubo's clients.
  *
- * The parser, Busboy, emits an event for each part. It pauses the body only if the current part is read too slowly, so it would emit any number of small
- * parts at once. This file therefore pauses the request until all emitted parts are taken. It never destroys the request, because the answer uses the
- * same socket.
+ * The request is paused while a few chunks wait for the parser. It is never destroyed, because the answer uses the same socket.
  */
 
 import type { IncomingMessage } from 'node:http'
 import { posix } from 'node:path'
-import type { Readable } from 'node:stream'
-import { Busboy, type BusboyInstance } from '@fastify/busboy'
-import { asError, errorMessage } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
-import { acceptIpfsForms } from '@quorate/wire/library-patches'
+import { MultipartParser, type PartHead } from './multipart-parser.ts'
 
 /** Limit of the path of a part. */
 const MAX_PATH_BYTES = 4096
-/** With the default, 64 KiB, the request would be paused and resumed for each chunk. */
-const BUFFER_BYTES = 256 * 1024
+/** The request is paused while this many bytes, or this many chunks, wait for the parser. */
+const BUFFER_BYTES = 128 * 1024
+const BUFFER_CHUNKS = 256
+/** What content throws that is read after the iteration has ended. */
+const CLOSED = new Error('the upload is closed')
 
 /** Whether a request has the content type that `readUpload` requires. */
 export const isMultipart = (request: IncomingMessage): boolean =>
@@ -39,6 +38,7 @@ function entryPath(filename: string): string {
   if (Buffer.byteLength(decoded) > MAX_PATH_BYTES || decoded.includes('\0')) {
     throw new BadRequestError(`the name of an uploaded file is not a path: ${JSON.stringify(decoded.slice(0, 80))}`)
   }
+  if (!/(?:^|\/)\.{0,2}(?:\/|$)/.test(decoded)) return decoded
   return posix.normalize(`/${decoded}`).slice(1).replace(/\/$/, '')
 }
 
@@ -70,19 +70,11 @@ export function readUpload(request: IncomingMessage, signal: AbortSignal): Async
   return entriesOf(new Upload(request, createParser(request), signal))
 }
 
-function createParser(request: IncomingMessage): BusboyInstance {
+function createParser(request: IncomingMessage): MultipartParser {
   try {
-    const parser = new Busboy({
-      headers: request.headers as { 'content-type': string },
-      preservePath: true,
-      highWaterMark: BUFFER_BYTES,
-      fileHwm: BUFFER_BYTES,
-      limits: { files: Number.POSITIVE_INFINITY, fileSize: Number.POSITIVE_INFINITY, headerPairs: 64 },
-      // As in IPFS Cluster and Kubo, every part is a file, also without a file name: `curl -F file=text` sends none.
-      isPartAFile: () => true
-    })
-    acceptIpfsForms(parser)
-    return parser
+    const contentType = request.headers['content-type'] ?? ''
+    if (!isMultipart(request)) throw new Error(`it is ${JSON.stringify(contentType.slice(0, 80))}`)
+    return new MultipartParser(contentType)
   } catch (error) {
     throw new BadRequestError(`request Content-Type isn't multipart/form-data: ${errorMessage(error)}`, {
       cause: error
@@ -93,39 +85,31 @@ function createParser(request: IncomingMessage): BusboyInstance {
 async function* entriesOf(upload: Upload): AsyncGenerator<AddEntry> {
   upload.open()
   try {
-    for (let part = await upload.take(); part !== undefined; part = await upload.take()) {
-      const { stream } = part
-      yield {
-        path: entryPath(part.filename),
-        type: entryType(part.contentType),
-        content: { [Symbol.asyncIterator]: () => upload.contentOf(stream) }
-      }
-      stream.resume()
+    while (!upload.isComplete) {
+      const entry = upload.nextEntry()
+      if (entry !== undefined) yield entry
+      else await upload.read()
     }
   } finally {
     upload.close()
   }
 }
 
-interface Part {
-  readonly stream: Readable
-  readonly filename: string
-  readonly contentType: string
-}
-
-/** Passes the request through the parser, and pauses it while parts wait to be taken. */
+/** Passes the chunks of the request to the parser when it needs them. */
 class Upload {
   readonly #request: IncomingMessage
-  readonly #parser: BusboyInstance
+  readonly #parser: MultipartParser
   readonly #signal: AbortSignal
-  /** Parts that the parser has emitted and `take` has not returned yet. At most those of one or two chunks. */
-  readonly #waiting: Part[] = []
-  #current: Readable | undefined
-  /** The result of the upload. Nothing is read once it is set. */
-  #end: { readonly error?: unknown } | undefined
-  #wake: (() => void) | undefined
+  readonly #chunks: Buffer[] = []
+  #chunkBytes = 0
+  #hasEnded = false
+  /** The number of the current part. */
+  #part = 0
+  /** Nothing is read once it is set. */
+  #failure: { readonly error: unknown } | undefined
+  #waiting: PromiseWithResolvers<void> | undefined
 
-  constructor(request: IncomingMessage, parser: BusboyInstance, signal: AbortSignal) {
+  constructor(request: IncomingMessage, parser: MultipartParser, signal: AbortSignal) {
     this.#request = request
     this.#parser = parser
     this.#signal = signal
@@ -133,114 +117,105 @@ class Upload {
 
   open(): void {
     const request = this.#request
-    const parser = this.#parser
-    const signal = this.#signal
-    // The types of the parser do not say that a part may have no file name.
-    parser.on('file', (_field, stream, filename: string | undefined, _encoding, contentType) => {
-      // An error of a part is also an error of the whole body, and is handled there.
-      stream.on('error', () => undefined)
-      this.#waiting.push({ stream: stream as unknown as Readable, filename: filename ?? '', contentType })
-      this.#wake?.()
-    })
-    parser.on('drain', this.#settle)
-    parser.on('finish', () => this.#finish({}))
-    parser.on('error', (error) => this.#fail(error))
     request.on('data', this.#onData)
     request.on('end', this.#onEnd)
     request.on('error', this.#fail)
     // This listener stays, because an error after the end of the upload would otherwise be uncaught.
     request.on('error', () => undefined)
     request.on('close', this.#onClose)
-    signal.addEventListener('abort', this.#onAbort)
-    if (signal.aborted) this.#onAbort()
+    this.#signal.addEventListener('abort', this.#onAbort)
+    if (this.#signal.aborted) this.#onAbort()
     else if (request.readableEnded) this.#onEnd()
     else if (request.destroyed) this.#onClose()
   }
 
-  /** Waits for the next part. Returns undefined at the end of the body. */
-  async take(): Promise<Part | undefined> {
-    for (;;) {
-      if (this.#end !== undefined && 'error' in this.#end) throw this.#end.error
-      const part = this.#waiting.shift()
-      if (part !== undefined) {
-        this.#current = part.stream
-        this.#settle()
-        return part
-      }
-      if (this.#end !== undefined) return undefined
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
-    }
+  get isComplete(): boolean {
+    return this.#parser.isComplete && this.#hasEnded && this.#failure === undefined
   }
 
-  /** Yields the content of a part. If it breaks off, throws the error of the whole upload. */
-  async *contentOf(stream: Readable): AsyncGenerator<Uint8Array> {
+  /** Returns undefined if the next part has not arrived. As in Kubo, every part is a file, also without a file name: `curl -F file=text` sends none. */
+  nextEntry(): AddEntry | undefined {
+    const part = ++this.#part
+    let head: PartHead | undefined
     try {
-      // A part that is not read to its end must not be destroyed, because the parser would wait for it forever.
-      yield* stream.iterator({ destroyOnReturn: false })
+      if (this.#failure === undefined) head = this.#parser.head()
     } catch (error) {
-      throw this.#end !== undefined && 'error' in this.#end ? this.#end.error : error
+      this.#fail(error)
     }
+    if (head === undefined) return undefined
+    const first = this.#parser.content()
+    const [path, type] = [entryPath(head.filename), entryType(head.mediaType)]
+    const unread = first.length > 0 ? [first] : []
+    const content = { [Symbol.asyncIterator]: () => this.#contentOf(part, unread.splice(0)) }
+    return this.#parser.isInPart ? { path, type, content } : { path, type, content, bytes: first }
+  }
+
+  /** Gives the parser the next chunk, or waits for the end of the request after the last part. */
+  async read(): Promise<void> {
+    while (this.#failure === undefined && this.#chunks.length === 0 && !this.#hasEnded) {
+      this.#request.resume()
+      this.#waiting ??= Promise.withResolvers()
+      await this.#waiting.promise
+    }
+    const chunk = this.#chunks.shift()
+    if (chunk !== undefined) {
+      this.#chunkBytes -= chunk.length
+      this.#parser.push(chunk)
+    } else if (!this.#parser.isComplete) this.#fail(new Error('Unexpected end of multipart data'))
+    if (this.#failure !== undefined) throw this.#failure.error
   }
 
   /** Stops reading, and removes all listeners from the request. */
   close(): void {
-    this.#finish({})
-    this.#drop(undefined)
+    this.#stop(CLOSED)
+  }
+
+  async *#contentOf(part: number, unread: readonly Buffer[]): AsyncGenerator<Uint8Array> {
+    for (const piece of unread) yield piece
+    while (part === this.#part && this.#parser.isInPart) {
+      await this.read()
+      if (part !== this.#part) break
+      const piece = this.#parser.content()
+      if (piece.length > 0) yield piece
+    }
+    if (part !== this.#part) throw new Error('the content of an entry must be read before the next entry')
   }
 
   readonly #onData = (chunk: Buffer): void => {
-    try {
-      this.#parser.write(chunk)
-      this.#settle()
-    } catch (error) {
-      this.#fail(error)
-    }
+    this.#chunks.push(chunk)
+    this.#chunkBytes += chunk.length
+    if (this.#chunkBytes >= BUFFER_BYTES || this.#chunks.length >= BUFFER_CHUNKS) this.#request.pause()
+    this.#wake()
   }
 
   readonly #onEnd = (): void => {
-    this.#parser.end()
+    this.#hasEnded = true
+    this.#wake()
   }
 
   readonly #onClose = (): void => {
     if (!this.#request.readableEnded) this.#fail(new Error('the connection was closed'))
   }
 
-  readonly #onAbort = (): void => {
-    this.#finish({ error: this.#signal.reason })
-    this.#drop(this.#signal.reason)
-  }
+  readonly #onAbort = (): void => this.#stop(this.#signal.reason)
 
-  readonly #fail = (error: unknown): void => {
-    const failure = new BadRequestError(`the upload could not be read: ${errorMessage(error)}`, { cause: error })
-    this.#finish({ error: failure })
-    this.#drop(failure)
-  }
+  readonly #fail = (error: unknown): void =>
+    this.#stop(new BadRequestError(`the upload could not be read: ${errorMessage(error)}`, { cause: error }))
 
-  /** Resumes the request if all emitted parts are taken and the parser has free buffer space. Otherwise pauses it. */
-  readonly #settle = (): void => {
-    if (this.#end !== undefined || this.#request.readableEnded) return
-    if (this.#waiting.length > 0 || this.#parser.writableNeedDrain) this.#request.pause()
-    else this.#request.resume()
-  }
-
-  #finish(end: { readonly error?: unknown }): void {
-    if (this.#end !== undefined) return
-    this.#end = end
+  #stop(error: unknown): void {
+    if (this.#failure !== undefined) return
+    this.#failure = { error: error }
     const request = this.#request
     request.off('data', this.#onData)
     request.off('end', this.#onEnd)
     request.off('error', this.#fail)
     request.off('close', this.#onClose)
     this.#signal.removeEventListener('abort', this.#onAbort)
-    this.#wake?.()
+    this.#wake()
   }
 
-  /** Destroys the current part and all waiting ones. */
-  #drop(reason: unknown): void {
-    const error = reason === undefined ? undefined : asError(reason)
-    this.#current?.destroy(error)
-    for (const { stream } of this.#waiting.splice(0)) stream.destroy(error)
+  #wake(): void {
+    this.#waiting?.resolve()
+    this.#waiting = undefined
   }
 }
