@@ -120,6 +120,8 @@ export interface IpfsConnector extends Startable {
 
 /** What only the embedded node can do. */
 export interface EmbeddedFeatures {
+  /** Whether a block is on this disk, without reading it. False in every case of doubt. */
+  hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */
   readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined>
   /** `pinLsCid` for many roots. */

@@ -1,12 +1,12 @@
-/** Keeps the values that were used last, within a limit of bytes. Used for decoded blocks (`unixfs-node.ts`) and by the gateway. */
+/** Keeps the values that are in use, within a limit of bytes. Used for decoded blocks (`unixfs-node.ts`), for locations, and by the gateway. */
 
 /** The memory of an entry without its key and value. */
 const ENTRY_BYTES = 128
 
 export class ByteCache<Value> {
   readonly #maxBytes: number
-  /** The most recently used entry is the last. */
-  readonly #entries = new Map<string, { readonly value: Value; readonly bytes: number }>()
+  /** The first entry is dropped first. If it was used, it goes to the end instead. Moving an entry at each use would take longer. */
+  readonly #entries = new Map<string, { readonly value: Value; readonly bytes: number; isUsed: boolean }>()
   #bytes = 0
 
   constructor(maxBytes: number) {
@@ -21,8 +21,7 @@ export class ByteCache<Value> {
   get(key: string): Value | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined) return undefined
-    this.#entries.delete(key)
-    this.#entries.set(key, entry)
+    entry.isUsed = true
     return entry.value
   }
 
@@ -30,12 +29,18 @@ export class ByteCache<Value> {
   add(key: string, value: Value, valueBytes: number): void {
     const bytes = ENTRY_BYTES + 2 * key.length + valueBytes
     if (bytes > this.#maxBytes || this.#entries.has(key)) return
-    this.#entries.set(key, { value, bytes })
     this.#bytes += bytes
-    for (const [oldest, entry] of this.#entries) {
+    if (this.#bytes > this.#maxBytes) this.#makeRoom()
+    this.#entries.set(key, { value, bytes, isUsed: false })
+  }
+
+  #makeRoom(): void {
+    for (const [key, entry] of this.#entries) {
+      this.#entries.delete(key)
+      if (entry.isUsed) this.#entries.set(key, entry)
+      else this.#bytes -= entry.bytes
+      entry.isUsed = false
       if (this.#bytes <= this.#maxBytes) return
-      this.#entries.delete(oldest)
-      this.#bytes -= entry.bytes
     }
   }
 }

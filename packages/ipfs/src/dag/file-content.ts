@@ -35,6 +35,8 @@ export interface OpenFile {
   readonly type: 'file' | 'raw' | 'identity'
   readonly cid: CID
   readonly size: bigint
+  /** All of the content, if it is in the first block. */
+  readonly bytes?: Uint8Array | undefined
   content(options?: ExportContentOptions): AsyncGenerator<Uint8Array, void, undefined>
 }
 

@@ -48,9 +48,9 @@ export async function followPath(root: CID, names: readonly string[], blocks: Bl
   const isPlain = names.every((name) => name !== '' && !name.endsWith('\\'))
   let rest = [...names]
   for (let cid = root; isPlain && rest.length > 0 && cid.code === DAG_PB; ) {
-    const { value } = await resolvers[DAG_PB]!(cid, rest, blocks).next()
-    if (value === undefined || cid.equals(value.cid)) break
-    ;({ cid, rest } = value)
+    const next = await followLink(cid, rest, blocks)
+    if (next === undefined || cid.equals(next.cid)) break
+    ;({ cid, rest } = next)
     path.push(cid)
   }
   if (rest.length > 0) for await (const { cid } of walkPath([path.pop(), ...rest].join('/'), blocks)) path.push(cid)
@@ -69,6 +69,7 @@ export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntr
       type: 'raw',
       cid,
       size: BigInt(node.length),
+      bytes: node,
       async *content({ offset = 0, length = node.length } = {}) {
         yield node.subarray(offset, offset + length)
       }
@@ -76,7 +77,9 @@ export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntr
   }
   if (node.type === 'directory') return { type: 'directory', cid }
   if (node.isSymlink) return await exporter(cid, blocks)
-  return { type: 'file', cid, size: BigInt(node.size), content: (range = {}) => readContent(cid, node, blocks, range) }
+  const bytes = node.links.length === 0 && node.ends.length === 0 ? node.data : undefined
+  const content: OpenFile['content'] = (range = {}) => readContent(cid, node, blocks, range)
+  return { type: 'file', cid, size: BigInt(node.size), bytes, content }
 }
 
 const HASH_BITS = 64
@@ -88,21 +91,32 @@ const NAMES_PER_TURN = 32
 const resolveInSmallDirectory = resolvers[DAG_PB]!
 
 resolvers[DAG_PB] = async function* (directory, path, blocks, options) {
+  const next = await followLink(directory, path, blocks, options)
+  if (next !== undefined) yield next
+}
+
+/** @returns where the first name of the path leads */
+async function followLink(
+  directory: CID,
+  path: string[],
+  blocks: BlockSource,
+  options?: WalkPathOptions
+): Promise<{ cid: CID; name: string; rest: string[] } | undefined> {
   if (path.length % NAMES_PER_TURN === 0) await threadTurns.next()
   const node = await readNode(blocks, directory)
   const [name = '', ...rest] = path
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
   // The option keeps the library from its own search in shards, also if it reads the block in another way.
-  const askLibrary = (bytes: Uint8Array) =>
-    resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false })
-  if (node instanceof Uint8Array) return yield* askLibrary(node)
+  const askLibrary = async (bytes: Uint8Array) =>
+    (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next()).value ?? undefined
+  if (node instanceof Uint8Array) return await askLibrary(node)
   // The library takes everything below a small file for the file itself.
   if (node.type === 'file') throw missing()
   const { branches, links, names } = node
-  if (branches === undefined && !node.hasExactNames) return yield* askLibrary(await readBlock(blocks, directory))
+  if (branches === undefined && !node.hasExactNames) return await askLibrary(await readBlock(blocks, directory))
   const link = branches === undefined ? links[names.get(name) ?? -1] : await find(name, node, branches, blocks)
   if (link === undefined) throw missing()
-  yield { cid: unpackCid(link), name, rest }
+  return { cid: unpackCid(link), name, rest }
 }
 
 /** Each level of the tree takes the next bits of the hash. Its links have the number of their branch before the name, and links to the next level only that. */

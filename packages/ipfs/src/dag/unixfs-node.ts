@@ -4,6 +4,7 @@
  */
 
 import { decode as decodePb, type PBLink } from '@ipld/dag-pb'
+import { readWhole } from '@quorate/base'
 import { UnixFS } from 'ipfs-unixfs'
 import type { ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
@@ -66,6 +67,8 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
   const known = cache?.get(key)
   if (known !== undefined) return known
   const bytes = await readBlock(blocks, cid)
+  const data = plainLeafData(bytes)
+  if (data !== undefined) return { type: 'file', isSymlink: false, data, links: [], ends: NO_ENDS, size: data.length }
   // Another request may have decoded the block meanwhile.
   const node = cache?.get(key) ?? decodeNode(bytes)
   if (node === undefined) return bytes
@@ -76,6 +79,22 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
 
 const NO_BYTES = new Uint8Array()
 const NO_ENDS = new Float64Array()
+
+/** The tags of Protocol Buffers: the data of DAG-PB, and the type, data and size of UnixFS. */
+const [PB_DATA, TYPE, DATA, SIZE] = [0x0a, 0x08, 0x12, 0x18]
+const FILE_TYPE = 2
+
+/** The content of a leaf that has nothing but its bytes and their number, as nearly all have. The libraries take several times as long. */
+function plainLeafData(block: Uint8Array): Uint8Array | undefined {
+  if (block[0] !== PB_DATA) return undefined
+  return readWhole(block, (reader) => {
+    reader.skip(1)
+    if (reader.varint() !== reader.remaining) return undefined
+    if (reader.u8() !== TYPE || reader.u8() !== FILE_TYPE || reader.u8() !== DATA) return undefined
+    const data = reader.bytes()
+    return reader.u8() === SIZE && reader.varint() === data.length ? data : undefined
+  })
+}
 
 function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
   try {

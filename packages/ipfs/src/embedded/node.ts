@@ -56,6 +56,8 @@ export interface NodeOwner {
   missingPins(signal: AbortSignal): Promise<readonly PinRoot[]>
   /** Some pins count as absent from now on, because they have lost blocks. */
   onPinsLost(): void
+  /** A block was deleted, lost or moved. */
+  onRemoval?(): void
   /** The node cannot continue. A new one on the same folder can. */
   onStuck(error: unknown): void
 }
@@ -97,6 +99,7 @@ export class EmbeddedNode {
       database: this.#database,
       maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY,
       onStuck: (error) => owner.onStuck(error),
+      onRemoval: () => owner.onRemoval?.(),
       onLoss: () => this.#upkeep.audit()
     })
     this.#served = new ServedBlocks(this.#blocks)

@@ -91,6 +91,8 @@ export interface BlockStoreInit {
   readonly onStuck?: (error: unknown) => void
   /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
   readonly onLoss?: () => void
+  /** Called when a result of `locate` may have become wrong. */
+  readonly onRemoval?: () => void
 }
 
 export class BlockStore {
@@ -99,6 +101,7 @@ export class BlockStore {
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
   readonly #onLoss: BlockStoreInit['onLoss']
+  readonly #onRemoval: BlockStoreInit['onRemoval']
   readonly #fullPackBytes: number
   /** Packs that may have blocks without a location. They are not compacted. */
   readonly #kept = new Set<number>()
@@ -126,6 +129,7 @@ export class BlockStore {
     this.index = new BlockIndex(init.database)
     this.packs = new PackFiles(join(init.folder, 'packs'))
     this.#onLoss = init.onLoss
+    this.#onRemoval = init.onRemoval
     this.#database = init.database.db
     this.#next = new Group(this.#pool)
     this.#onStuck = init.onStuck
@@ -326,6 +330,7 @@ export class BlockStore {
     this.#losses++
     this.#next.notes.push({ type: 'put', key: LOSS_KEY, value: Uint8Array.of(1) })
     this.#gather()
+    this.#onRemoval?.()
     this.#onLoss?.()
   }
 
@@ -352,6 +357,7 @@ export class BlockStore {
   #delete(key: string): boolean {
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
     this.#next.deleted.add(key)
+    this.#onRemoval?.()
     this.#gather()
     return true
   }
@@ -360,6 +366,7 @@ export class BlockStore {
 
   #remove(pack: number): void {
     this.packs.remove(pack)
+    this.#onRemoval?.()
     this.#next.notes.push(packChange(pack))
     this.#gather()
   }

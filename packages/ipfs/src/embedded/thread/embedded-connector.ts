@@ -30,7 +30,7 @@ import type { Place } from '../store/pack-format.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import { PackReader } from './pack-reader.ts'
-import type { Comparison, WorkerEvent, WorkerFunctions } from './worker.ts'
+import type { Comparison, WorkerData, WorkerEvent, WorkerFunctions } from './worker.ts'
 
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly logger: Logger
@@ -125,6 +125,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
   readonly #packs: PackReader
+  readonly #removals = new Int32Array(new SharedArrayBuffer(4))
   #running: Running | undefined
   #owner: PinOwner | undefined
   #stopping = false
@@ -140,7 +141,8 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     this.#limits = { ...DEFAULT_LIMITS, ...limits }
     this.#packs = new PackReader(
       join(init.folder, 'packs'),
-      async (cids) => (await this.#ask(functions.locate, [cids])) as readonly (Place | undefined)[]
+      async (cids) => (await this.#ask(functions.locate, [cids])) as readonly (Place | undefined)[],
+      this.#removals
     )
   }
 
@@ -178,7 +180,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const worker = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
       name: 'quorate-ipfs',
-      workerData: this.#init,
+      workerData: { init: this.#init, removals: this.#removals } satisfies WorkerData,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
       stdout: false,
       stderr: false
@@ -220,6 +222,8 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
       })
       worker.on('exit', () => {
         markEnded()
+        // The next thread may find another store.
+        Atomics.add(this.#removals, 0, 1)
         running.comparing?.abort()
         this.#lastFailure = cause
         const failure = new IpfsUnavailableError(`the embedded IPFS node is not running: ${cause}`)
@@ -393,6 +397,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {
     return (await this.#ask(functions.getBlock, [cid, options?.isLocal], options)) as Uint8Array
+  }
+
+  hasStored(cid: CID, options?: AbortOptions): Promise<boolean> {
+    return this.#packs.has(packCid(cid), options?.signal)
   }
 
   readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined> {

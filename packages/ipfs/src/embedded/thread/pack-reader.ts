@@ -1,14 +1,19 @@
 /**
- * Reads blocks from the packs on the main thread, so that their bytes need no message. Used by `embedded-connector.ts`. The node is asked for the
- * location at every read, so a deleted block is not found. This reader reports no damage: its caller asks the node for every block that it does not get.
+ * Reads blocks from the packs on the main thread, so that their bytes need no message. Used by `embedded-connector.ts`. This reader reports no damage:
+ * its caller asks the node for every block that it does not get.
+ *
+ * It remembers locations until the node removes any block. The node counts removals in shared memory before it reports them, so a
+ * deleted block is not found.
  */
 
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
+import { ByteCache } from '../../dag/byte-cache.ts'
 import { checksumOf } from '../store/checksum.ts'
 import { packPath } from '../store/pack-files.ts'
 import type { Place } from '../store/pack-format.ts'
+import { BlockLocator, type Locate } from './block-locator.ts'
 
 /** Well below the size of the thread pool, in which the log of consensus must not wait. */
 const MAX_READS = 4
@@ -16,17 +21,11 @@ const MAX_WAITING = 4096
 const MAX_OPEN_PACKS = 64
 /** A pack is opened again after this time, because an open file keeps its space when it is deleted. */
 const OPEN_MS = 1000
+const PLACE_CACHE_BYTES = 4 * 1024 * 1024
+/** The memory of a location. */
+const PLACE_BYTES = 64
 
 const openFile = promisify(open)
-
-/** The locations of blocks, given as `packCid` makes them. Undefined for a block that is not on disk. */
-type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
-
-interface Wanted {
-  readonly cid: string
-  readonly signal: AbortSignal | undefined
-  readonly resolve: (bytes: Uint8Array | undefined) => void
-}
 
 interface OpenPack {
   readonly file: Promise<number>
@@ -37,71 +36,82 @@ interface OpenPack {
 
 export class PackReader {
   readonly #folder: string
-  readonly #locate: Locate
+  readonly #locator: BlockLocator
+  readonly #removals: Int32Array
   readonly #open = new Map<number, OpenPack>()
-  #unlocated: Wanted[] = []
-  readonly #located: (readonly [Wanted, Place])[] = []
+  /** Reads that wait for one of the running ones to end. */
+  readonly #queued: (() => void)[] = []
+  #places = new ByteCache<Place>(PLACE_CACHE_BYTES)
+  /** When `#places` was made. */
+  #removalCount = 0
   #waitingCount = 0
   #readCount = 0
-  #isLocating = false
 
-  /** @param folder - the folder of the packs */
-  constructor(folder: string, locate: Locate) {
+  /**
+   * @param folder - the folder of the packs
+   * @param removals - its only number changes whenever a block is deleted, lost or moved
+   */
+  constructor(folder: string, locate: Locate, removals: Int32Array) {
     this.#folder = folder
-    this.#locate = locate
+    this.#locator = new BlockLocator(locate)
+    this.#removals = removals
+  }
+
+  /** False in every case of doubt, and when the signal aborts. */
+  async has(cid: string, signal: AbortSignal | undefined): Promise<boolean> {
+    return (this.#knownPlaces().get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
   }
 
   /** Resolves to undefined in every case of doubt, and when the signal aborts. */
   read(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
+    return this.#waitFor(() => this.#load(cid, signal), signal)
+  }
+
+  /** Closes each pack when its reads have ended. */
+  close(): void {
+    for (const pack of this.#open.keys()) this.#retire(pack)
+  }
+
+  #knownPlaces(): ByteCache<Place> {
+    const count = Atomics.load(this.#removals, 0)
+    if (count !== this.#removalCount) this.#places = new ByteCache(PLACE_CACHE_BYTES)
+    this.#removalCount = count
+    return this.#places
+  }
+
+  /** @param work - never rejects */
+  #waitFor<T>(work: () => Promise<T | undefined>, signal: AbortSignal | undefined): Promise<T | undefined> {
     return new Promise((resolve) => {
       if (this.#waitingCount >= MAX_WAITING || signal?.aborted === true) return resolve(undefined)
       const onAbort = (): void => resolve(undefined)
       signal?.addEventListener('abort', onAbort)
       this.#waitingCount++
-      const done = (bytes: Uint8Array | undefined): void => {
+      void work().then((result) => {
         this.#waitingCount--
         signal?.removeEventListener('abort', onAbort)
-        resolve(bytes)
-      }
-      this.#unlocated.push({ cid, signal, resolve: done })
-      this.#locateSoon()
+        resolve(result)
+      })
     })
   }
 
-  /** Closes each pack when its reads have ended. */
-  close(): void {
-    for (const [wanted] of this.#located.splice(0)) wanted.resolve(undefined)
-    for (const pack of this.#open.keys()) this.#retire(pack)
+  async #find(cid: string): Promise<Place | undefined> {
+    // If a block is removed before the answer arrives, this cache is not used again.
+    const places = this.#knownPlaces()
+    const place = await this.#locator.find(cid)
+    if (place !== undefined) places.add(cid, place, PLACE_BYTES)
+    return place
   }
 
-  /** One call runs at a time. It asks for all blocks that were wanted since the previous one began. */
-  #locateSoon(): void {
-    if (this.#isLocating || this.#unlocated.length === 0) return
-    this.#isLocating = true
-    setImmediate(() => void this.#locateAll())
-  }
-
-  async #locateAll(): Promise<void> {
-    const all = this.#unlocated
-    this.#unlocated = []
-    const places = await this.#locate(all.map(({ cid }) => cid)).catch(() => [])
-    this.#isLocating = false
-    this.#locateSoon()
-    for (const [at, wanted] of all.entries()) {
-      const place = places[at]
-      if (place === undefined) wanted.resolve(undefined)
-      else this.#located.push([wanted, place])
-    }
-    while (this.#readCount < MAX_READS && this.#located.length > 0) void this.#readAll()
-  }
-
-  async #readAll(): Promise<void> {
-    this.#readCount++
-    for (let next = this.#located.shift(); next !== undefined; next = this.#located.shift()) {
-      const [{ signal, resolve }, place] = next
-      resolve(signal?.aborted === true ? undefined : await this.#readAt(place).catch(() => undefined))
-    }
-    this.#readCount--
+  async #load(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
+    const place = this.#knownPlaces().get(cid) ?? (await this.#find(cid))
+    if (place === undefined) return undefined
+    if (this.#readCount < MAX_READS) this.#readCount++
+    else await new Promise<void>((resolve) => this.#queued.push(resolve))
+    const bytes = signal?.aborted === true ? undefined : await this.#readAt(place).catch(() => undefined)
+    const next = this.#queued.shift()
+    if (next === undefined) this.#readCount--
+    else next()
+    return bytes
   }
 
   async #readAt({ pack: number, offset, bytes, checksum }: Place): Promise<Uint8Array | undefined> {

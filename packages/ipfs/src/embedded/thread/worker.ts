@@ -15,6 +15,12 @@ import { EmbeddedNode, type NodePinOptions } from '../node.ts'
 import { Answerer, type Handler, type Message, toWireError, type WireError } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 
+export interface WorkerData {
+  readonly init: EmbeddedNodeInit
+  /** For `pack-reader.ts`. */
+  readonly removals: Int32Array
+}
+
 export type WorkerEvent =
   | { readonly type: 'ready' }
   | { readonly type: 'failed'; readonly error: WireError }
@@ -56,8 +62,10 @@ async function missingPins(signal: AbortSignal): Promise<readonly PinRoot[]> {
   return comparison.pins
 }
 
-const node = new EmbeddedNode(workerData as EmbeddedNodeInit, logger, {
+const { init, removals } = workerData as WorkerData
+const node = new EmbeddedNode(init, logger, {
   missingPins,
+  onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => port.postMessage({ type: 'pins-lost' } satisfies WorkerEvent),
   // Ends the thread. The connector starts a new one, which opens the index again.
   onStuck: (error) =>

@@ -5,7 +5,7 @@ import type { ServerResponse } from 'node:http'
 const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 
 /**
- * Aborts when the answer closes, or when one of the outer signals aborts.
+ * Aborts when the answer closes before its end, or when one of the outer signals aborts.
  *
  * @param response - must have its socket. An answer that waits behind another one on its connection may never close
  */
@@ -18,7 +18,7 @@ export function answerSignal(response: ServerResponse, outer: readonly AbortSign
   }
   const close = (): void => {
     for (const signal of outer) signal.removeEventListener('abort', follow)
-    controller.abort(CLIENT_GONE)
+    if (!response.writableEnded) controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()
   else response.once('close', close)

@@ -7,20 +7,16 @@
 
 import type { Logger } from '@quorate/base'
 import { errorMessage, threadTurns } from '@quorate/base'
-import { ApiError, type CidString, RouteNotFoundError } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
+import { ApiError, RouteNotFoundError } from '@quorate/client/api'
 import {
   ByteCache,
+  cidText,
   contentOf,
-  DAG_PB,
-  inlineBytes,
   isSymlink,
-  linksOf,
   type NodeCache,
   type OpenFile,
   type ReadableBlocks,
-  readableBlocks,
-  SHA2_256
+  readableBlocks
 } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { ObjectNode, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
@@ -30,7 +26,7 @@ import { codeOf, type ErrorResponse, errorResponse as restErrorResponse } from '
 import { mayBeForwarded } from '../../http/forwarded.ts'
 import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, requestSignal } from '../../http/start-gate.ts'
-import type { AccessTokens, Pins } from '../../ports.ts'
+import type { AccessTokens } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes } from '../rest/stream-answer.ts'
 import { contentDisposition, entityBytes, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
@@ -38,9 +34,11 @@ import { answerSignal } from './answer-signal.ts'
 import { carFile } from './car.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
 import { endWith, piecesFor } from './file-body.ts'
+import { assertHeld, type HeldContentComponents, isOnThisNode } from './held-content.ts'
 import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
 import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
 import { type ContentRequest, readContentRequest, subdomainHost, uriTarget } from './request.ts'
+import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 import { tarFile } from './tar.ts'
 
 const MAX_PAGE_ENTRIES = 10_000
@@ -57,6 +55,7 @@ interface Caches {
   readonly nodes: NodeCache
   /** The media types that the first bytes of files have shown, by entity tag. */
   readonly types: ByteCache<string>
+  readonly answers: SmallAnswers
 }
 
 let unixfs: Promise<typeof import('@quorate/ipfs/unixfs')> | undefined
@@ -67,11 +66,7 @@ function loadUnixfs(): NonNullable<typeof unixfs> {
   return unixfs
 }
 
-export interface GatewayComponents extends Gated {
-  readonly pins: Pick<Pins, 'get' | 'refresh'>
-  /** Whether `pins` asks a server, which may be down. @default false */
-  readonly asksServer?: () => boolean
-  readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
+export interface GatewayComponents extends Gated, HeldContentComponents {
   readonly tokens?: AccessTokens
   readonly logger: Logger
 }
@@ -105,7 +100,7 @@ function errorResponse(error: unknown): ErrorResponse {
 
 function register(app: FastifyInstance, { stopping, report }: EndpointContext, parts: GatewayComponents): void {
   holdDuringStart(app, parts, () => 'role')
-  const caches: Caches = { nodes: new ByteCache(NODE_CACHE_BYTES), types: new ByteCache(TYPE_CACHE_BYTES) }
+  const caches: Caches = { nodes: new ByteCache(NODE_CACHE_BYTES), types: new ByteCache(TYPE_CACHE_BYTES), answers: new SmallAnswers() }
   app.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -136,12 +131,16 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
 /** The answer to one request. */
 class Answer {
   readonly #parts: GatewayComponents
-  readonly #types: Caches['types']
+  readonly #caches: Caches
   readonly #request: FastifyRequest
   readonly #reply: FastifyReply
   readonly #wanted: ContentRequest
   readonly #signal: AbortSignal
   readonly #blocks: ReadableBlocks
+  /** Set if the answer may be kept. */
+  readonly #key: string | undefined
+  /** The headers that say how the content was found. */
+  #pathHeaders: Readonly<Record<string, string>> = {}
 
   constructor(
     parts: GatewayComponents,
@@ -157,7 +156,8 @@ class Answer {
     this.#wanted = wanted
     this.#signal = signal
     this.#blocks = readableBlocks(parts.connector, signal, caches.nodes)
-    this.#types = caches.types
+    this.#caches = caches
+    this.#key = SmallAnswers.keyOf(request.raw, wanted)
   }
 
   async send(): Promise<FastifyReply> {
@@ -168,8 +168,10 @@ class Answer {
     // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
     const isLocal = /^localhost(?::\d+)?$/i.test(host) && !mayBeForwarded(this.#request.raw)
     if (form === 'file' && !isSubdomain && isLocal) return this.#redirectToSubdomain(host)
-    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await this.#isOnThisNode())) return this.#reply.code(412).send()
-    await this.#assertHeld()
+    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(this.#parts, root, this.#signal))) return this.#reply.code(412).send()
+    await assertHeld(this.#parts, root, this.#signal)
+    const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
+    if (known !== undefined) return this.#sendAtOnce(200, known)
     let path: readonly CID[]
     const above: CID[] = []
     try {
@@ -181,10 +183,11 @@ class Answer {
       return this.#followRule(redirect)
     }
     const cid = path.at(-1)!
-    this.#reply.headers({
-      'X-Ipfs-Path': ['', 'ipfs', root.toString(), ...names.map(encodeURIComponent)].join('/'),
-      'X-Ipfs-Roots': path.join(',')
-    })
+    this.#pathHeaders = {
+      'x-ipfs-path': ['', 'ipfs', cidText(root), ...names.map(encodeURIComponent)].join('/'),
+      'x-ipfs-roots': path.map(cidText).join(',')
+    }
+    this.#reply.headers(this.#pathHeaders)
     if (form !== 'file' && !this.#wanted.query.has('format')) {
       // Caches must not confuse the forms, which have the same address.
       const [address, search] = this.#request.raw.url!.split('?', 2)
@@ -204,39 +207,6 @@ class Answer {
     const path = `/${names.map(encodeURIComponent).join('/')}${isDirectoryPath && names.length > 0 ? '/' : ''}`
     const search = query.size === 0 ? '' : `?${query}`
     return this.#reply.redirect(`${this.#request.protocol}://${subdomainHost(root, host)}${path}${search}`, 301)
-  }
-
-  /** Content is held if it is pinned in the cluster, or if its first block is on this node. @throws {ApiError} if it is not */
-  async #assertHeld(): Promise<void> {
-    const isHeld = this.#parts.asksServer?.()
-      ? (await this.#isOnThisNode()) || (await this.#isPinned())
-      : (await this.#isPinned()) || (await this.#isOnThisNode())
-    if (isHeld) return
-    // Another peer may have acknowledged the pin before this one has applied it.
-    await this.#parts.pins.refresh('default', { signal: this.#signal })
-    if (await this.#isPinned()) return
-    throw new ApiError(
-      'content-not-found',
-      `the cluster does not hold ${this.#wanted.root}. This gateway serves only content that is pinned in the cluster`
-    )
-  }
-
-  async #isPinned(): Promise<boolean> {
-    for (const cid of formsOf(this.#wanted.root)) if ((await this.#parts.pins.get(cid)) !== undefined) return true
-    return false
-  }
-
-  /** Whether the first block is here. If it is in the CID, anybody can have made it, so all of the content has to be there. */
-  async #isOnThisNode(): Promise<boolean> {
-    const { root } = this.#wanted
-    if (inlineBytes(root) !== undefined) return isInCid(root)
-    try {
-      await this.#parts.connector.getBlock(root.toString(), { signal: this.#signal, isLocal: true })
-      return true
-    } catch {
-      this.#signal.throwIfAborted()
-      return false
-    }
   }
 
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
@@ -369,7 +339,7 @@ class Answer {
         `${entry.cid} is neither a file nor a directory: add ?format=raw to get its block`
       )
     }
-    const etag = `"${entry.cid}"`
+    const etag = `"${cidText(entry.cid)}"`
     const isError = rewritten !== undefined && rewritten !== 200
     if (!isError && isCached(this.#request.raw, etag)) return this.#notModified(etag)
     const size = Number(entry.size)
@@ -382,32 +352,42 @@ class Answer {
     const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.#signal })
     const sniffedBytes = Math.min(size, SNIFFED_BYTES)
     // An answer without a body reads a block too, so that it fails if the content is not there.
-    const chunks = isHead ? content(0, sniffedBytes) : content(start, length)
-    await using _chunks = { [Symbol.asyncDispose]: async () => void (await chunks.return(undefined)) }
-    const first: Uint8Array = (await chunks.next()).value ?? new Uint8Array()
+    const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
+    const chunks = entry.bytes === undefined ? content(from, count) : undefined
+    await using _chunks = chunks
+    const first: Uint8Array = entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
     // As in Kubo, a link is not followed.
-    let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#types.get(etag))
+    let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#caches.types.get(etag))
     if (type === undefined && (isHead || (start === 0 && length >= sniffedBytes))) type = mediaTypeOf(filename, first)
     else if (type === undefined) {
       type = mediaTypeOf(filename, await firstOf(content(0, sniffedBytes)))
-      this.#types.add(etag, type, 2 * type.length)
+      this.#caches.types.add(etag, type, 2 * type.length)
     }
-    const headers = {
-      'Content-Type': type,
-      'Content-Length': String(length),
-      'Accept-Ranges': 'bytes',
-      'Cache-Control': FOREVER,
-      ETag: etag,
-      ...(filename === '' && kind === 'inline'
-        ? {}
-        : { 'Content-Disposition': contentDisposition(kind, filename || `${entry.cid}`) }),
-      ...(range === undefined ? {} : { 'Content-Range': `bytes ${start}-${start + length - 1}/${size}` })
+    const headers: Record<string, string> = {
+      'content-type': type,
+      'content-length': String(length),
+      'accept-ranges': 'bytes',
+      'cache-control': FOREVER,
+      etag
     }
+    if (filename !== '' || kind !== 'inline')
+      headers['content-disposition'] = contentDisposition(kind, filename || `${entry.cid}`)
+    if (range !== undefined) headers['content-range'] = `bytes ${start}-${start + length - 1}/${size}`
     const status = range === undefined ? (rewritten ?? 200) : 206
-    if (isHead || first.length < length)
+    if (isHead) return this.#reply.headers(headers).code(status).send()
+    if (chunks !== undefined && first.length < length)
       return await this.#stream(status, headers, piecesFor(this.#reply.raw, first, chunks))
-    const reply = this.#reply.headers(headers).code(status).hijack()
-    endWith(reply.raw.writeHead(status, headersOf(reply)), first)
+    const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
+    // The memory of other pieces is used again.
+    if (this.#key !== undefined && rewritten === undefined && entry.bytes !== undefined)
+      this.#caches.answers.add(this.#key, answer)
+    return this.#sendAtOnce(status, answer)
+  }
+
+  #sendAtOnce(status: number, { headers, body }: SmallAnswer): FastifyReply {
+    // The access log reads the length from the reply.
+    const reply = this.#reply.header('content-length', body.length).hijack()
+    endWith(reply.raw.writeHead(status, Object.assign(headersOf(reply), headers)), body)
     return reply
   }
 
@@ -478,24 +458,6 @@ class Answer {
     await answerBytes(reply.raw, start, chunks, this.#signal)
     return reply
   }
-}
-
-/** Whether the CID contains its block, and those below it. */
-function isInCid(cid: CID): boolean {
-  const bytes = inlineBytes(cid)
-  try {
-    return bytes !== undefined && linksOf(cid, bytes).every(isInCid)
-  } catch {
-    // The links cannot be read.
-    return false
-  }
-}
-
-/** A pin may have the CID in version 0 or 1. The given version comes first, because it is more likely. */
-function* formsOf(cid: CID): Generator<CidString> {
-  yield cid.toString()
-  const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
-  if (hasVersion0) yield (cid.version === 0 ? cid.toV1() : cid.toV0()).toString()
 }
 
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {

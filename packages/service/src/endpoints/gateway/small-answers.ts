@@ -1,0 +1,44 @@
+/**
+ * Keeps the whole answers for small files, because finding a file and making its headers costs more than sending it. Content never changes, so an
+ * answer stays right. `gateway.ts` looks here only after it has checked that the cluster holds the root.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import { ByteCache, cidText } from '@quorate/ipfs/dag'
+import type { ContentRequest } from './request.ts'
+
+const CACHE_BYTES = 24 * 1024 * 1024
+const MAX_FILE_BYTES = 128 * 1024
+/** The memory of an answer without its bytes and the values of its headers. */
+const ANSWER_BYTES = 768
+
+export interface SmallAnswer {
+  /** Their names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Uint8Array
+}
+
+export class SmallAnswers {
+  readonly #cache = new ByteCache<SmallAnswer>(CACHE_BYTES)
+
+  /** @returns undefined if the answer depends on more than the address */
+  static keyOf({ method, url, headers }: IncomingMessage, { form, isSubdomain, root }: ContentRequest): string | undefined {
+    if (method !== 'GET' || form !== 'file') return undefined
+    if (headers.range !== undefined || headers['if-none-match'] !== undefined) return undefined
+    return isSubdomain ? `${cidText(root)} ${url}` : url
+  }
+
+  get(key: string): SmallAnswer | undefined {
+    return this.#cache.get(key)
+  }
+
+  /** Does nothing for a large file. */
+  add(key: string, { headers, body }: SmallAnswer): void {
+    if (body.length > MAX_FILE_BYTES) return
+    let bytes = ANSWER_BYTES
+    for (const value of Object.values(headers)) bytes += 2 * value.length
+    // A view keeps all of its buffer in memory. That of a block has a few more bytes than the file.
+    const own = body.buffer.byteLength > body.length + ANSWER_BYTES ? new Uint8Array(body) : body
+    this.#cache.add(key, { headers, body: own }, bytes + own.buffer.byteLength)
+  }
+}
