@@ -108,7 +108,8 @@ async function followLink(
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
   // The option keeps the library from its own search in shards, also if it reads the block in another way.
   const askLibrary = async (bytes: Uint8Array) =>
-    (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next()).value ?? undefined
+    (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next())
+      .value ?? undefined
   if (node instanceof Uint8Array) return await askLibrary(node)
   // The library takes everything below a small file for the file itself.
   if (node.type === 'file') throw missing()

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { encode } from '@ipld/dag-pb'
+import { decode, encode } from '@ipld/dag-pb'
+import fc from 'fast-check'
+import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 import { ByteCache } from '../../src/dag/byte-cache.ts'
 import { DAG_PB, parseCid } from '../../src/dag/cids.ts'
 import { walkPath } from '../../src/dag/unixfs-exporter.ts'
-import type { UnixFsNode } from '../../src/dag/unixfs-node.ts'
+import { fileNode, readNode, type UnixFsNode } from '../../src/dag/unixfs-node.ts'
 import { block, collect, randomBlock } from '../blocks.ts'
 
 const Hash = parseCid(randomBlock().cid)
@@ -22,7 +24,7 @@ function source(blocks: readonly { cid: string; bytes: Uint8Array }[], maxBytes:
 }
 
 describe('the cache of decoded blocks', () => {
-  it('counts names, and drops the directory that was used least recently', async () => {
+  it('counts names, and drops the directory that was not used again', async () => {
     const directories = ['a', 'b', 'c'].map((letter) => directory(['f', letter.padStart(10_000, 'x')]))
     const huge = directory(['f', 'x'.repeat(50_000)])
     const blocks = source([...directories, huge], 50_000)
@@ -40,4 +42,26 @@ describe('the cache of decoded blocks', () => {
     await assert.rejects(collect(walkPath(`${marked.cid}/a`, blocks)), { name: 'NotFoundError' })
     assert.equal((await collect(walkPath(`${marked.cid}/\ufeffa`, blocks))).length, 2)
   })
+})
+
+it('reads a leaf as the libraries do, also with a changed byte or a lost end', async () => {
+  const byLibraries = (bytes: Uint8Array) => {
+    try {
+      const { Data, Links } = decode(bytes)
+      const unixfs = UnixFS.unmarshal(Data!)
+      return unixfs.isDirectory() ? undefined : fileNode(Links, unixfs)
+    } catch {
+      return undefined
+    }
+  }
+  const contents = fc.uint8Array({ maxLength: 200, size: 'max' })
+  const changes = fc.option(fc.tuple(fc.integer({ min: -3, max: 8 }), fc.nat(255)), { freq: 2 })
+  const check = async (data: Uint8Array, change: [number, number] | null, lostBytes: number): Promise<void> => {
+    const whole = encode({ Data: new UnixFS({ type: 'file', data }).marshal(), Links: [] })
+    if (change !== null) whole[(whole.length + change[0]) % whole.length] = change[1]
+    const leaf = block(whole.subarray(0, whole.length - lostBytes), DAG_PB)
+    const node = await readNode(source([leaf], 0), parseCid(leaf.cid))
+    assert.deepEqual(node instanceof Uint8Array || node.type !== 'file' ? undefined : node, byLibraries(leaf.bytes))
+  }
+  await fc.assert(fc.asyncProperty(contents, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { seed: 1, numRuns: 500 })
 })

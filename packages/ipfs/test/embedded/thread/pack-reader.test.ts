@@ -20,6 +20,7 @@ after(remove)
 const packs = join(folder, 'packs')
 const store = async (blocks: readonly IpfsBlock[]) => (await connector.putBlocks(streamOf(blocks))).release()
 const readStored = (cid: string) => connector.embedded!.readStored(parseCid(cid))
+const hasStored = (cid: string) => connector.embedded!.hasStored!(parseCid(cid))
 
 function hasDeletedPackOpen(): boolean {
   if (!existsSync('/proc/self/fd')) return false
@@ -40,6 +41,7 @@ describe('reading packs on the main thread', () => {
     await store([...blocks, garbage])
     await connector.pin(root, { mode: 'recursive' })
     assert.deepEqual(await readStored(garbage.cid), garbage.bytes)
+    assert.equal(await hasStored(garbage.cid), true)
     const entry = await openEntry(parseCid(root), readableBlocks(connector, new AbortController().signal))
     const reader = contentOf(entry as OpenFile)
     const first = (await reader.next()).value as Uint8Array
@@ -47,6 +49,7 @@ describe('reading packs on the main thread', () => {
     await collect(connector.repoGc())
     assert.ok(!readdirSync(packs).includes(oldPack!))
     assert.equal(await readStored(garbage.cid), undefined)
+    assert.equal(await hasStored(garbage.cid), false)
     assert.ok(Buffer.concat([first, ...(await collect(reader))]).equals(content))
     const deadline = AbortSignal.timeout(10_000)
     while (hasDeletedPackOpen()) await delay(50, undefined, { signal: deadline })
@@ -75,8 +78,8 @@ describe('reading packs on the main thread', () => {
     writeFileSync(packPath(folder, 1), bytes)
     const place = { pack: 1, offset: 0, bytes: bytes.length, checksum: crc32(bytes) }
     const places = [place, { ...place, pack: 2 }, { ...place, offset: 1 }, undefined]
-    const reader = new PackReader(folder, async () => places)
-    const read = await Promise.all(places.map(() => reader.read('', undefined)))
+    const reader = new PackReader(folder, async () => places, new Int32Array(1))
+    const read = await Promise.all(places.map((_place, at) => reader.read(String(at), undefined)))
     reader.close()
     assert.deepEqual(read, [bytes, undefined, undefined, undefined])
   })

@@ -100,7 +100,11 @@ function errorResponse(error: unknown): ErrorResponse {
 
 function register(app: FastifyInstance, { stopping, report }: EndpointContext, parts: GatewayComponents): void {
   holdDuringStart(app, parts, () => 'role')
-  const caches: Caches = { nodes: new ByteCache(NODE_CACHE_BYTES), types: new ByteCache(TYPE_CACHE_BYTES), answers: new SmallAnswers() }
+  const caches: Caches = {
+    nodes: new ByteCache(NODE_CACHE_BYTES),
+    types: new ByteCache(TYPE_CACHE_BYTES),
+    answers: new SmallAnswers()
+  }
   app.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -168,7 +172,8 @@ class Answer {
     // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
     const isLocal = /^localhost(?::\d+)?$/i.test(host) && !mayBeForwarded(this.#request.raw)
     if (form === 'file' && !isSubdomain && isLocal) return this.#redirectToSubdomain(host)
-    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(this.#parts, root, this.#signal))) return this.#reply.code(412).send()
+    if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(this.#parts, root, this.#signal)))
+      return this.#reply.code(412).send()
     await assertHeld(this.#parts, root, this.#signal)
     const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
     if (known !== undefined) return this.#sendAtOnce(200, known)
@@ -355,7 +360,8 @@ class Answer {
     const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
     const chunks = entry.bytes === undefined ? content(from, count) : undefined
     await using _chunks = chunks
-    const first: Uint8Array = entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
+    const first: Uint8Array =
+      entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
     // As in Kubo, a link is not followed.
     let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#caches.types.get(etag))
     if (type === undefined && (isHead || (start === 0 && length >= sniffedBytes))) type = mediaTypeOf(filename, first)

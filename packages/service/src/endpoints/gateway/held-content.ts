@@ -31,7 +31,11 @@ export async function assertHeld(parts: HeldContentComponents, root: CID, signal
 }
 
 /** Whether the first block is here. If it is in the CID, anybody can have made it, so all of the content has to be there. */
-export async function isOnThisNode({ connector }: HeldContentComponents, root: CID, signal: AbortSignal): Promise<boolean> {
+export async function isOnThisNode(
+  { connector }: HeldContentComponents,
+  root: CID,
+  signal: AbortSignal
+): Promise<boolean> {
   if (inlineBytes(root) !== undefined) return isInCid(root)
   try {
     await connector.getBlock(root.toString(), { signal, isLocal: true })
@@ -64,4 +68,3 @@ function* formsOf(cid: CID): Generator<CidString> {
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
   if (hasVersion0) yield (cid.version === 0 ? cid.toV1() : cid.toV0()).toString()
 }
-

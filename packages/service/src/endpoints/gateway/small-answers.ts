@@ -22,7 +22,10 @@ export class SmallAnswers {
   readonly #cache = new ByteCache<SmallAnswer>(CACHE_BYTES)
 
   /** @returns undefined if the answer depends on more than the address */
-  static keyOf({ method, url, headers }: IncomingMessage, { form, isSubdomain, root }: ContentRequest): string | undefined {
+  static keyOf(
+    { method, url, headers }: IncomingMessage,
+    { form, isSubdomain, root }: ContentRequest
+  ): string | undefined {
     if (method !== 'GET' || form !== 'file') return undefined
     if (headers.range !== undefined || headers['if-none-match'] !== undefined) return undefined
     return isSubdomain ? `${cidText(root)} ${url}` : url

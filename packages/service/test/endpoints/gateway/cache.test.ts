@@ -13,7 +13,7 @@ const files = [
 const forms: readonly ImporterOptions[] = [{}, { cidVersion: 0, rawLeaves: false }, { shardSplitThresholdBytes: 100 }]
 
 for (const form of forms)
-  it(`with ${JSON.stringify(form)}, a repeated request reads one block, and fails once the content is gone`, async (t) => {
+  it(`with ${JSON.stringify(form)}, a repeated request reads at most one block, and fails once the content is gone`, async (t) => {
     const served = await serveFiles(files, form)
     t.after(() => served.stop())
     const path = `/ipfs/${served.root}/below`
@@ -27,7 +27,7 @@ for (const form of forms)
     assert.equal((await getSmall()).body.toString(), 'file 7')
     const { headers, body } = await getRange()
     assert.deepEqual([headers['content-type'], body], ['application/pdf', large.subarray(600_000, 600_010)])
-    assert.equal(reads.mock.callCount(), 2)
+    assert.equal(reads.mock.callCount(), 1)
     assert.deepEqual(await getCar(), car)
 
     // The blocks can still be fetched, but the root is neither pinned nor on this node.
@@ -35,5 +35,33 @@ for (const form of forms)
     assert.deepEqual([(await getSmall()).status, (await getRange()).status], [404, 404])
     served.pinned.add(served.root)
     served.blocks.clear()
-    assert.deepEqual([(await getSmall()).status, (await served.get(`${path}/large`, {}, 'HEAD')).status], [404, 404])
+    assert.deepEqual(
+      [(await served.get(`${path}/8.txt`)).status, (await served.get(`${path}/large`, {}, 'HEAD')).status],
+      [404, 404]
+    )
   })
+
+it('repeats an answer only for a request that would get the same one', async (t) => {
+  const served = await serveFiles([
+    { path: 'top/a/page', content: 'first site' },
+    { path: 'top/b/page', content: 'second site' }
+  ])
+  t.after(() => served.stop())
+  const path = `/ipfs/${served.root}/a/page`
+  const first = await served.get(path, { Origin: 'https://a.example' })
+  const { date: _date, 'access-control-allow-origin': allowed, ...headers } = first.headers
+  assert.equal(allowed, '*')
+  const again = await served.get(path)
+  assert.deepEqual({ ...again.headers, date: '' }, { ...headers, date: '' })
+  assert.equal((await served.get(path, { Range: 'bytes=0-4' })).body.toString(), 'first')
+  assert.equal((await served.get(path, { 'If-None-Match': headers.etag! })).status, 304)
+  const block = await served.get(path, { Accept: 'application/vnd.ipld.raw' })
+  assert.equal(block.headers['content-type'], 'application/vnd.ipld.raw')
+  assert.equal((await served.get(path, { Host: 'localhost' })).status, 301)
+  const pageOf = async (site: string): Promise<string> => {
+    const root = served.cids.get(`top/${site}`)!.toString()
+    served.pinned.add(root)
+    return (await served.get('/page', { Host: `${root}.ipfs.localhost` })).body.toString()
+  }
+  assert.deepEqual([await pageOf('a'), await pageOf('b')], ['first site', 'second site'])
+})
