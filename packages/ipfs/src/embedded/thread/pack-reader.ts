@@ -1,9 +1,9 @@
 /**
- * Reads blocks from the packs on the main thread, so that their bytes need no message. Used by `embedded-connector.ts`. This reader reports no damage:
- * its caller asks the node for every block that it does not get.
+ * Reads blocks from the packs in the thread pool. `embedded-connector.ts` uses it on the main thread, so that the bytes need no message. This reader
+ * reports no damage: its caller asks the store for every block that it does not get.
  *
- * It remembers locations until the node removes any block. The node counts removals in shared memory before it reports them, so a
- * deleted block is not found.
+ * It remembers locations until the node removes any block. The node counts removals in shared memory before it reports them, so a deleted block is
+ * not found.
  */
 
 import { close, open, read } from 'node:fs'
@@ -37,7 +37,7 @@ interface OpenPack {
 export class PackReader {
   readonly #folder: string
   readonly #locator: BlockLocator
-  readonly #removals: Int32Array
+  readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
   /** Reads that wait for one of the running ones to end. */
   readonly #queued: (() => void)[] = []
@@ -49,9 +49,9 @@ export class PackReader {
 
   /**
    * @param folder - the folder of the packs
-   * @param removals - its only number changes whenever a block is deleted, lost or moved
+   * @param removals - its only number changes whenever a block is deleted, lost or moved. Without it, no location is remembered
    */
-  constructor(folder: string, locate: Locate, removals: Int32Array) {
+  constructor(folder: string, locate: Locate, removals?: Int32Array) {
     this.#folder = folder
     this.#locator = new BlockLocator(locate)
     this.#removals = removals
@@ -59,7 +59,7 @@ export class PackReader {
 
   /** False in every case of doubt, and when the signal aborts. */
   async has(cid: string, signal: AbortSignal | undefined): Promise<boolean> {
-    return (this.#knownPlaces().get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
+    return (this.#knownPlaces()?.get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
   }
 
   /** Resolves to undefined in every case of doubt, and when the signal aborts. */
@@ -72,7 +72,8 @@ export class PackReader {
     for (const pack of this.#open.keys()) this.#retire(pack)
   }
 
-  #knownPlaces(): ByteCache<Place> {
+  #knownPlaces(): ByteCache<Place> | undefined {
+    if (this.#removals === undefined) return undefined
     const count = Atomics.load(this.#removals, 0)
     if (count !== this.#removalCount) this.#places = new ByteCache(PLACE_CACHE_BYTES)
     this.#removalCount = count
@@ -98,12 +99,12 @@ export class PackReader {
     // If a block is removed before the answer arrives, this cache is not used again.
     const places = this.#knownPlaces()
     const place = await this.#locator.find(cid)
-    if (place !== undefined) places.add(cid, place, PLACE_BYTES)
+    if (place !== undefined) places?.add(cid, place, PLACE_BYTES)
     return place
   }
 
   async #load(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
-    const place = this.#knownPlaces().get(cid) ?? (await this.#find(cid))
+    const place = this.#knownPlaces()?.get(cid) ?? (await this.#find(cid))
     if (place === undefined) return undefined
     if (this.#readCount < MAX_READS) this.#readCount++
     else await new Promise<void>((resolve) => this.#queued.push(resolve))

@@ -78,7 +78,7 @@ describe('reading packs on the main thread', () => {
     writeFileSync(packPath(folder, 1), bytes)
     const place = { pack: 1, offset: 0, bytes: bytes.length, checksum: crc32(bytes) }
     const places = [place, { ...place, pack: 2 }, { ...place, offset: 1 }, undefined]
-    const reader = new PackReader(folder, async () => places, new Int32Array(1))
+    const reader = new PackReader(folder, async () => places)
     const read = await Promise.all(places.map((_place, at) => reader.read(String(at), undefined)))
     reader.close()
     assert.deepEqual(read, [bytes, undefined, undefined, undefined])

@@ -49,7 +49,11 @@ it('repeats an answer only for a request that would get the same one', async (t)
   t.after(() => served.stop())
   const path = `/ipfs/${served.root}/a/page`
   const first = await served.get(path, { Origin: 'https://a.example' })
-  const { date: _date, 'access-control-allow-origin': allowed, ...headers } = first.headers
+  const {
+    'access-control-allow-origin': allowed,
+    'access-control-expose-headers': _exposed,
+    ...headers
+  } = first.headers
   assert.equal(allowed, '*')
   const again = await served.get(path)
   assert.deepEqual({ ...again.headers, date: '' }, { ...headers, date: '' })
