@@ -1,11 +1,12 @@
 /**
  * Parses the `--chunker` option of Kubo: `size-<bytes>`, `rabin`, `rabin-<average>` or `rabin-<min>-<average>-<max>`. Syntax and limits are the
- * same as in Kubo, because the chunks determine the CID. Each chunk is a copy, so its reader may pass it to another thread. Called by
+ * same as in Kubo, because the chunks determine the CID. A chunk may share memory with the content. Called by
  * `unixfs.ts`.
  * @see https://github.com/ipfs/boxo/blob/main/chunker/parse.go for the grammar and the messages
  */
 
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
+import type { Chunk } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 import { cutByContent } from './rabin.ts'
 
@@ -17,7 +18,7 @@ const MIN_RABIN_BYTES = 16
 export interface Chunker {
   /** Content of at most this size is one chunk. */
   readonly minBytes: number
-  readonly cut: (content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
+  readonly cut: (content: AsyncIterable<Uint8Array>) => AsyncIterable<Chunk>
 }
 
 /** @throws {AddError} `invalid-parameter` */
@@ -95,14 +96,14 @@ function bySize(chunkBytes: number): Chunker {
     for await (let piece of content) {
       while (piece.length >= missing) {
         isEmpty = false
-        yield Buffer.concat([...parts.splice(0), piece.subarray(0, missing)])
+        yield [...parts.splice(0), piece.subarray(0, missing)]
         piece = piece.subarray(missing)
         missing = chunkBytes
       }
       if (piece.length > 0) parts.push(piece)
       missing -= piece.length
     }
-    if (isEmpty || parts.length > 0) yield Buffer.concat(parts)
+    if (isEmpty || parts.length > 0) yield parts
   }
   return { minBytes: chunkBytes, cut }
 }
@@ -113,9 +114,9 @@ function byContent(min: number, average: number, max: number): Chunker {
     let isEmpty = true
     for await (const piece of cutByContent(content, min, average, max)) {
       isEmpty = false
-      yield new Uint8Array(piece)
+      yield [new Uint8Array(piece)]
     }
-    if (isEmpty) yield new Uint8Array()
+    if (isEmpty) yield []
   }
   return { minBytes: min, cut }
 }

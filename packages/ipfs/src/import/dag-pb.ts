@@ -1,5 +1,5 @@
 /**
- * Encodes the two kinds of dag-pb nodes that make up most of an upload: chunks of files, and directories that are not sharded. Fields are built as
+ * Encodes the dag-pb nodes that make up most of an upload: chunks of files, directories, and their shards. Fields are built as
  * strings with one byte in each character, which is quicker than many small buffers.
  *
  * @see https://ipld.io/specs/codecs/dag-pb/spec/ and https://specs.ipfs.tech/unixfs/ for the fields
@@ -8,8 +8,15 @@
 /** The tags of protobuf: the fields of a node, of a link, and of the UnixFS data in a node. */
 const NODE = { data: 0x0a, link: 0x12 } as const
 const LINK = { hash: 0x0a, name: 0x12, dagBytes: 0x18 } as const
-const UNIXFS = { type: 0x08, content: 0x12, fileSize: 0x18 } as const
-const TYPES = { raw: 0, directory: 1, file: 2 } as const
+const UNIXFS = { type: 0x08, content: 0x12, fileSize: 0x18, hashType: 0x28, fanout: 0x30 } as const
+const TYPES = { raw: 0, directory: 1, file: 2, shard: 5 } as const
+const MURMUR3_X64_64 = 0x22
+const FANOUT = 256
+
+/** A chunk of a file, in the pieces in which it has arrived. */
+export type Chunk = readonly Uint8Array[]
+
+export const lengthOf = (chunk: Chunk): number => chunk.reduce((sum, { length }) => sum + length, 0)
 
 export interface NamedNode {
   readonly name: string
@@ -23,25 +30,41 @@ export interface NamedNode {
 export const utf8Of = (text: string): string => (/^[ -~]*$/.test(text) ? text : Buffer.from(text).toString('latin1'))
 
 /** Returns a node that contains a copy of the chunk. */
-export function encodeLeaf(chunk: Uint8Array, type: 'raw' | 'file'): Uint8Array {
-  const before = field(UNIXFS.type, TYPES[type]) + (chunk.length > 0 ? field(UNIXFS.content, chunk.length) : '')
-  const after = field(UNIXFS.fileSize, chunk.length)
-  const head = field(NODE.data, before.length + chunk.length + after.length) + before
-  const node = Buffer.allocUnsafe(head.length + chunk.length + after.length)
-  node.write(head, 'latin1')
-  node.set(chunk, head.length)
-  node.write(after, head.length + chunk.length, 'latin1')
+export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file'): Uint8Array {
+  const length = lengthOf(chunk)
+  const before = field(UNIXFS.type, TYPES[type]) + (length > 0 ? field(UNIXFS.content, length) : '')
+  const after = field(UNIXFS.fileSize, length)
+  const head = field(NODE.data, before.length + length + after.length) + before
+  const node = Buffer.allocUnsafe(head.length + length + after.length)
+  let at = node.write(head, 'latin1')
+  for (const piece of chunk) {
+    node.set(piece, at)
+    at += piece.length
+  }
+  node.write(after, at, 'latin1')
   return node
 }
 
 /** @param entries - sorted by the UTF-8 of their names */
-export function encodeDirectory(entries: readonly NamedNode[]): Uint8Array {
+export const encodeDirectory = (entries: readonly NamedNode[]): Uint8Array =>
+  encodeNode(entries, field(UNIXFS.type, TYPES.directory))
+
+/** @param slots - those of the links, in ascending order */
+export function encodeShard(links: readonly NamedNode[], slots: readonly number[]): Uint8Array {
+  // A big-endian number without leading zeros, with a bit for each slot.
+  const bits = new Array<number>((slots.at(-1)! >> 3) + 1).fill(0)
+  for (const slot of slots) bits[bits.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
+  const data = field(UNIXFS.type, TYPES.shard) + bytesField(UNIXFS.content, String.fromCharCode(...bits))
+  return encodeNode(links, data + field(UNIXFS.hashType, MURMUR3_X64_64) + field(UNIXFS.fanout, FANOUT))
+}
+
+function encodeNode(entries: readonly NamedNode[], data: string): Uint8Array {
   let links = ''
   for (const { name, packedCid, dagBytes } of entries) {
     const link = bytesField(LINK.hash, packedCid) + bytesField(LINK.name, utf8Of(name)) + field(LINK.dagBytes, dagBytes)
     links += bytesField(NODE.link, link)
   }
-  return Buffer.from(links + bytesField(NODE.data, field(UNIXFS.type, TYPES.directory)), 'latin1')
+  return Buffer.from(links + bytesField(NODE.data, data), 'latin1')
 }
 
 /** A tag, and a number or the length of the bytes that follow. */

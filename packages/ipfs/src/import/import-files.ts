@@ -158,7 +158,7 @@ class Importer {
     const node =
       flat?.node ??
       (yield* handOff<ImportEvent, DagNode>((emit) =>
-        this.#writer.shardedDirectory(entries, (block) => emit({ block }))
+        this.#writer.shardedDirectory(entries, (block) => emit({ block }), this.#signal)
       ))
     yield { output: outputOf(path, node) }
     return node

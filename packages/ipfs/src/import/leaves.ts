@@ -9,7 +9,7 @@ import type { BufferImporter, BufferImporterResult } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { DAG_PB, RAW, SHA2_256 } from '../dag/cids.ts'
-import { encodeLeaf } from './dag-pb.ts'
+import { type Chunk, encodeLeaf, lengthOf } from './dag-pb.ts'
 
 /** The library needs the block of a leaf only to add a mode or a time, which uploads do not have. */
 const NO_BLOCK = new Uint8Array(0)
@@ -22,30 +22,25 @@ export interface LeavesInit {
   readonly put: (cid: CID, bytes: Uint8Array) => Promise<void>
 }
 
-/** The chunker must not use a chunk after it has yielded it. */
-export function leaves(init: LeavesInit): BufferImporter {
-  return async function* importChunks({ content }) {
-    for await (const chunk of content) yield () => storeLeaf(chunk, init)
+/** Imports these chunks, and ignores the content that the library offers. */
+export function leaves(chunks: AsyncIterable<Chunk>, init: LeavesInit): BufferImporter {
+  return async function* importChunks() {
+    for await (const chunk of chunks) yield () => storeLeaf(chunk, init)
   }
 }
 
-async function storeLeaf(chunk: Uint8Array, { type, cidVersion, put }: LeavesInit): Promise<BufferImporterResult> {
-  const unixfs = type && new UnixFS({ type, blockSizes: [BigInt(chunk.length)] })
+async function storeLeaf(chunk: Chunk, { type, cidVersion, put }: LeavesInit): Promise<BufferImporterResult> {
+  const unixfs = type && new UnixFS({ type, blockSizes: [BigInt(lengthOf(chunk))] })
   const { cid, bytes } = makeLeaf(chunk, type, cidVersion)
   const size = BigInt(bytes.length)
   await put(cid, bytes)
   return { cid, size, block: NO_BLOCK, ...(unixfs && { unixfs }) }
 }
 
-/** A raw block is the chunk itself. */
-export function makeLeaf(
-  chunk: Uint8Array,
-  type: LeavesInit['type'],
-  cidVersion: 0 | 1
-): { cid: CID; bytes: Uint8Array } {
-  if (type === undefined) return { cid: cidOf(chunk, 1, RAW), bytes: chunk }
-  const bytes = encodeLeaf(chunk, type)
-  return { cid: cidOf(bytes, cidVersion, DAG_PB), bytes }
+/** The block is the only copy of the chunk that is made. */
+export function makeLeaf(chunk: Chunk, type: LeavesInit['type'], cidVersion: 0 | 1): { cid: CID; bytes: Uint8Array } {
+  const bytes = type === undefined ? Buffer.concat(chunk) : encodeLeaf(chunk, type)
+  return { cid: type === undefined ? cidOf(bytes, 1, RAW) : cidOf(bytes, cidVersion, DAG_PB), bytes }
 }
 
 export const cidOf = (bytes: Uint8Array, version: 0 | 1, codec: number): CID =>

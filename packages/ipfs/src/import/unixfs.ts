@@ -3,10 +3,9 @@
  * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds four things to the library:
  *
  * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `leaves.ts` and `lean` drop them.
- * - Correct directories. They are passed to the library one by one, children first. If it gets a whole tree, it ignores subdirectories when it decides
- *   whether to shard a directory (Kubo shards one with 8,000 subdirectories, the library does not). It also loses files if their directory
- *   comes after them in the upload.
- * - Less work for small files. A file of one chunk, and a directory that is not sharded, are one block each, which is made without the library.
+ * - Correct directories, which `dag-pb.ts` and `shards.ts` encode. The library ignores subdirectories when it decides whether to shard a directory (Kubo
+ *   shards one with 8,000 subdirectories, the library does not), and takes kilobytes of memory for each entry.
+ * - Less work for small files. A file of one chunk is one leaf, which is made without the library's pipeline.
  * - More hash functions. The library supports only SHA2-256, and `rehash.ts` converts its blocks.
  */
 
@@ -14,17 +13,18 @@ import { type ImporterOptions, type ImportResult, importer, type WritableStorage
 import { balanced, type FileLayout, trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
-import { cidText, DAG_PB, hashFunctionNamed, packCid, SHA2_256, unpackCid } from '../dag/cids.ts'
+import { cidText, DAG_PB, hashFunctionNamed, packCid, SHA2_256 } from '../dag/cids.ts'
 import { type Chunker, parseChunker } from './chunker.ts'
-import { encodeDirectory, type NamedNode, utf8Of } from './dag-pb.ts'
+import { type Chunk, encodeDirectory, lengthOf, type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 import { cidOf, type LeavesInit, leaves, makeLeaf } from './leaves.ts'
 import { Rehash } from './rehash.ts'
+import { makeShards } from './shards.ts'
 
 /** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
 const MAX_CHILDREN = 174
-/** Compared with the total length of all names and CIDs. One less than in Kubo, because the library shards only above the threshold. */
-const SHARDING_THRESHOLD_BYTES = 256 * 1024 - 1
+/** As in Kubo, a directory is sharded if all its names and CIDs have at least this length. */
+const SHARDING_THRESHOLD_BYTES = 256 * 1024
 
 export interface UnixfsOptions {
   readonly layout: 'balanced' | 'trickle'
@@ -71,22 +71,18 @@ export class UnixfsWriter {
     this.#chunker = parseChunker(options.chunker)
     this.#options = {
       cidVersion,
-      // `file` passes chunks.
-      chunker: (chunks) => chunks,
       layout: lean(layout({ maxChildrenPerNode: MAX_CHILDREN })),
       reduceSingleLeafToSelf: isBalanced,
-      shardSplitStrategy: 'links-bytes',
-      shardSplitThresholdBytes: SHARDING_THRESHOLD_BYTES,
       // Hashing is synchronous, so more concurrency would only take more memory.
       blockWriteConcurrency: 1,
       fileImportConcurrency: 1
     }
   }
 
-  /** Returns undefined if the file may need more than one block. The block may share memory with the content. */
+  /** Returns undefined if the file may need more than one block. */
   smallFile(content: Uint8Array): SingleBlock | undefined {
     const isOneBlock = content.length <= this.#chunker.minBytes && this.#options.reduceSingleLeafToSelf === true
-    return isOneBlock ? this.#leaf(content) : undefined
+    return isOneBlock ? this.#leaf([content]) : undefined
   }
 
   /** @param onRead - called with the number of bytes read so far */
@@ -96,31 +92,30 @@ export class UnixfsWriter {
       put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
     }
     const chunks = this.#chunker.cut(content)[Symbol.asyncIterator]()
-    const first = (await chunks.next()).value as Uint8Array
+    const first = (await chunks.next()).value as Chunk
     const second = await chunks.next()
     if (second.done === true && this.#options.reduceSingleLeafToSelf === true) {
-      onRead(first.length)
+      onRead(lengthOf(first))
       const { node, block } = this.#leaf(first)
       await put({ ...block, isTransferable: true })
       return node
     }
-    async function* all(): AsyncGenerator<Uint8Array> {
+    async function* all(): AsyncGenerator<Chunk> {
       try {
+        let bytes = lengthOf(first)
+        onRead(bytes)
         yield first
-        for (let next = second; next.done !== true; next = await chunks.next()) yield next.value
+        for (let next = second; next.done !== true; next = await chunks.next()) {
+          bytes += lengthOf(next.value)
+          onRead(bytes)
+          yield next.value
+        }
       } finally {
         await chunks.return?.()
       }
     }
-    return this.#last(
-      importer([{ content: all() }], this.#store(put), {
-        ...this.#options,
-        bufferImporter: leaves(init),
-        onProgress(event) {
-          if (event.type === 'unixfs:importer:progress:file:read') onRead(Number(event.detail.bytesRead))
-        }
-      })
-    )
+    const options = { ...this.#options, bufferImporter: leaves(all(), init) }
+    return this.#last(importer([{ content: new Uint8Array() }], this.#store(put), options))
   }
 
   async symlink(target: string, put: PutBlock): Promise<DagNode> {
@@ -129,26 +124,25 @@ export class UnixfsWriter {
 
   /** Returns undefined if the directory must be sharded. @param entries - sorted by the UTF-8 of their names, which are unique */
   flatDirectory(entries: readonly NamedNode[]): SingleBlock | undefined {
-    let [linkBytes, below] = [0, 0]
-    for (const { name, packedCid, dagBytes } of entries) {
-      linkBytes += utf8Of(name).length + packedCid.length
-      below += dagBytes
-    }
-    if (linkBytes > SHARDING_THRESHOLD_BYTES) return undefined
-    const bytes = encodeDirectory(entries)
-    return this.#single(cidOf(bytes, this.#leaves.cidVersion, DAG_PB), bytes, below + bytes.length)
+    const linkBytes = entries.reduce((sum, { name, packedCid }) => sum + utf8Of(name).length + packedCid.length, 0)
+    return linkBytes >= SHARDING_THRESHOLD_BYTES ? undefined : this.#parent(encodeDirectory(entries), entries)
   }
 
-  async shardedDirectory(entries: readonly NamedNode[], put: PutBlock): Promise<DagNode> {
-    async function* made() {
-      for (const { name, packedCid, dagBytes } of entries)
-        yield async () => ({ path: name, cid: unpackCid(packedCid), size: BigInt(dagBytes) })
+  async shardedDirectory(entries: readonly NamedNode[], put: PutBlock, signal?: AbortSignal): Promise<DagNode> {
+    const store = async (bytes: Uint8Array, links: readonly NamedNode[]) => {
+      const { node, block } = this.#parent(bytes, links)
+      await put(block)
+      return { ...node, packedCid: packCid(node.cid) }
     }
-    const options = { ...this.#options, wrapWithDirectory: true, dagBuilder: made }
-    return this.#last(importer([], this.#store(put), options))
+    return await makeShards(entries, store, signal)
   }
 
-  #leaf(chunk: Uint8Array): SingleBlock {
+  #parent(bytes: Uint8Array, links: readonly NamedNode[]): SingleBlock {
+    const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, bytes.length)
+    return this.#single(cidOf(bytes, this.#leaves.cidVersion, DAG_PB), bytes, dagBytes)
+  }
+
+  #leaf(chunk: Chunk): SingleBlock {
     const { cid, bytes } = makeLeaf(chunk, this.#leaves.type, this.#leaves.cidVersion)
     return this.#single(cid, bytes, bytes.length)
   }

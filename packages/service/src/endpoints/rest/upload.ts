@@ -34,6 +34,8 @@ function entryPath(filename: string): string {
   } catch {
     // As in Kubo, a name with an incomplete escape counts as not escaped.
     decoded = /%(?![\da-f]{2})/i.test(name) ? name : decodeText(name.replaceAll('+', ' '))
+    // A copy, because a part of a string keeps all headers in memory until the upload ends.
+    decoded = Buffer.from(decoded).toString()
   }
   if (Buffer.byteLength(decoded) > MAX_PATH_BYTES || decoded.includes('\0')) {
     throw new BadRequestError(`the name of an uploaded file is not a path: ${JSON.stringify(decoded.slice(0, 80))}`)

@@ -1,0 +1,68 @@
+/**
+ * Spreads the entries of a large directory over a tree of blocks (a HAMT), as Kubo does. Each level uses the next byte of the hash of the name. Only the
+ * shards on the current path are in memory. Called by `unixfs.ts`.
+ *
+ * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
+ */
+
+import { murmur3128 } from '@multiformats/murmur3'
+import { threadTurns } from '@quorate/base'
+import { encodeShard, type NamedNode } from './dag-pb.ts'
+import { AddError } from './errors.ts'
+
+/** Kubo uses the first 64 bits of the hash. */
+const HASH_BYTES = 8
+/** This many entries are one piece of work for `threadTurns`. */
+const ENTRIES_PER_TURN = 256
+
+type Link = Omit<NamedNode, 'name'>
+
+/**
+ * Returns what `store` returned for the root.
+ *
+ * @param store - receives the shards, children before parents
+ * @throws {AddError} if two names have the same hash
+ */
+export async function makeShards<Stored extends Link>(
+  entries: readonly NamedNode[],
+  store: (bytes: Uint8Array, links: readonly NamedNode[]) => Promise<Stored>,
+  signal: AbortSignal | undefined
+): Promise<Stored> {
+  const hashes = new Uint8Array(entries.length * HASH_BYTES)
+  let steps = 0
+  const giveWay = async (): Promise<void> => {
+    await threadTurns.next()
+    signal?.throwIfAborted()
+  }
+  for (let at = 0; at < entries.length; at++) {
+    if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
+    hashes.set((await murmur3128.encode(Buffer.from(entries[at]!.name))).subarray(0, HASH_BYTES), at * HASH_BYTES)
+  }
+
+  async function shardOf(members: Iterable<number>, depth: number): Promise<Stored> {
+    const slots = new Map<number, number[]>()
+    for (const member of members) {
+      const slot = hashes[member * HASH_BYTES + depth]!
+      if (slots.get(slot)?.push(member) === undefined) slots.set(slot, [member])
+    }
+    const used = [...slots.keys()].sort((a, b) => a - b)
+    const links: NamedNode[] = []
+    for (const slot of used) {
+      if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
+      const inSlot = slots.get(slot)!
+      const first = entries[inSlot[0]!]!
+      if (inSlot.length > 1 && depth + 1 === HASH_BYTES) {
+        const names = `"${first.name}" and "${entries[inSlot[1]!]!.name}"`
+        throw new AddError(
+          'unacceptable-content',
+          `${names} cannot be in one large directory, because their hashes are equal`
+        )
+      }
+      const { packedCid, dagBytes } = inSlot.length === 1 ? first : await shardOf(inSlot, depth + 1)
+      const label = slot.toString(16).toUpperCase().padStart(2, '0')
+      links.push({ name: inSlot.length === 1 ? label + first.name : label, packedCid, dagBytes })
+    }
+    return await store(encodeShard(links, used), links)
+  }
+  return await shardOf(entries.keys(), 0)
+}
