@@ -92,23 +92,6 @@ export function parseCid(cid: CidString): CID {
   }
 }
 
-const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
-/** Five digits of base 58 are a small integer. */
-const FIVE_DIGITS = 58n ** 5n
-
-/** The same as `cid.toString()`. The library's base 58 costs more than the hash of a small file. */
-export function cidText(cid: CID): CidString {
-  if (cid.version !== 0 || cid.multihash.code !== SHA2_256 || cid.multihash.size !== 32) return cid.toString()
-  let number = BigInt(`0x${Buffer.from(cid.bytes).toString('hex')}`)
-  const letters = new Array<number>(46).fill(BASE58.charCodeAt(23))
-  // The first letter is always Q.
-  for (let at = 45; at > 0; number /= FIVE_DIGITS) {
-    let digits = Number(number % FIVE_DIGITS) | 0
-    for (const end = at - 5; at > end; digits = (digits / 58) | 0) letters[at--] = BASE58.charCodeAt(digits % 58)
-  }
-  return String.fromCharCode.apply(undefined, letters)
-}
-
 /** True if these bytes hash to this CID. @throws {IpfsRequestError} `unsupported` if the hash function is not known here */
 export function matchesCid(cid: CID, bytes: Uint8Array): boolean {
   const { code, digest } = cid.multihash

@@ -8,7 +8,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
-import { cidText } from '../dag/cids.ts'
+import { cidText } from '../dag/cid-text.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { importCar } from './car.ts'
 import type { NamedNode } from './dag-pb.ts'

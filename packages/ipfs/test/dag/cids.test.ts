@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
-import { cidText, hashFunctionNamed, matchesCid } from '../../src/dag/cids.ts'
+import { cidText } from '../../src/dag/cid-text.ts'
+import { hashFunctionNamed, matchesCid } from '../../src/dag/cids.ts'
 
 /** What `printf abc | ipfs block put --mhtype <name>` prints. */
 const cidsOfAbc = {
