@@ -6,6 +6,7 @@
 
 export { returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
+export * from './cid-text.ts'
 export * from './cids.ts'
 export * from './dag-walk.ts'
 export * from './file-content.ts'

@@ -1,0 +1,34 @@
+/** Writes a CID as text. For version 0, `toString` takes as long as sending a small file, because it converts one byte and one digit at a time. */
+
+import type { CID } from 'multiformats/cid'
+
+const LETTERS = Buffer.from('123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz')
+const GROUP_DIGITS = 5
+/** A remainder times 2^16 stays below 2^53. */
+const GROUP = 58 ** GROUP_DIGITS
+const VERSION_0_BYTES = 34
+const VERSION_0_DIGITS = 46
+
+const words = new Uint16Array(VERSION_0_BYTES / 2)
+const digits = Buffer.alloc(VERSION_0_DIGITS)
+
+/** The same as `cid.toString()`. */
+export function cidText(cid: CID): string {
+  const { bytes } = cid
+  if (bytes.length !== VERSION_0_BYTES || bytes[0] !== 0x12 || bytes[1] !== 0x20) return cid.toString()
+  for (let at = 0; at < words.length; at++) words[at] = (bytes[2 * at]! << 8) | bytes[2 * at + 1]!
+  for (let left = VERSION_0_DIGITS; left > 0; ) {
+    let rest = 0
+    for (let at = 0; at < words.length; at++) {
+      const value = rest * 0x10000 + words[at]!
+      const quotient = Math.floor(value / GROUP)
+      words[at] = quotient
+      rest = value - quotient * GROUP
+    }
+    for (let count = 0; count < GROUP_DIGITS && left > 0; count++) {
+      digits[--left] = LETTERS[rest % 58]!
+      rest = Math.floor(rest / 58)
+    }
+  }
+  return digits.toString('latin1')
+}
