@@ -42,7 +42,7 @@ const BLOCKS_LIMITS = {
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
   maxCalls: 16,
   windowBytes: CALL_BYTES,
-  streamWindowBytes: 16 * 1024 * 1024,
+  streamWindowBytes: 8 * 1024 * 1024,
   maxQueuedBytes: 8 * 1024 * 1024
 }
 

@@ -22,10 +22,10 @@ import { type Found, findThroughRelays } from './block-relay.ts'
 import { Holders } from './holders.ts'
 
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
-const CONCURRENT_CALLS = 8
+const CONCURRENT_CALLS = 6
 /** The expected size of the answer to one request. A larger one would wait for credit, which takes a round trip. */
-export const CALL_BYTES = 2 * 1024 * 1024
-/** The bytes that keep a link with a round trip of 80 ms busy at 200 MB/s. */
+export const CALL_BYTES = 1536 * 1024
+/** The bytes that keep a link with a round trip of 80 ms busy at 100 MB/s. */
 const FLIGHT_BYTES = CONCURRENT_CALLS * CALL_BYTES
 /** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
 const USUAL_BLOCK_BYTES = 256 * 1024

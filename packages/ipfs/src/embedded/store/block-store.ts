@@ -20,7 +20,7 @@
  * **Deleting** removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
  *
  * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
- * must check and delete a block in one step. Downloads only `locate` blocks here (`pack-reader.ts`).
+ * must check and delete a block in one step. Downloads and the block server only `locate` blocks here (`pack-reader.ts`).
  */
 
 import { join } from 'node:path'

@@ -107,6 +107,43 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     assert.ok(requests < 250, `${requests} requests`)
   })
 
+  /** Each holder sends one block in a message, after its pause. @returns how many blocks each has sent when the pin is complete */
+  const pinFromHolders = async (pausesMs: readonly number[]): Promise<number[]> => {
+    const leaves = Array.from({ length: 200 }, () => randomBlock())
+    const root = node(leaves)
+    const blocks = new Map([root, ...leaves].map(({ cid, bytes }) => [cid, bytes]))
+    const counts = pausesMs.map(() => 0)
+    const holders = pausesMs.map((pauseMs, at) => {
+      let turn = Promise.resolve()
+      return other({
+        has: (request) => Uint8Array.from(decodeCids(request), () => 1),
+        async *get(request, { signal }) {
+          for (const cid of decodeCids(request)) {
+            turn = turn.then(() => setTimeout(pauseMs, undefined, { signal }).catch(() => undefined))
+            await turn
+            counts[at]!++
+            yield encodeRecord({ cid, bytes: blocks.get(String(cid)) })
+          }
+        }
+      })
+    })
+    const addresses = (await Promise.all(holders)).map(({ address }) => address)
+    await ipfs.connectSwarm(addresses, patience())
+    await pin(root.cid)
+    return counts
+  }
+
+  it('fetches a DAG from all nodes that have it', async () => {
+    const counts = await pinFromHolders([1, 1, 1])
+    assert.ok(Math.min(...counts) > 10, `${counts}`)
+  })
+
+  it('moves the blocks of a slow holder to a faster one', async () => {
+    // The slow one is never silent for long enough to count as hanging. Its share is at least 16 blocks.
+    const [slow] = await pinFromHolders([300, 1])
+    assert.ok(slow! < 12, `the slow holder has sent ${slow} blocks`)
+  })
+
   it('also sends nodes below the requested ones, so that a deep DAG needs few round trips', async () => {
     const chain = [node([])]
     while (chain.length < 300) chain.push(node([chain.at(-1)!]))
