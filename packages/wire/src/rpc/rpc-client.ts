@@ -11,7 +11,7 @@ import {
   RpcUnreachableError,
   WireProtocolError
 } from '../errors.ts'
-import { bytesOf, type Frame, FramedStream, partsOf } from '../streams/framed-stream.ts'
+import { type Frame, FramedStream, partsOf } from '../streams/framed-stream.ts'
 import {
   creditFrame,
   frameHead,
@@ -95,7 +95,7 @@ export class RpcClient {
   begin(method: string, request: Frame, receiver: RpcReceiver): number {
     const { maxMessageBytes, maxCalls, windowBytes } = this.#limits
     const parts = partsOf(request)
-    const bytes = bytesOf(parts)
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
     if (bytes > maxMessageBytes) {
       const message = `The request ${method} has ${bytes} bytes, but at most ${maxMessageBytes} are allowed`
       throw new RpcRefusedError('too-large', this.peer, message)

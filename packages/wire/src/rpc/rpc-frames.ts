@@ -96,7 +96,7 @@ export function readHead(frame: Uint8Array): { type: number; id: number } | unde
 const ITEM_OVERHEAD_BYTES = 64
 
 /** The credit that an item uses. Both sides compute the same number. */
-export const itemCost = (payload: { readonly length: number }): number => payload.length + ITEM_OVERHEAD_BYTES
+export const itemCost = (payload: Uint8Array): number => payload.length + ITEM_OVERHEAD_BYTES
 
 /** The bytes after the type and the ID. */
 export const payloadOfFrame = (frame: Uint8Array): Uint8Array => frame.subarray(5)

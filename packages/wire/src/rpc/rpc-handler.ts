@@ -1,7 +1,5 @@
 /** What both sides of a call have in common: the limits, and the function that answers a request. */
 
-import type { Frame } from '../streams/framed-stream.ts'
-
 export interface RpcLimits {
   /** The largest request, answer, or item of a streamed answer. @default 4 MiB */
   readonly maxMessageBytes: number
@@ -32,10 +30,10 @@ export interface RpcContext {
 }
 
 /**
- * Answers one call with bytes, or with a sequence of items, which are sent as fast as the caller consumes them. An item may be a list of its parts. If the handler throws an error, the
+ * Answers one call with bytes, or with a sequence of items, which are sent as fast as the caller consumes them. If the handler throws an error, the
  * caller gets an {@link RpcRemoteError} with the same name, code and message.
  */
 export type RpcHandler = (
   request: Uint8Array,
   context: RpcContext
-) => Uint8Array | AsyncIterable<Frame> | Promise<Uint8Array | AsyncIterable<Frame>>
+) => Uint8Array | AsyncIterable<Uint8Array> | Promise<Uint8Array | AsyncIterable<Uint8Array>>

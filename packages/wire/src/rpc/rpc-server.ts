@@ -5,7 +5,7 @@
 
 import type { Stream } from '@libp2p/interface'
 import { type RpcRefusedCode, WireProtocolError } from '../errors.ts'
-import { bytesOf, type Frame, FramedStream, partsOf } from '../streams/framed-stream.ts'
+import { FramedStream } from '../streams/framed-stream.ts'
 import {
   failureFrame,
   frameHead,
@@ -40,7 +40,7 @@ interface Serving {
   wake: (() => void) | undefined
 }
 
-const isAsyncIterable = (value: unknown): value is AsyncIterable<Frame> =>
+const isAsyncIterable = (value: unknown): value is AsyncIterable<Uint8Array> =>
   typeof value === 'object' && value !== null && Symbol.asyncIterator in value
 
 const textOf = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '')
@@ -161,21 +161,20 @@ export class RpcServer {
     }
   }
 
-  async #sendItems(id: number, call: Serving, items: AsyncIterable<Frame>): Promise<void> {
+  async #sendItems(id: number, call: Serving, items: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const item of items) {
       while (call.credit <= 0 && !call.abort.signal.aborted) await this.#wait(call)
       if (call.abort.signal.aborted) return
-      call.credit -= itemCost({ length: bytesOf(item) })
+      call.credit -= itemCost(item)
       await this.#sendPayload(RpcFrame.item, id, call, item)
     }
     await this.#send(frameHead(RpcFrame.end, id), call)
   }
 
-  async #sendPayload(type: number, id: number, call: Serving, payload: Frame): Promise<void> {
+  async #sendPayload(type: number, id: number, call: Serving, payload: Uint8Array): Promise<void> {
     const { maxMessageBytes } = this.#init.limits
-    const bytes = bytesOf(payload)
-    if (bytes > maxMessageBytes) throw new TooLargeError(bytes, maxMessageBytes)
-    await this.#send([frameHead(type, id), ...partsOf(payload)], call)
+    if (payload.length > maxMessageBytes) throw new TooLargeError(payload.length, maxMessageBytes)
+    await this.#send([frameHead(type, id), payload], call)
   }
 
   /** Waits until the frame fits into the queue. Stops waiting if the call is cancelled or the stream ends. */

@@ -72,8 +72,6 @@ function* chunksOf(frames: readonly QueuedFrame[]): Generator<Uint8Array> {
 
 export const partsOf = (frame: Frame): readonly Uint8Array[] => (frame instanceof Uint8Array ? [frame] : frame)
 
-export const bytesOf = (frame: Frame): number => partsOf(frame).reduce((sum, { length }) => sum + length, 0)
-
 export class FramedStream {
   readonly #stream: Stream
   readonly #gate: ReadGate

@@ -26,7 +26,7 @@ export function serveBlocks(rpc: RpcEndpoint, blocks: ServedBlocks): void {
   rpc.handle('has', (request) => Uint8Array.from(decodeCids(request), (cid) => (blocks.has(cid) ? 1 : 0)))
 }
 
-async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
+async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const known = new Set(cids.map(blockKey))
   let level: SizedBlock[] = cids.map((cid) => ({ cid, bytes: blocks.sizeOf(cid) }))
   let aheadBytes = 0
@@ -38,7 +38,7 @@ async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: Abort
     const below: SizedBlock[] = []
     for (const group of groupsOf(level)) {
       if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
-        yield parts
+        yield Buffer.concat(parts)
         parts = []
         messageBytes = 0
       }
@@ -66,7 +66,7 @@ async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: Abort
     }
     level = below
   }
-  if (parts.length > 0) yield parts
+  if (parts.length > 0) yield Buffer.concat(parts)
 }
 
 interface SizedBlock {

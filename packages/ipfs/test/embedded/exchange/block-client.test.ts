@@ -122,7 +122,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
             turn = turn.then(() => setTimeout(pauseMs, undefined, { signal }).catch(() => undefined))
             await turn
             counts[at]!++
-            yield encodeRecord({ cid, bytes: blocks.get(String(cid)) })
+            yield Buffer.concat(encodeRecord({ cid, bytes: blocks.get(String(cid)) }))
           }
         }
       })
