@@ -90,7 +90,7 @@ class Importer {
         if (options.progress && bytes > 0) yield { output: { name: entry.path, cid: undefined, bytes, size: 0 } }
       }
       node ??= entry.type === 'file' ? yield* importer.#file(entry) : yield* importer.#symlink(entry)
-      yield { output: outputOf(entry.path, node) }
+      yield { output: outputOf(entry.path, node, small?.block.cid) }
       if (path.length > 0) {
         tree ??= { name: top, directory: new Directory() }
         tree.directory.addFile(path, node)
@@ -183,8 +183,8 @@ class Importer {
   }
 }
 
-function outputOf(name: string, node: DagNode): ImportOutput {
-  return { name, cid: cidText(node.cid), bytes: 0, size: node.dagBytes }
+function outputOf(name: string, node: DagNode, cid = cidText(node.cid)): ImportOutput {
+  return { name, cid, bytes: 0, size: node.dagBytes }
 }
 
 /** @throws {AddError} if the path contains `..` or is too deep */

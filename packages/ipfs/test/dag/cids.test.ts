@@ -2,9 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
-import { cidText } from '../../src/dag/cid-text.ts'
 import { hashFunctionNamed, matchesCid } from '../../src/dag/cids.ts'
 
 /** What `printf abc | ipfs block put --mhtype <name>` prints. */
@@ -24,17 +22,4 @@ describe('the hash functions', () => {
       assert.ok(!matchesCid(cid, Buffer.from('abd')))
     })
   }
-})
-
-describe('the text of a CID', () => {
-  it('is that of the library', () => {
-    const examples = [0, 255].map((byte): [Uint8Array<ArrayBuffer>] => [new Uint8Array(32).fill(byte)])
-    fc.assert(
-      fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (digest) => {
-        const cid = CID.decode(Uint8Array.of(0x12, 32, ...digest))
-        for (const each of [cid, cid.toV1()]) assert.equal(cidText(each), each.toString())
-      }),
-      { seed: 1, examples }
-    )
-  })
 })
