@@ -94,8 +94,8 @@ export async function openSurface(): Promise<(releases?: readonly Release[]) => 
     const manifest = JSON.parse(readFileSync(join(root, file), 'utf8')) as Manifest
     const offered = Object.keys(manifest.bin ?? {}).map((name) => `command ${name}`)
     for (const [path, target] of Object.entries(manifest.exports ?? {})) {
-      // Without built JavaScript, only the checkout can use the entry.
-      if (target.default === undefined) continue
+      // Only the checkout can use the entries of a private package, and those without built JavaScript.
+      if (manifest.private === true || target.default === undefined) continue
       entries.set(manifest.name + path.slice(1), join(root, dirname(file), target['quorate-source']))
       offered.push(`entry ${path}`)
     }
