@@ -1,7 +1,7 @@
 /**
  * Lets downloads read large blocks into the same memory again and again. New memory costs more than the read, and waits long for garbage collection.
  * `pack-reader.ts` takes a buffer, `unixfs-content.ts` says which piece of a file is its only use, and the gateway returns that piece when it is sent.
- * A buffer that is not returned is ordinary garbage.
+ * `block-server.ts` does both for other nodes. A buffer that is not returned is ordinary garbage.
  */
 
 /** Smaller blocks get new memory. The sizes of buffers are multiples of this. */

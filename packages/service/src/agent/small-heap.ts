@@ -7,7 +7,6 @@
  */
 
 import { isAbsolute, join } from 'node:path'
-import { setFlagsFromString } from 'node:v8'
 
 const OPTIONS = [
   // MiB of one of the two halves of the young generation. The default is up to 64.
@@ -17,11 +16,6 @@ const OPTIONS = [
   // For `idle-memory.ts`.
   '--expose-gc'
 ]
-/**
- * Otherwise V8 collects all garbage after every 64 MiB of buffers, however many it keeps. It is set in the running process, because an option that a
- * version of V8 does not know would stop Node on the command line.
- */
-const LATE_OPTION = '--external-memory-accounted-in-global-limit'
 const KEPT = ['--max-semi-space-size', '--heap-growing-percent', '--inspect']
 
 type Start = Pick<NodeJS.Process, 'execPath' | 'execArgv' | 'argv' | 'env'>
@@ -36,7 +30,6 @@ export function argvWithSmallHeap({ execPath, execArgv, argv, env }: Start): rea
 
 /** Returns if the process has restarted already, or cannot be replaced: on Windows, and under Node's permission model. */
 export function restartWithSmallHeap(): void {
-  setFlagsFromString(LATE_OPTION)
   const argv = argvWithSmallHeap(process)
   if (argv === undefined) return
   try {

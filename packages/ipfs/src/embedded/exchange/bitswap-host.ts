@@ -8,12 +8,19 @@ import { ignoreBitswapTimeout } from '@quorate/wire/library-patches'
  *
  * - The streams on which other nodes request blocks stay open when they are idle.
  * - The library requests each block from all nodes that it knows, and they send it in turn. It does not know those for which `isAskedOtherwise` is true.
+ *
+ * @param onAsked - called before the library gets a stream of another node
  */
-export function bitswapHost(libp2p: Libp2p, isAskedOtherwise: (peer: PeerId) => Promise<boolean>): Libp2p {
+export function bitswapHost(
+  libp2p: Libp2p,
+  isAskedOtherwise: (peer: PeerId) => Promise<boolean>,
+  onAsked: () => void
+): Libp2p {
   const handle: Libp2p['handle'] = (protocols, handler, options) =>
     libp2p.handle(
       protocols,
       (stream, connection) => {
+        onAsked()
         ignoreBitswapTimeout(stream)
         return handler(stream, connection)
       },

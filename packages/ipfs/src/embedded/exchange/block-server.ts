@@ -8,6 +8,7 @@
 
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import { markOnlyUse, returnPiece } from '../../dag/block-buffers.ts'
 import { blockKey, inlineBytes } from '../../dag/cids.ts'
 import { isLeafCodec, linksOf } from '../../dag/links.ts'
 import { decodeCids, encodeRecord } from './block-frames.ts'
@@ -38,7 +39,7 @@ async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: Abort
     const below: SizedBlock[] = []
     for (const group of groupsOf(level)) {
       if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
-        yield Buffer.concat(parts)
+        yield joined(parts)
         parts = []
         messageBytes = 0
       }
@@ -54,8 +55,11 @@ async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: Abort
           parts.push(part)
           messageBytes += part.length
         }
-        if (record.bytes === undefined || aheadBytes > AHEAD_BYTES || aheadCount >= AHEAD_BLOCKS) continue
-        for (const cid of nodesBelow(record.cid, record.bytes)) {
+        if (record.bytes === undefined) continue
+        const links = aheadBytes > AHEAD_BYTES || aheadCount >= AHEAD_BLOCKS ? [] : nodesBelow(record.cid, record.bytes)
+        // Links share the memory of their block.
+        if (links.length === 0) markOnlyUse(record.bytes)
+        for (const cid of links) {
           if (aheadBytes > AHEAD_BYTES || aheadCount++ >= AHEAD_BLOCKS) break
           const bytes = known.has(blockKey(cid)) ? undefined : blocks.sizeOf(cid)
           known.add(blockKey(cid))
@@ -66,7 +70,14 @@ async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: Abort
     }
     level = below
   }
-  if (parts.length > 0) yield Buffer.concat(parts)
+  if (parts.length > 0) yield joined(parts)
+}
+
+/** Lets the next reads use the memory of the blocks. */
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const message = Buffer.concat(parts)
+  for (const part of parts) returnPiece(part)
+  return message
 }
 
 interface SizedBlock {

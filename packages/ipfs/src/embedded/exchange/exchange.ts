@@ -110,6 +110,8 @@ export class Exchange {
   readonly #wants = new Map<string, Want>()
   readonly #stopped = new AbortController()
   #broker: Broker | undefined
+  /** Until then the library has no requests in either direction, and need not be told of each new block. */
+  #isBitswapUsed = false
   /** Resolves after a pause to whether other peers are connected. All missing blocks share it. */
   #nextLook: Promise<boolean> | undefined
 
@@ -122,7 +124,9 @@ export class Exchange {
     let mixin: Mixin | undefined
     const parts = {
       status: 'starting',
-      libp2p: bitswapHost(libp2p, answersDirectly),
+      libp2p: bitswapHost(libp2p, answersDirectly, () => {
+        this.#isBitswapUsed = true
+      }),
       logger: libp2p.logger,
       blockstore: {
         has: (cid: CID) => {
@@ -221,7 +225,7 @@ export class Exchange {
   /** Must be called when a block was stored on this node. Ends all requests for it. */
   stored(cid: CID, bytes: Uint8Array): void {
     if (this.#wants.size > 0) this.#settle(blockKey(cid), bytes)
-    this.#broker?.announce?.(cid).catch(() => undefined)
+    if (this.#isBitswapUsed) this.#broker?.announce?.(cid).catch(() => undefined)
   }
 
   #settle(key: string, bytes: Uint8Array): void {
@@ -236,6 +240,7 @@ export class Exchange {
   async #attempt(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
     const broker = this.#broker
     if (broker?.retrieve === undefined) throw new Error('the exchange has not been started')
+    this.#isBitswapUsed = true
     const retrieve = broker.retrieve.bind(broker)
     const first = retrieve(cid, { signal })
     const again = AGAIN_MS.map(async (ms) => {
