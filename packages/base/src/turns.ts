@@ -5,19 +5,27 @@
 
 /** No more pieces of work begin after this time in a turn of the event loop. */
 const TURN_MS = 10
-/** The limit of pieces that begin in each turn. They may all ask before the first of them has taken any time. */
-const PIECES = 8
 
 export class Turns {
+  readonly #maxPieces: number
   #turnBeganMs: number | undefined
   /** The number of pieces that have begun in this turn without waiting. */
   #begun = 0
   readonly #waiting: (() => void)[] = []
 
+  /** @param maxPieces - the limit of pieces that begin in each turn. They may all ask before the first of them has taken any time */
+  constructor(maxPieces = 8) {
+    this.#maxPieces = maxPieces
+  }
+
   /** Await this before each piece of work. Calls resolve in their order. If no other call waits and little was done in this turn, they resolve at once. */
   async next(): Promise<void> {
     this.#turnBeganMs ??= this.#begin()
-    if (this.#waiting.length === 0 && this.#begun < PIECES && performance.now() - this.#turnBeganMs < TURN_MS) {
+    if (
+      this.#waiting.length === 0 &&
+      this.#begun < this.#maxPieces &&
+      performance.now() - this.#turnBeganMs < TURN_MS
+    ) {
       this.#begun++
       return
     }
@@ -42,7 +50,7 @@ export class Turns {
       this.#turnBeganMs = this.#waiting.length > 0 ? this.#begin() : undefined
       this.#waiting.shift()?.()
     })
-    for (let count = 1; count < Math.min(PIECES, this.#waiting.length); count++) {
+    for (let count = 1; count < Math.min(this.#maxPieces, this.#waiting.length); count++) {
       setImmediate(() => {
         if (performance.now() - (this.#turnBeganMs ?? 0) < TURN_MS) this.#waiting.shift()?.()
       })

@@ -6,7 +6,7 @@
 
 /** Smaller blocks get new memory. The sizes of buffers are multiples of this. */
 const STEP_BYTES = 32 * 1024
-const MAX_SPARE_BYTES = 32 * 1024 * 1024
+const MAX_SPARE_BYTES = 16 * 1024 * 1024
 /** Spare buffers are given up after this time without a return. */
 const IDLE_MS = 10_000
 

@@ -6,7 +6,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { errorMessage, threadTurns } from '@quorate/base'
+import { errorMessage, Turns, threadTurns } from '@quorate/base'
 import { ApiError, RouteNotFoundError } from '@quorate/client/api'
 import {
   ByteCache,
@@ -47,6 +47,8 @@ const MAX_PAGE_CHARACTERS = 2_000_000
 const ENTRIES_PER_TURN = 500
 /** After this time, a block that could not be found may have arrived. */
 const RETRY_SECONDS = '10'
+/** A pin needs several turns of the event loop, and waits for the answers of each. */
+const ANSWERS_PER_TURN = 2
 const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
 
@@ -105,6 +107,7 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
     types: new ByteCache(TYPE_CACHE_BYTES),
     answers: new SmallAnswers()
   }
+  const turns = new Turns(ANSWERS_PER_TURN)
   app.route({
     method: ['GET', 'HEAD'],
     url: '/*',
@@ -120,6 +123,7 @@ function register(app: FastifyInstance, { stopping, report }: EndpointContext, p
           : answerSignal(reply.raw, parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()])
       const answer = new Answer(parts, caches, request, reply, wanted, signal)
       try {
+        await turns.next()
         return await answer.send()
       } catch (error) {
         if (!reply.sent) throw error
