@@ -1,5 +1,5 @@
 /**
- * What IPFS Cluster 1.1.6 offers in raft mode, and how Quorate compares: the data of `docs/compatibility.md`. Flags and configuration keys are compared with
+ * What IPFS Cluster 1.1.6 offers in raft mode, and how Quorate compares: the data of `docs/reference/compatibility.md`. Flags and configuration keys are compared with
  * the programs themselves by `compatibility-page.ts`. What is listed here as refused is not checked.
  */
 

@@ -1,4 +1,4 @@
-/** Keeps `docs/compatibility.md` current: every flag and key is there, and every test that it names exists. */
+/** Keeps `docs/reference/compatibility.md` current: every flag and key is there, and every test that it names exists. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -25,9 +25,9 @@ describe('Quorate', () => {
   })
 })
 
-describe('docs/compatibility.md', () => {
+describe('docs/reference/compatibility.md', () => {
   it('is generated from the data', async () => {
-    await assertPrinted('compatibility.md', await compatibilityTables())
+    await assertPrinted('reference/compatibility.md', await compatibilityTables())
   })
 
   it('names only tests that exist', () => assertTestsExist(shownBy))

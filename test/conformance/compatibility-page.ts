@@ -1,4 +1,4 @@
-/** Generates the tables of `docs/compatibility.md`. Called by `compatibility-page.test.ts`. */
+/** Generates the tables of `docs/reference/compatibility.md`. Called by `compatibility-page.test.ts`. */
 
 import { table } from '../../packages/client/test/api/printed-page.ts'
 import type { JsonObject } from '../../packages/service/src/config/field.ts'
@@ -78,7 +78,7 @@ const entries = (rows: readonly data.Entry[]): string =>
     rows.map(({ name, verdict, note, shown }) => [
       `\`${name}\``,
       note === undefined ? verdict : `**${verdict}**: ${note.replace(/\.$/, '')}`,
-      `[${shown}](../${data.shownBy[shown][0]})`
+      `[${shown}](../../${data.shownBy[shown][0]})`
     ])
   )
 

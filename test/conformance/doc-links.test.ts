@@ -70,7 +70,7 @@ const exists = (path: string): boolean =>
 
 describe('the manual', () => {
   it('has all its pages', () => {
-    for (const page of ['README.md', 'CONTRIBUTING.md', 'docs/life-of-a-pin.md', 'docs/configuration.md']) {
+    for (const page of ['README.md', 'CONTRIBUTING.md', 'docs/design/architecture.md', 'docs/reference/configuration.md']) {
       assert.ok(pages.includes(page), `${page} is missing`)
     }
   })
@@ -97,8 +97,8 @@ describe('the manual', () => {
   }
 })
 
-describe('docs/life-of-a-pin.md', () => {
-  const page = join(root, 'docs/life-of-a-pin.md')
+describe('docs/design/architecture.md', () => {
+  const page = join(root, 'docs/design/architecture.md')
 
   it('mentions only functions that the linked file contains', () => {
     const named = functionsOf(readFileSync(page, 'utf8'))

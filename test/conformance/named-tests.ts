@@ -1,4 +1,4 @@
-/** The tests that a page of the manual names as its evidence. Used for `docs/compatibility.md` and `docs/promises.md`. */
+/** The tests that a page of the manual names as its evidence. Used for `docs/reference/compatibility.md` and `docs/reference/promises.md`. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -23,7 +23,7 @@ export const testsTable = (tests: NamedTests, limits?: Readonly<Record<string, s
     ['Name', 'File', 'Test', ...(limits ? ['What it checks'] : [])],
     Object.entries(tests).map(([name, [file, title]]) => [
       name,
-      `[${file.split('/').at(-1)}](../${file})`,
+      `[${file.split('/').at(-1)}](../../${file})`,
       title,
       ...(limits ? [limits[name] ?? ''] : [])
     ])

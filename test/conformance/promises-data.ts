@@ -1,4 +1,4 @@
-/** What the five guides promise their readers: the data of `docs/promises.md`. The position of a promise in its guide is its number. */
+/** What the five guides promise their readers: the data of `docs/reference/promises.md`. The position of a promise in its guide is its number. */
 
 import type { shownBy } from './promises-tests.ts'
 
@@ -145,7 +145,7 @@ const twoAgents: readonly Row[] = [
   [
     'A demonstration runs two machines',
     ['script'],
-    '[config/two-agents](../config/two-agents/README.md) replaces the Vagrantfile, because a script needs no virtual machines'
+    '[config/two-agents](../../config/two-agents/README.md) replaces the Vagrantfile, because a script needs no virtual machines'
   ],
   ['`-dev` runs one server on loopback that keeps nothing, and is not for clusters', ['dev', 'devAlone']],
   ['Node names are unique. The default is the host name, and `-node` sets another', ['names', 'client', 'isolated']],

@@ -1,4 +1,4 @@
-/** Keeps `docs/promises.md` current: every promise has a test that exists, or a reason why Quorate differs. */
+/** Keeps `docs/reference/promises.md` current: every promise has a test that exists, or a reason why Quorate differs. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -11,17 +11,17 @@ function section({ id, title, promises }: Guide): string {
   const rows = promises.map(([promise, tests, difference = ''], at) => [
     `${id}-${at + 1}`,
     promise,
-    tests.map((name) => `[${name}](../${shownBy[name][0]})`).join(', '),
+    tests.map((name) => `[${name}](../../${shownBy[name][0]})`).join(', '),
     difference
   ])
   return `## ${title}\n\n${table(['', 'Promise', 'Shown by', 'How Quorate differs'], rows)}`
 }
 
-describe('docs/promises.md', () => {
+describe('docs/reference/promises.md', () => {
   const promises = guides.flatMap((guide) => guide.promises)
 
   it('is generated from the data', async () => {
-    await assertPrinted('promises.md', [...guides.map(section), `## The tests\n\n${testsTable(shownBy)}`].join('\n'))
+    await assertPrinted('reference/promises.md', [...guides.map(section), `## The tests\n\n${testsTable(shownBy)}`].join('\n'))
   })
 
   it('has a test or a difference for each of the 100 promises', () => {

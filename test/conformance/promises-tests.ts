@@ -1,4 +1,4 @@
-/** The tests that `docs/promises.md` names. */
+/** The tests that `docs/reference/promises.md` names. */
 
 import type { NamedTests } from './named-tests.ts'
 

@@ -60,7 +60,7 @@ describe('private words', () => {
       cwd: root,
       exclude: ['**/node_modules', '**/dist', 'test/conformance/words.test.ts']
     })
-    assert.ok(files.includes('docs/glossary.md') && files.includes('packages/raft/src/index.ts'))
+    assert.ok(files.includes('docs/reference/glossary.md') && files.includes('packages/raft/src/index.ts'))
     assert.deepEqual(
       files.flatMap((path) => privateWords(path, readFileSync(join(root, path), 'utf8'))),
       []

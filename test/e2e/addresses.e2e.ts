@@ -1,4 +1,4 @@
-/** Where a node listens, and which addresses the others get (docs/networks.md). */
+/** Where a node listens, and which addresses the others get (docs/install/networks.md). */
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'

@@ -1,4 +1,4 @@
-/** The options of `consul agent` whose effect shows only in a running node (docs/consul-options.md). */
+/** The options of `consul agent` whose effect shows only in a running node (docs/move-in/consul.md). */
 
 import assert from 'node:assert/strict'
 import { readdir, readFile } from 'node:fs/promises'

@@ -1,6 +1,6 @@
 /**
  * Gives the same commands of the real `consul` program to a cluster of Consul and to one of Quorate, and compares the results. The tables of
- * `docs/consul-tools.md` are printed from them: run this file with `QUORATE_UPDATE_DOCS=1` after a change.
+ * `docs/move-in/consul.md` are printed from them: run this file with `QUORATE_UPDATE_DOCS=1` after a change.
  */
 
 import assert from 'node:assert/strict'
@@ -16,7 +16,7 @@ import { Bed, type Host, type Running, skipWithoutHosts } from './support/hosts.
 import { outsideProgram } from './support/outside-programs.ts'
 
 const consul = outsideProgram('consul')
-const PAGE = new URL('../../docs/consul-tools.md', import.meta.url)
+const PAGE = new URL('../../docs/move-in/consul.md', import.meta.url)
 /** Consul asks no server for updates, elects and notices a crash quickly, and leaves the removal of a dead server to the test. */
 const CONSUL_SETTINGS = `-hcl='disable_update_check = true
   performance { raft_multiplier = 2, leave_drain_time = "1ms" }
@@ -198,7 +198,8 @@ describe('the program consul', { skip: skipWithoutHosts || consul.skip }, () => 
       table(['Routes under `/v1`', 'Answer'], lacking)
     ]
     const page = await readFile(PAGE, 'utf8')
-    const fresh = page.replaceAll(/(^\|.*\n)+/gm, () => tables.shift() ?? '')
+    const from = page.indexOf("\n## Consul's tools\n")
+    const fresh = page.slice(0, from) + page.slice(from).replaceAll(/(^\|.*\n)+/gm, () => tables.shift() ?? '')
     assert.deepEqual(tables, [], 'the page lacks a table')
     if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(PAGE, fresh)
     else assert.equal(page, fresh, 'print it again with QUORATE_UPDATE_DOCS=1')

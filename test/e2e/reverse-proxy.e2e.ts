@@ -1,4 +1,4 @@
-/** A peer behind nginx, with the configurations of docs/reverse-proxy.md. Only ports and files are replaced. */
+/** A peer behind nginx, with the configurations of docs/secure/reverse-proxy.md. Only ports and files are replaced. */
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -17,7 +17,7 @@ import { outsideProgram } from './support/outside-programs.ts'
 
 const [nginx, openssl] = [outsideProgram('nginx'), outsideProgram('openssl')]
 const chromium = findChromium()
-const page = await readFile(new URL('../../docs/reverse-proxy.md', import.meta.url), 'utf8')
+const page = await readFile(new URL('../../docs/secure/reverse-proxy.md', import.meta.url), 'utf8')
 const example = (language: string): string => new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(page)![1]!
 
 describe('a peer behind nginx', { skip: nginx.skip || openssl.skip }, () => {

@@ -1,6 +1,6 @@
 /**
  * The commands `npm test`, `npm run test:long` and `npm run test:release`. Runs each test file in a process of its own, and ends with the totals.
- * docs/testing.md describes the tiers, the groups and the rules.
+ * docs/design/testing.md describes the tiers, the groups and the rules.
  */
 
 import { resolve } from 'node:path'

@@ -1,4 +1,4 @@
-/** Consul's guide for `-bootstrap-expect`, as `docs/agents.md` gives it, with each way in which the servers can find each other. */
+/** Consul's guide for `-bootstrap-expect`, as `docs/start/agents.md` gives it, with each way in which the servers can find each other. */
 
 import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
@@ -16,10 +16,10 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
   it('form a cluster with the same command on all, and a client joins', async (t) => {
     const hosts = await fourHosts(await Bed.of(t))
     const [one, two, three, four] = hosts
-    const manual = new Section('docs/agents.md', 'Three servers')
+    const manual = new Section('docs/start/agents.md', 'Three servers')
     const server = manual.take('quorate-service agent')
     // The client comes first, and waits for the servers.
-    const client = new Section('docs/agents.md', 'Fifty machines').take('quorate-service agent')
+    const client = new Section('docs/start/agents.md', 'Fifty machines').take('quorate-service agent')
     await four.start(`${client} -retry-interval=1s`).logged('this client knows no server')
     await untilMembers(four, { four: 'alive' })
     const early = await four.attempt('quorate-ctl pin ls')
@@ -75,7 +75,7 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
 
   it('form a cluster without any address', async (t) => {
     const servers = (await fourHosts(await Bed.of(t))).slice(0, 3)
-    const server = new Section('docs/agents.md', 'Join without any address').take('quorate-service agent')
+    const server = new Section('docs/start/agents.md', 'Join without any address').take('quorate-service agent')
     for (const host of servers) host.start(server, { env: { CLUSTER_AUTOJOINBOOTSTRAP: NO_BOOTSTRAP_NODE } })
     for (const host of servers) await host.daemon.ready()
     await checkCluster(servers)

@@ -1,5 +1,5 @@
 /**
- * Consul's guide for several datacenters, as `docs/datacenters.md` gives it: three servers and a client in each of two datacenters, which are 80 ms from each
+ * Consul's guide for several datacenters, as `docs/operate/datacenters.md` gives it: three servers and a client in each of two datacenters, which are 80 ms from each
  * other and mirror each other. Then the link is cut, and one datacenter is killed.
  */
 
@@ -12,7 +12,7 @@ import { joined, linesWith, pinsOf, untilMembers } from '../support/guide-steps.
 import { Bed, type Host, type SlowLink, skipWithoutSlowLinks } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
-const PAGE = 'docs/datacenters.md'
+const PAGE = 'docs/operate/datacenters.md'
 const API = 'http://localhost:9094'
 
 /** Three servers and a client. */

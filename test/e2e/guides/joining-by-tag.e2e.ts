@@ -1,4 +1,4 @@
-/** Nodes that are given no address, as `docs/joining-by-tag.md` and `docs/agents.md` describe them. Each host has its own stand-in for AWS on loopback. */
+/** Nodes that are given no address, as `docs/start/agents.md` describes them. Each host has its own stand-in for AWS on loopback. */
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -32,14 +32,14 @@ describe('nodes without addresses', { skip: skipWithoutHosts }, () => {
     const [one, two, three, four] = hosts
     const servers = [one, two, three]
     await Promise.all(servers.map((host) => startAws(host, servers)))
-    const server = new Section('docs/joining-by-tag.md', 'AWS').take('quorate-service agent')
+    const server = new Section('docs/start/agents.md', 'AWS').take('quorate-service agent')
     for (const host of servers) host.start(server)
 
     await four.ownFolder('/usr/local/bin')
     const script = `#!/bin/sh\n[ "$2" = 'west 1' ] && echo ${servers.map(({ address }) => address).join(' ')}\n`
     await four.run('cat > /usr/local/bin/list-servers && chmod +x /usr/local/bin/list-servers', { input: script })
     await Promise.all(servers.map((host) => host.daemon.ready()))
-    await four.start(new Section('docs/joining-by-tag.md', 'Other clouds').take('quorate-service agent')).ready()
+    await four.start(new Section('docs/start/agents.md', 'Other clouds').take('quorate-service agent')).ready()
     await untilMembers(four, { one: 'alive', two: 'alive', three: 'alive', four: 'alive' })
 
     const command = `exec=touch ${one.file('made')}`

@@ -1,4 +1,4 @@
-/** Consul's guide for starting a cluster by hand, as `docs/agents.md` gives it: one server starts with `-bootstrap`, and the others join it. */
+/** Consul's guide for starting a cluster by hand, as `docs/start/agents.md` gives it: one server starts with `-bootstrap`, and the others join it. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -14,7 +14,7 @@ const WAITING = 'no known peers, aborting election'
 it('a server on one laptop opens no port to other machines, and stores a file', {
   skip: skipWithoutHosts
 }, async (t) => {
-  const manual = new Section('docs/agents.md', 'One laptop')
+  const manual = new Section('docs/start/agents.md', 'One laptop')
   const laptop = await (await Bed.of(t)).host('laptop', { wifi: '192.168.1.23/24' })
   await laptop.ownFolder('/tmp')
   laptop.env.CLUSTER_SECRET = await laptop.run(`${manual.take('export')}; printf %s "$CLUSTER_SECRET"`)
@@ -93,7 +93,7 @@ describe('one server first, the others later', { skip: skipWithoutHosts }, () =>
 
   it('grows by one join', async () => {
     const [one, two, three] = hosts
-    const manual = new Section('docs/agents.md', 'One server first, the others later')
+    const manual = new Section('docs/start/agents.md', 'One server first, the others later')
     manual.assertShows(await one.run(manual.take('quorate-ctl join')))
     for (const host of [two, three]) {
       await host.daemon.ready()

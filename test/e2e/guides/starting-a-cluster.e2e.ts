@@ -1,4 +1,4 @@
-/** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/starting-a-cluster.md` gives them. `../layouts/lan.e2e.ts` joins by invitations. */
+/** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/start/cluster.md` gives them. `../layouts/lan.e2e.ts` joins by invitations. */
 
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { checkCluster, eventually } from '../support/cluster-check.ts'
 import { Bed, type Host, skipWithoutFirewall, skipWithoutHosts } from '../support/hosts.ts'
 import { Section } from '../support/manual.ts'
 
-const PAGE = 'docs/starting-a-cluster.md'
+const PAGE = 'docs/start/cluster.md'
 const DAEMON = 'quorate-service daemon'
 
 const hostAt = (bed: Bed, number: number): Promise<Host> =>

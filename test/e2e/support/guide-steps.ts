@@ -7,7 +7,7 @@ import type { Bed, Host } from './hosts.ts'
 
 export const joined = (count: number): string => `Successfully joined cluster by contacting ${count} nodes.\n`
 
-/** Four hosts with the addresses of `docs/agents.md`, one secret, and a `/var/lib` each. */
+/** Four hosts with the addresses of `docs/start/agents.md`, one secret, and a `/var/lib` each. */
 export function fourHosts(bed: Bed): Promise<[Host, Host, Host, Host]> {
   const shared = secret()
   async function host(name: string, number: number): Promise<Host> {

@@ -1,6 +1,6 @@
 /**
  * All errors of the HTTP API. The server gets the status of an error from this table, the client gets the error code of a response from it, and
- * `docs/errors.md` is generated from it.
+ * `docs/reference/errors.md` is generated from it.
  *
  * As in IPFS Cluster, the body of an error is `{"code": <status>, "message": "…"}`. Messages that clients compare are also those of IPFS Cluster. The
  * header {@link errorCodeHeader}, or the trailer after a stream, contains the error code. If it is missing, in a response of IPFS Cluster, the client

@@ -253,5 +253,5 @@ export interface GlobalRepoGc {
   readonly peerMap: Readonly<Record<PeerIdString, RepoGc>>
 }
 
-/** The required freshness when a single pin is read. `docs/errors.md` explains what happens without a quorum. */
+/** The required freshness when a single pin is read. `docs/reference/errors.md` explains what happens without a quorum. */
 export type Consistency = 'default' | 'linearizable' | 'local'

@@ -1,5 +1,5 @@
 /**
- * Describes each route, and names the parameters of its query. `document.ts` and the table in `docs/http-api.md` use it. The types ensure that no route is
+ * Describes each route, and names the parameters of its query. `document.ts` and the table in `docs/reference/http-api.md` use it. The types ensure that no route is
  * missing, and a test checks that each route reads its parameters.
  */
 
@@ -102,13 +102,13 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   forceLeave: { meaning: 'Removes a failed node permanently.', parameters: ['prune'] },
   invite: {
     meaning:
-      'Returns a token with which one new machine [can join](securing-a-cluster.md#invite-a-machine) the cluster.',
+      'Returns a token with which one new machine [can join](../secure/cluster.md#invite-a-machine) the cluster.',
     parameters: ['expire-in']
   },
   log: { meaning: 'New log lines of this node.', parameters: ['level'] },
   reload: { meaning: 'Reloads the configuration and lists the changed keys.', parameters: none },
   events: {
-    meaning: '[What happens in the cluster](events.md), as server-sent events. Not part of IPFS Cluster’s API.',
+    meaning: '[What happens in the cluster](#events), as server-sent events. Not part of IPFS Cluster’s API.',
     parameters: ['types', 'after']
   },
   add: { meaning: 'Adds the files and directories of a multipart form, and pins the root.', parameters: addParameters },
@@ -152,12 +152,12 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   metrics: { meaning: 'The latest value of a metric on each member.', parameters: none },
   mirrors: {
     meaning:
-      'How far this datacenter has [copied the pins of others](datacenters.md#mirrors). Not part of IPFS Cluster’s API.',
+      'How far this datacenter has [copied the pins of others](../operate/datacenters.md#mirrors). Not part of IPFS Cluster’s API.',
     parameters: none
   },
   workers: {
     meaning:
-      'The [background work](workers.md) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.',
+      'The [background work](../operate/monitoring.md) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.',
     parameters: none
   },
   userToken: {
@@ -165,7 +165,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: none
   },
   tokens: {
-    meaning: 'The [access tokens](securing-a-cluster.md#access-tokens) of the cluster, without their secret parts.',
+    meaning: 'The [access tokens](../secure/cluster.md#access-tokens) of the cluster, without their secret parts.',
     parameters: none
   },
   tokenCreate: {

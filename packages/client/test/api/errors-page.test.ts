@@ -1,11 +1,11 @@
-/** Generates the table of `docs/errors.md` from `client/src/api/error-codes.ts`, and checks that the page is up to date. */
+/** Generates the table of `docs/reference/errors.md` from `client/src/api/error-codes.ts`, and checks that the page is up to date. */
 
 import { it } from 'node:test'
 import { errorCodes } from '@quorate/client/api'
 import { assertPrinted, table } from './printed-page.ts'
 
 // After a change of the table: QUORATE_UPDATE_DOCS=1 node --conditions=quorate-source --test <this file>
-it('docs/errors.md matches the table of error codes', async () => {
+it('docs/reference/errors.md matches the table of error codes', async () => {
   const rows = Object.entries(errorCodes).map(([code, { status, retryable, meaning, message }]) => [
     `\`${code}\``,
     String(status),
@@ -13,5 +13,5 @@ it('docs/errors.md matches the table of error codes', async () => {
     meaning,
     message
   ])
-  await assertPrinted('errors.md', table(['Code', 'Status', 'Try again', 'Meaning', 'Message, or how it begins'], rows))
+  await assertPrinted('reference/errors.md', table(['Code', 'Status', 'Try again', 'Meaning', 'Message, or how it begins'], rows))
 })

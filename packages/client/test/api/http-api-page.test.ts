@@ -39,9 +39,9 @@ const samples: Readonly<Record<string, string>> = {
 }
 
 // After a change of the routes: QUORATE_UPDATE_DOCS=1 node --conditions=quorate-source --test <this file>
-describe('docs/http-api.md', () => {
+describe('docs/reference/http-api.md', () => {
   it('matches the routes', async () => {
-    await assertPrinted('http-api.md', routeTable())
+    await assertPrinted('reference/http-api.md', routeTable())
   })
 
   it('names only parameters that their route reads', () => {
@@ -57,7 +57,7 @@ describe('docs/http-api.md', () => {
   })
 
   it('explains every parameter that it names', async () => {
-    const page = await readFile(new URL('../../../../docs/http-api.md', import.meta.url), 'utf8')
+    const page = await readFile(new URL('../../../../docs/reference/http-api.md', import.meta.url), 'utf8')
     for (const parameter of new Set(Object.values(notes).flatMap(({ parameters }) => parameters))) {
       assert.match(page, new RegExp(`^\\| \`${parameter}\``, 'm'), `no row explains ${parameter}`)
     }

@@ -1,4 +1,4 @@
-/** Generates the table of routes in `docs/http-api.md` from `client/src/api/routes.ts`. */
+/** Generates the table of routes in `docs/reference/http-api.md` from `client/src/api/routes.ts`. */
 
 import { type Routes, routes } from '@quorate/client/api'
 import { addParameters, routeNotes as notes, pinParameters } from '@quorate/client/openapi'

@@ -1,5 +1,5 @@
 /**
- * Reads a list of pins in any of the forms that `docs/ctl.md` lists, with any line end and encoding. It holds only a few lines at a time, so the list may
+ * Reads a list of pins in any of the forms that `docs/reference/ctl.md` lists, with any line end and encoding. It holds only a few lines at a time, so the list may
  * have any size. Called by `commands/pin-import.ts`.
  */
 

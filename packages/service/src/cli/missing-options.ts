@@ -1,6 +1,6 @@
 /**
  * The options of `consul agent` that Quorate lacks. If it is harmless to ignore one, the node warns once. If that would change its role or weaken its
- * security, it refuses to start and names the replacement. Used by `daemon-words.ts`. `docs/consul-options.md` lists them.
+ * security, it refuses to start and names the replacement. Used by `daemon-words.ts`. `docs/move-in/consul.md` lists them.
  */
 
 export interface MissingOption {

@@ -1,7 +1,7 @@
 /**
  * Defines one key of `service.json`: its type, its default and its documentation. The tables in `sections/` consist of these fields. They
  * determine the types (`Values`), the checks (`parse.ts`), the environment variables (`environment.ts`), the file that `init` writes
- * (`document.ts`) and `docs/configuration.md`.
+ * (`document.ts`) and `docs/reference/configuration.md`.
  *
  * A table has the name `dialPeerTimeoutMs`. The key in the file (`dial_peer_timeout`) and the environment variable
  * (`CLUSTER_DIALPEERTIMEOUT`) are those of IPFS Cluster, and are derived from that name by {@link jsonKey} and {@link environmentKey}.
@@ -28,7 +28,7 @@ export interface Field<Value> {
   readonly fallback: JsonValue | (() => JsonValue)
   /** The allowed values, worded to follow "it must be". */
   readonly allowed: string
-  /** The description in `docs/configuration.md`. */
+  /** The description in `docs/reference/configuration.md`. */
   readonly meaning: string
   /** Whether a JSON value other than null means the default. */
   readonly isAbsent: (value: JsonValue) => boolean
@@ -47,7 +47,7 @@ export interface FieldOptions {
   readonly inert?: boolean
   /** Not written by `init`, because the default is rarely changed. @default false */
   readonly omit?: boolean
-  /** The default as described in `docs/configuration.md`. @default its JSON */
+  /** The default as described in `docs/reference/configuration.md`. @default its JSON */
   readonly fallbackText?: string
   /** Has no variable in the environment. @default false */
   readonly fileOnly?: boolean

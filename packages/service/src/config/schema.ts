@@ -1,6 +1,6 @@
 /**
  * Defines the sections of `service.json`: their path in the file, the prefix of their environment variables, and the type of the whole configuration.
- * `load.ts` reads the file by this table, `document.ts` writes it, and `docs/configuration.md` is generated from it.
+ * `load.ts` reads the file by this table, `document.ts` writes it, and `docs/reference/configuration.md` is generated from it.
  *
  * As in IPFS Cluster, each kind of component has a top-level key, which contains one key for each component.
  */
@@ -150,14 +150,14 @@ export const sections = {
     shape: ipfsproxyShape,
     status: 'served',
     meaning:
-      'The [IPFS proxy](ipfs-proxy.md), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
+      'The [IPFS proxy](endpoints.md#ipfs-proxy), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
   }),
   gateway: spec({
     path: ['api', 'gateway'],
     prefix: 'CLUSTER_GATEWAY_',
     shape: gatewayShape,
     status: 'served',
-    meaning: 'The [HTTP gateway](gateway.md) for browsers. Without this section, it is not served.'
+    meaning: 'The [HTTP gateway](endpoints.md#gateway) for browsers. Without this section, it is not served.'
   }),
   consul: spec({
     path: ['api', 'consul'],
@@ -165,7 +165,7 @@ export const sections = {
     shape: consulShape,
     status: 'served',
     meaning:
-      "Consul's HTTP API for the nodes and services, see [finding nodes and services](discovery.md#consuls-http-api). Without this section, it is not served."
+      "Consul's HTTP API for the nodes and services, see [finding nodes and services](../operate/discovery.md#consuls-http-api). Without this section, it is not served."
   }),
   dns: spec({
     path: ['api', 'dns'],
@@ -173,7 +173,7 @@ export const sections = {
     shape: dnsShape,
     status: 'served',
     meaning:
-      'DNS names of the nodes and services, see [finding nodes and services](discovery.md). Without this section, DNS is not served.'
+      'DNS names of the nodes and services, see [finding nodes and services](../operate/discovery.md). Without this section, DNS is not served.'
   }),
   embedded: spec({
     path: ['ipfs_connector', 'embedded'],

@@ -1,5 +1,5 @@
 /**
- * Commits changes of the pinset through `@quorate/raft` (step 5 of `docs/life-of-a-pin.md`). Works on any peer: it finds the leader, proposes
+ * Commits changes of the pinset through `@quorate/raft` (step 5 of `docs/design/architecture.md`). Works on any peer: it finds the leader, proposes
  * the operation there, and returns once the entry is committed and applied on this peer. So a caller that writes and reads at the same peer
  * sees its own write.
  *

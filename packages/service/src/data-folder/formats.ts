@@ -1,5 +1,5 @@
 /**
- * The stores of a data folder and the versions of their formats. `markers.ts` writes this table into each folder, and `docs/data-folder.md` shows it.
+ * The stores of a data folder and the versions of their formats. `markers.ts` writes this table into each folder, and `docs/reference/data-folder.md` shows it.
  *
  * Rules for a new format:
  *

@@ -1,6 +1,6 @@
 /**
  * The replicated state of a peer, in LevelDB: the pinset, the addresses of the peers, and the sessions of writers. Consensus calls `apply`
- * with committed commands, and the tracker receives the changes (step 7 of `docs/life-of-a-pin.md`).
+ * with committed commands, and the tracker receives the changes (step 7 of `docs/design/architecture.md`).
  *
  * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of `apply` writes one LevelDB
  * batch, which also contains the applied index. After a crash, the state is therefore that of some earlier index, and the log replays the

@@ -1,6 +1,6 @@
 /**
  * Runs operations on the IPFS node: chooses the next one, limits concurrency, watches progress, and stores the result. Called by `tracker.ts`
- * (step 9 of `docs/life-of-a-pin.md`).
+ * (step 9 of `docs/design/architecture.md`).
  *
  * There are `concurrentPins` slots for pins. Content without a provider must not delay other content:
  * - A pin without progress for `stallGraceMs` is stalled. If all slots are taken and a new pin waits, the pin that stalled first is interrupted

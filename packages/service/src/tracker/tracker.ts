@@ -1,5 +1,5 @@
 /**
- * Makes this peer's IPFS node match the pinset (step 8 of `docs/life-of-a-pin.md`). For each change of the pinset that concerns this peer, the
+ * Makes this peer's IPFS node match the pinset (step 8 of `docs/design/architecture.md`). For each change of the pinset that concerns this peer, the
  * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
  *
  * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,

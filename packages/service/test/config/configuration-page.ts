@@ -1,4 +1,4 @@
-/** Generates the tables of `docs/configuration.md` from the schema. A test checks that the page is current, and can update it. */
+/** Generates the tables of `docs/reference/configuration.md` from the schema. A test checks that the page is current, and can update it. */
 
 import { variablesOf } from '../../src/config/environment.ts'
 import { type Field, fallbackOf, jsonKey, type Shape } from '../../src/config/field.ts'

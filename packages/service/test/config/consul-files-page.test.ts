@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { it } from 'node:test'
 import { ignoredKeys, type KeyRule, movedKeys, optionKeys, refusedKeys } from '../../src/config/consul/consul-keys.ts'
 
-const page = new URL('../../../../docs/consul-files.md', import.meta.url)
+const page = new URL('../../../../docs/move-in/consul.md', import.meta.url)
 
 const ruleRows = (rules: readonly KeyRule[]): string[] =>
   rules.map(({ keys, advice }) => `| ${keys.map((key) => `\`${key}\``).join(', ')} | ${advice}. |`)
@@ -18,7 +18,7 @@ const tables = {
   '| Ignored | Reason |': ruleRows(ignoredKeys)
 }
 
-it('docs/consul-files.md is in step with the tables of keys', async () => {
+it('docs/move-in/consul.md is in step with the tables of keys', async () => {
   const text = await readFile(page, 'utf8')
   const parts = text.split('\n\n')
   for (const [header, rows] of Object.entries(tables)) {

@@ -34,9 +34,10 @@ describe('the examples in config/', () => {
   })
 })
 
-it('the example in docs/peerstore.md is a valid peerstore file', async () => {
-  const page = await readFile(join(root, '..', 'docs', 'peerstore.md'), 'utf8')
-  const blocks = [...page.matchAll(/```\n([\s\S]*?)```/g)].map((match) => parsePeerstore(match[1] ?? ''))
+it('the example in docs/reference/configuration.md is a valid peerstore file', async () => {
+  const page = await readFile(join(root, '..', 'docs', 'reference', 'configuration.md'), 'utf8')
+  const section = page.slice(page.indexOf('## The peerstore file'))
+  const blocks = [...section.matchAll(/```\n([\s\S]*?)```/g)].map((match) => parsePeerstore(match[1] ?? ''))
   assert.deepEqual(
     blocks.map(({ addresses, problems }) => [addresses.length, problems.length]),
     [

@@ -1,5 +1,5 @@
 /**
- * Writes two tables into the documentation: the rules into `docs/raft.md`, and the bugs with the seeds that find them into `docs/simulation.md`. Each
+ * Writes two tables into the documentation: the rules into `docs/design/raft.md`, and the bugs with the seeds that find them into `docs/design/simulation.md`. Each
  * table is between two marks. `rules.test.ts` checks that the pages are up to date.
  *
  *   npx node --conditions=quorate-source packages/simulator/test/simulation/write-tables.ts
@@ -72,7 +72,10 @@ export interface GeneratedPart {
 /** Returns both tables, as they are and as they should be. */
 export function generatedParts(): GeneratedPart[] {
   const seeds = readKnownSeeds()
-  return [part('docs/raft.md', 'rules', rulesTable(seeds)), part('docs/simulation.md', 'bugs', bugsTable(seeds))]
+  return [
+    part('docs/design/raft.md', 'rules', rulesTable(seeds)),
+    part('docs/design/simulation.md', 'bugs', bugsTable(seeds))
+  ]
 }
 
 function part(path: string, mark: string, table: string): GeneratedPart {

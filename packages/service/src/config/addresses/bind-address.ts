@@ -1,6 +1,6 @@
 /**
  * Decides where the three networks of a node listen, and which addresses other nodes get: the cluster network, the wide-area pool and the IPFS node.
- * `--bind`, `--advertise` and the address family apply to each of them (docs/networks.md). Called by `agent/process/read-config.ts` before anything is opened.
+ * `--bind`, `--advertise` and the address family apply to each of them (docs/install/networks.md). Called by `agent/process/read-config.ts` before anything is opened.
  *
  * Other nodes cannot use an address that exists only on this machine, such as that of a container bridge. Therefore a node that chooses its
  * address by itself refuses to start if it has several private ones.

@@ -1,5 +1,5 @@
 /**
- * What each key of Consul's configuration files means here. `consul-files.ts` applies these tables, and `docs/consul-files.md` prints them.
+ * What each key of Consul's configuration files means here. `consul-files.ts` applies these tables, and `docs/move-in/consul.md` prints them.
  * A key inside a block is written with dots.
  *
  * @see https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file

@@ -32,7 +32,7 @@ const maxHeaderBytes = integer(
 )
 
 const trustedProxies: Field<readonly string[]> = {
-  ...texts([], 'The [reverse proxies](reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', { omit: true }),
+  ...texts([], 'The [reverse proxies](../secure/reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', { omit: true }),
   schema: z.array(z.string().refine((entry) => entry === 'unix' || parseRange(entry) !== undefined)).readonly(),
   allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
 }
@@ -123,7 +123,7 @@ function httpShape(listen: string) {
 
 export const restapiShape = {
   ...httpShape('/ip4/127.0.0.1/tcp/9094'),
-  ui: boolean(true, 'Serve the [web page](ui.md) at `/ui/`.', { omit: true })
+  ui: boolean(true, 'Serve the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
 } as const
 export const pinsvcapiShape = httpShape('/ip4/127.0.0.1/tcp/9097')
 

@@ -40,7 +40,7 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer, of at most ${MAX_PEERNAME_CHARACTERS} characters, of which the first ${MAX_PEERNAME_BYTES} bytes are used. It need not be unique, except for nodes that [join like those of Consul](agents.md#names-and-addresses).`,
+      `A readable name for this peer, of at most ${MAX_PEERNAME_CHARACTERS} characters, of which the first ${MAX_PEERNAME_BYTES} bytes are used. It need not be unique, except for nodes that [join like those of Consul](../start/agents.md#names-and-addresses).`,
       {
         fallbackText: 'the name of the host'
       }
@@ -52,12 +52,12 @@ export const clusterShape = {
     { fallbackText: 'none; `init` makes one' }
   ),
   previousSecret: hexKey(
-    'The secret that `secret` replaces. This peer connects with peers that know either of them. Set it only while [the secret of a running cluster is changed](securing-a-cluster.md#change-the-secret).',
+    'The secret that `secret` replaces. This peer connects with peers that know either of them. Set it only while [the secret of a running cluster is changed](../secure/cluster.md#change-the-secret).',
     { omit: true, fallbackText: 'none' }
   ),
   trustedPeers: peerIdsOrAll(
     ['*'],
-    'The peers that may connect and join without being members yet. `["*"]`: all peers that know the secret. `[]`: none. Members may always connect. See [who may connect](securing-a-cluster.md#choose-who-may-connect).',
+    'The peers that may connect and join without being members yet. `["*"]`: all peers that know the secret. `[]`: none. Members may always connect. See [who may connect](../secure/cluster.md#choose-who-may-connect).',
     { omit: true }
   ),
   pinContent: boolean(true, 'Whether a client holds pins. Servers always do.', { omit: true }),
@@ -76,7 +76,7 @@ export const clusterShape = {
   wan: group({
     listenMultiaddress: addresses(
       ['/ip4/0.0.0.0/tcp/9196'],
-      'The addresses on which a server listens for the servers of other datacenters. `[]`: it takes part in no wide-area pool. If the default address is in use, this server does without. See [datacenters.md](datacenters.md#set-it-up).',
+      'The addresses on which a server listens for the servers of other datacenters. `[]`: it takes part in no wide-area pool. If the default address is in use, this server does without. See [several datacenters](../operate/datacenters.md#set-it-up).',
       {
         omit: true,
         fallbackText:
@@ -123,7 +123,7 @@ export const clusterShape = {
     })
   }),
   startJoin: joinAddresses(
-    'Other nodes of the cluster: host names, IP addresses or multiaddresses. This peer joins them when it starts, and stops if none answers. See [agents.md](agents.md#join).'
+    'Other nodes of the cluster: host names, IP addresses or multiaddresses. This peer joins them when it starts, and stops if none answers. See [joining](../start/agents.md#join).'
   ),
   retryJoin: joinAddressesOrLookups(
     'As `start_join`, but this peer keeps trying until a node answers. Host names are resolved again each time.'
@@ -201,7 +201,7 @@ export const clusterShape = {
     'How often this peer retries its failed pins. It also retries them when it starts.'
   ),
   mirrors: mirrorRules(
-    'The pins of other datacenters that this one copies: all pins of a datacenter, or those whose name begins with `name` and whose metadata contains `metadata`. Set it on all servers. See [datacenters.md](datacenters.md#mirrors).'
+    'The pins of other datacenters that this one copies: all pins of a datacenter, or those whose name begins with `name` and whose metadata contains `metadata`. Set it on all servers. See [several datacenters](../operate/datacenters.md#mirrors).'
   ),
   replicationFactorMin: integer(
     -1,

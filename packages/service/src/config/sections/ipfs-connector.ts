@@ -34,7 +34,7 @@ export const embeddedShape = {
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],
-    'The addresses on which the node listens for other IPFS nodes. The default [follows `--bind`](networks.md#where-a-node-listens).',
+    'The addresses on which the node listens for other IPFS nodes. The default [follows `--bind`](../install/networks.md#where-a-node-listens).',
     {
       nonEmpty: true
     }

@@ -21,7 +21,7 @@ function faultOf(pairs: readonly (readonly [string, string])[]): string | undefi
 
 const map = textMap(
   {},
-  `The metadata of this node in [Consul's API](discovery.md): at most ${MAX_PAIRS} texts of ${MAX_VALUE_CHARACTERS} characters. The variable takes \`name:text,name:text\` or a JSON object.`,
+  `The metadata of this node in [Consul's API](../operate/discovery.md): at most ${MAX_PAIRS} texts of ${MAX_VALUE_CHARACTERS} characters. The variable takes \`name:text,name:text\` or a JSON object.`,
   { omit: true }
 )
 

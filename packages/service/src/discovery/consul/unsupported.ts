@@ -1,6 +1,6 @@
 /**
  * The parts of Consul's HTTP API that Quorate lacks. They answer 501, because clients take a 404 for an empty store or a missing entry. Called by
- * `consul-api.ts` for requests that have no route. `docs/consul-tools.md` is printed from this table.
+ * `consul-api.ts` for requests that have no route. `docs/move-in/consul.md` is printed from this table.
  */
 
 import { ApiError } from '@quorate/client/api'

@@ -1,5 +1,5 @@
 /**
- * Chooses the peers that hold a pin (step 4 of `docs/life-of-a-pin.md`), from what `candidates.ts` knows about the members.
+ * Chooses the peers that hold a pin (step 4 of `docs/design/architecture.md`), from what `candidates.ts` knows about the members.
  *
  * The rules are those of IPFS Cluster (`cluster_config.go`, `allocate.go`), except where its code and manual disagree or its choice is random:
  * - New peers are added up to the maximum, even if the current ones satisfy the minimum.

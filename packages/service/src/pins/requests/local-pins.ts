@@ -1,5 +1,5 @@
 /**
- * The pinset on a server (step 3 of `docs/life-of-a-pin.md`): validates each request, compares it with the existing pin, chooses the peers, and
+ * The pinset on a server (step 3 of `docs/design/architecture.md`): validates each request, compares it with the existing pin, chooses the peers, and
  * commits the pin through consensus. Reads use the local state of the server.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Turns the options of a request into the pin to commit: applies defaults, validates, and copies the source of a `pin-update`. Pure functions,
- * called by `local-pins.ts` (step 3 of `docs/life-of-a-pin.md`). Rules and error messages are the same as in `setupPin` of IPFS Cluster.
+ * called by `local-pins.ts` (step 3 of `docs/design/architecture.md`). Rules and error messages are the same as in `setupPin` of IPFS Cluster.
  */
 
 import {

@@ -21,7 +21,7 @@ import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../status/global-status.ts'
 
-/** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/http-api.md`. */
+/** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 5000
 /** A peer that has not started to pin by then counts as unreachable, because its IPFS node may be down or its queue long. */
 const QUEUE_MS = 10_000

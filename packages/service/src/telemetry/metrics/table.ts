@@ -1,6 +1,6 @@
 /**
  * Defines every metric of a peer: its name, its description, and how to read its value. `registry.ts` serves the metrics, and
- * `docs/metrics.md` is generated from this table. Names that begin with `ipfscluster_` are those of IPFS Cluster, so that existing
+ * `docs/reference/metrics.md` is generated from this table. Names that begin with `ipfscluster_` are those of IPFS Cluster, so that existing
  * dashboards work. The others follow the conventions of Prometheus: the unit is at the end, and counters end in `_total`.
  */
 

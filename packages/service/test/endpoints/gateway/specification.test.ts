@@ -1,5 +1,5 @@
 /**
- * Goes through the specifications of IPFS gateways, rule by rule. `docs/gateway.md` lists the rules that do not apply. `gateway.test.ts` has the rules
+ * Goes through the specifications of IPFS gateways, rule by rule. `docs/reference/endpoints.md` lists the rules that do not apply. `gateway.test.ts` has the rules
  * for the content itself.
  *
  * @see https://specs.ipfs.tech/http-gateways/

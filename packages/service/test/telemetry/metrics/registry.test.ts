@@ -7,7 +7,7 @@ import { createRegistry } from '../../../src/telemetry/metrics/registry.ts'
 import { metricTable } from '../../../src/telemetry/metrics/table.ts'
 import { observed } from './observed.ts'
 
-const page = new URL('../../../../../docs/metrics.md', import.meta.url)
+const page = new URL('../../../../../docs/reference/metrics.md', import.meta.url)
 const [begin, end] = ['<!-- Printed from the code: begin -->', '<!-- Printed from the code: end -->']
 
 function printed(text: string): string {
@@ -21,7 +21,7 @@ function printed(text: string): string {
 
 describe('the metrics', () => {
   // After a change of the table: QUORATE_UPDATE_DOCS=1 node --conditions=quorate-source --test <this file>
-  it('are all in docs/metrics.md', async () => {
+  it('are all in docs/reference/metrics.md', async () => {
     const text = await readFile(page, 'utf8')
     if (process.env.QUORATE_UPDATE_DOCS === '1') await writeFile(page, printed(text))
     else assert.equal(text, printed(text), 'print it again with QUORATE_UPDATE_DOCS=1')

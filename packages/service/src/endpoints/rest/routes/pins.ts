@@ -1,4 +1,4 @@
-/** The pinset and its status: `/allocations`, `/pins`, recover (step 2 of `docs/life-of-a-pin.md`). */
+/** The pinset and its status: `/allocations`, `/pins`, recover (step 2 of `docs/design/architecture.md`). */
 
 import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
