@@ -1,4 +1,4 @@
-/** Compares the table of error messages in `docs/start/cluster.md` with the messages in the code, because users search for their exact text. */
+/** Compares the table of error messages in `docs/troubleshoot.md` with the messages in the code, because users search for their exact text. */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
@@ -7,7 +7,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const page = readFileSync(join(root, 'docs/start/cluster.md'), 'utf8')
+const page = readFileSync(join(root, 'docs/troubleshoot.md'), 'utf8')
 
 /** All sources as one text, in which strings that span several lines are joined. */
 const sources = globSync('packages/{service,raft}/src/**/*.ts', { cwd: root })
@@ -21,7 +21,7 @@ function refusals(): readonly string[] {
   return [...rows].map((row) => row[1] ?? '').filter((cell) => !/^(The message says|---)$/.test(cell))
 }
 
-describe('the refusals in docs/start/cluster.md', () => {
+describe('the refusals in docs/troubleshoot.md', () => {
   it('are found in the page', () => {
     assert.ok(refusals().length >= 8)
   })

@@ -18,6 +18,6 @@ const added = releases.reduce((rest, { facts }) => without(rest, facts), (await 
 const file = join(releasesFolder, `${releases.length + 1}-${name}.txt`)
 writeFileSync(
   file,
-  `# What the release ${name} added to the public surface. docs/install/programs.md explains the lines.\n\n${format(added)}`
+  `# What the release ${name} added to the public surface. docs/design/testing.md explains the lines.\n\n${format(added)}`
 )
 console.log(file)

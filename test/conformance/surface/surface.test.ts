@@ -1,4 +1,4 @@
-/** A program that is written for a release works with every later one, so nothing in `releases/` may disappear. `docs/install/programs.md` says what to do if this fails. */
+/** A program that is written for a release works with every later one, so nothing in `releases/` may disappear. `docs/design/testing.md` says what to do if this fails. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -157,7 +157,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   },
   workers: {
     meaning:
-      'The [background work](../operate/monitoring.md) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.',
+      'The [background work](../operate/monitoring.md#background-work) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.',
     parameters: none
   },
   userToken: {

@@ -1,5 +1,5 @@
 /**
- * Writes two tables into the documentation: the rules into `docs/design/raft.md`, and the bugs with the seeds that find them into `docs/design/simulation.md`. Each
+ * Writes two tables into the documentation: the rules into `docs/design/raft.md`, and the bugs with the seeds that find them into `docs/design/testing.md`. Each
  * table is between two marks. `rules.test.ts` checks that the pages are up to date.
  *
  *   npx node --conditions=quorate-source packages/simulator/test/simulation/write-tables.ts
@@ -74,7 +74,7 @@ export function generatedParts(): GeneratedPart[] {
   const seeds = readKnownSeeds()
   return [
     part('docs/design/raft.md', 'rules', rulesTable(seeds)),
-    part('docs/design/simulation.md', 'bugs', bugsTable(seeds))
+    part('docs/design/testing.md', 'bugs', bugsTable(seeds))
   ]
 }
 
