@@ -72,15 +72,21 @@ function keysOf(shape: Shape, written: JsonObject, prefix: string, unused: strin
   })
 }
 
-const entries = (rows: readonly data.Entry[]): string =>
-  table(
+/** Entries with the same verdict, note and test share a row. */
+function entries(rows: readonly data.Entry[]): string {
+  const groups = Map.groupBy(rows, ({ verdict, note, shown }) => JSON.stringify([verdict, note, shown]))
+  return table(
     ['IPFS Cluster', 'Quorate', 'Shown by'],
-    rows.map(({ name, verdict, note, shown }) => [
-      `\`${name}\``,
-      note === undefined ? verdict : `**${verdict}**: ${note.replace(/\.$/, '')}`,
-      `[${shown}](../../${data.shownBy[shown][0]})`
-    ])
+    [...groups.values()].map((group) => {
+      const { verdict, note, shown } = group[0]!
+      return [
+        group.map(({ name }) => `\`${name}\``).join(', '),
+        note === undefined ? verdict : `**${verdict}**: ${note.replace(/\.$/, '')}`,
+        `[${shown}](../../${data.shownBy[shown][0]})`
+      ]
+    })
   )
+}
 
 export async function compatibilityTables(): Promise<string> {
   const ctlRows = await flagRows('ctl', data.ctlFlags, ctlHelp)

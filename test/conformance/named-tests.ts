@@ -17,14 +17,14 @@ export function assertTestsExist(tests: NamedTests): void {
   }
 }
 
-/** @param limits - by name, what a test checks. With it the table has one more column. */
-export const testsTable = (tests: NamedTests, limits?: Readonly<Record<string, string>>): string =>
+/** @param limits - by name, what a test checks */
+export const testsTable = (tests: NamedTests, limits: Readonly<Record<string, string>>): string =>
   table(
-    ['Name', 'File', 'Test', ...(limits ? ['What it checks'] : [])],
+    ['Name', 'File', 'Test', 'What it checks'],
     Object.entries(tests).map(([name, [file, title]]) => [
       name,
       `[${file.split('/').at(-1)}](../../${file})`,
       title,
-      ...(limits ? [limits[name] ?? ''] : [])
+      limits[name] ?? ''
     ])
   )

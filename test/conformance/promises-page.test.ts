@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { assertPrinted, table } from '../../packages/client/test/api/printed-page.ts'
-import { assertTestsExist, testsTable } from './named-tests.ts'
+import { assertTestsExist } from './named-tests.ts'
 import { type Guide, guides } from './promises-data.ts'
 import { shownBy } from './promises-tests.ts'
 
@@ -21,7 +21,7 @@ describe('docs/reference/promises.md', () => {
   const promises = guides.flatMap((guide) => guide.promises)
 
   it('is generated from the data', async () => {
-    await assertPrinted('reference/promises.md', [...guides.map(section), `## The tests\n\n${testsTable(shownBy)}`].join('\n'))
+    await assertPrinted('reference/promises.md', guides.map(section).join('\n'))
   })
 
   it('has a test or a difference for each of the 100 promises', () => {

@@ -198,10 +198,7 @@ describe('the commands of the README', () => {
 
   it('are all run, here or on three machines', () => {
     const { left } = new Section('README.md', 'Three machines in five minutes')
-    assert.deepEqual(
-      readme.left,
-      left.filter((line) => !line.startsWith('npm install -g'))
-    )
+    assert.deepEqual(readme.left, left)
   })
 
   it('install programs that tell their version and keep compiled code', async () => {

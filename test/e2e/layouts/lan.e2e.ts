@@ -15,8 +15,6 @@ describe('the three machines of the README', { skip: skipWithoutHosts }, () => {
     bed = await Bed.create()
     const machine = (at: number): Promise<Host> => bed.host(`machine${at + 1}`, { lan: `192.168.1.${10 + at}/24` })
     hosts = await Promise.all([machine(0), machine(1), machine(2)])
-    // The hosts have the packed programs already.
-    readme.take('npm install -g')
   })
   after(() => bed.close())
 

@@ -238,7 +238,7 @@ export const sections = {
     prefix: 'CLUSTER_METRICS_',
     shape: metricsShape,
     status: 'served',
-    meaning: 'Metrics for Prometheus. [metrics.md](metrics.md) lists them.'
+    meaning: '[Metrics](metrics.md) for Prometheus.'
   }),
   tracing: spec({
     path: ['observations', 'tracing'],

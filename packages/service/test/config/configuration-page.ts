@@ -30,18 +30,34 @@ function sectionText(section: SectionSpec): string {
     return lines.join('\n')
   }
   lines.push('| Key | Default | Variable | Meaning |', '| --- | --- | --- | --- |')
-  for (const { key, field } of rows) {
-    if (field.options.inert === true) continue
-    const fallback = field.options.fallbackText ?? `\`${JSON.stringify(fallbackOf(field))}\``
+  const shared = rows.filter((row) => isAsInRestApi(section, row))
+  for (const row of rows) {
+    const { key, field } = row
+    if (field.options.inert === true || shared.includes(row)) continue
     const variable = variables.get(key)
-    const meaning = `${field.meaning}${limits(field)}`
-    const cells = [`\`${key}\``, fallback, variable === undefined ? 'none' : `\`${variable}\``, meaning]
+    const cells = [`\`${key}\``, fallbackText(field), variable === undefined ? 'none' : `\`${variable}\``, meaning(field)]
     lines.push(`| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
   }
   lines.push('')
+  if (shared.length > 0) {
+    const keys = shared.map(({ key }) => `\`${key}\``).join(', ')
+    lines.push(`As in [api.restapi](#apirestapi), with the name of this section in the variables: ${keys}.`, '')
+  }
   const inert = rows.filter(({ field }) => field.options.inert === true).map(({ key }) => `\`${key}\``)
   if (inert.length > 0) lines.push(`Accepted and without effect: ${inert.join(', ')}.`, '')
   return lines.join('\n')
+}
+
+const fallbackText = (field: Field<unknown>): string =>
+  field.options.fallbackText ?? `\`${JSON.stringify(fallbackOf(field))}\``
+
+const meaning = (field: Field<unknown>): string => `${field.meaning}${limits(field)}`
+
+/** Whether another HTTP API has a key with the same default and meaning as the REST API. The page explains it only once. */
+function isAsInRestApi(section: SectionSpec, { key, field }: Row): boolean {
+  if (section.path[0] !== 'api' || section === sections.restapi || field.options.inert === true) return false
+  const same = rowsOf(sections.restapi.shape).find((row) => row.key === key)?.field
+  return same !== undefined && fallbackText(same) === fallbackText(field) && meaning(same) === meaning(field)
 }
 
 /** Returns the allowed values if the default does not show them. The page explains the format of each type above the tables. */
