@@ -71,7 +71,12 @@ const exists = (path: string): boolean =>
 
 describe('the manual', () => {
   it('has all its pages', () => {
-    for (const page of ['README.md', 'CONTRIBUTING.md', 'docs/design/architecture.md', 'docs/reference/configuration.md']) {
+    for (const page of [
+      'README.md',
+      'CONTRIBUTING.md',
+      'docs/design/architecture.md',
+      'docs/reference/configuration.md'
+    ]) {
       assert.ok(pages.includes(page), `${page} is missing`)
     }
   })

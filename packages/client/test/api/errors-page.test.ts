@@ -13,5 +13,8 @@ it('docs/reference/errors.md matches the table of error codes', async () => {
     meaning,
     message
   ])
-  await assertPrinted('reference/errors.md', table(['Code', 'Status', 'Try again', 'Meaning', 'Message, or how it begins'], rows))
+  await assertPrinted(
+    'reference/errors.md',
+    table(['Code', 'Status', 'Try again', 'Meaning', 'Message, or how it begins'], rows)
+  )
 })

@@ -35,7 +35,12 @@ function sectionText(section: SectionSpec): string {
     const { key, field } = row
     if (field.options.inert === true || shared.includes(row)) continue
     const variable = variables.get(key)
-    const cells = [`\`${key}\``, fallbackText(field), variable === undefined ? 'none' : `\`${variable}\``, meaning(field)]
+    const cells = [
+      `\`${key}\``,
+      fallbackText(field),
+      variable === undefined ? 'none' : `\`${variable}\``,
+      meaning(field)
+    ]
     lines.push(`| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
   }
   lines.push('')

@@ -32,7 +32,9 @@ const maxHeaderBytes = integer(
 )
 
 const trustedProxies: Field<readonly string[]> = {
-  ...texts([], 'The [reverse proxies](../secure/reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', { omit: true }),
+  ...texts([], 'The [reverse proxies](../secure/reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', {
+    omit: true
+  }),
   schema: z.array(z.string().refine((entry) => entry === 'unix' || parseRange(entry) !== undefined)).readonly(),
   allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
 }
