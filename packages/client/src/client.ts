@@ -31,7 +31,7 @@ import { ndjsonType } from './api/ndjson.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
-import type { InviteQuery, LogQuery, PinManyQuery } from './api/route-parameters.ts'
+import type { AdmitQuery, InviteStoringQuery, LogQuery, PinManyQuery } from './api/route-parameters.ts'
 import { routes } from './api/routes.ts'
 import type {
   AddedOutput,
@@ -210,9 +210,17 @@ export class QuorateClient {
     await this.#send.nothing(routes.leave, {}, {}, options)
   }
 
-  /** Returns a text with which one new machine can join the cluster: `quorate-service join <token>`. @param options - `expireInMs`: 15 minutes by default */
-  async invite(options: AbortOptions & Partial<InviteQuery> = {}): Promise<Invitation> {
-    return await this.#send.object(routes.invite, {}, { expireInMs: options.expireInMs ?? 15 * 60_000 }, options)
+  /** Returns a text with which one new machine can join the cluster: `quorate-service join <token>`. @param options - `expireInMs`: 15 minutes by default. `storing`: the machine only stores, and the cluster admits by invitation only from now on */
+  async invite(options: AbortOptions & Partial<InviteStoringQuery> = {}): Promise<Invitation> {
+    const { expireInMs = 15 * 60_000, storing } = options
+    return storing === undefined
+      ? await this.#send.object(routes.invite, {}, { expireInMs }, options)
+      : await this.#send.object(routes.inviteStoring, {}, { expireInMs, storing }, options)
+  }
+
+  /** Lets a peer that has the secret join a cluster that admits by invitation only. @param options - `storing`: as for `invite` */
+  async admit(peer: PeerIdString, options: AbortOptions & Partial<AdmitQuery> = {}): Promise<void> {
+    await this.#send.nothing(routes.admit, { peer }, { storing: options.storing }, options)
   }
 
   /** Declares that a failed node has left permanently. @param options - `prune` also removes it from the list */

@@ -232,8 +232,13 @@ function Peers({ members, leader, stats }: PeersProps) {
   )
 }
 
+const roleOf = ({ role, storing }: EventMember): string => {
+  if (storing !== undefined) return storing === 'counted' ? 'Stores only' : 'Stores only, not counted'
+  return role === 'server' ? 'Server' : 'Client'
+}
+
 export const Role = ({ member, leader }: { readonly member: EventMember; readonly leader: string | undefined }) => (
-  <small>{member.id === leader ? 'Leader' : member.role === 'server' ? 'Server' : 'Client'}</small>
+  <small>{member.id === leader ? 'Leader' : roleOf(member)}</small>
 )
 
 export function MemberState({ member, error }: { readonly member: EventMember; readonly error: string }) {

@@ -72,6 +72,8 @@ export interface GossipInit {
    * @returns why the node is refused, in plain words for its operator; undefined to accept it
    */
   readonly refuse?: (member: Member) => string | undefined
+  /** Says why this node takes no messages from a peer; undefined if it does. Asked for each new link. Other members may still tell of the peer. */
+  readonly refuseLink?: (peerId: string) => string | undefined
   /** Closes the gossip, as `close` does. */
   readonly signal?: AbortSignal
 }

@@ -17,7 +17,8 @@ import { isPruned, memberOf, Names } from './member-view.ts'
 import { MembersFile, type RememberedPeer } from './members-file.ts'
 import { CONTROL_CHARACTERS, type ReceivedRecord, readRecord, type Statement, signRecord } from './signed-record.ts'
 
-const PROTOCOL = '/quorate/gossip/1'
+/** The default of `protocol`. */
+export const GOSSIP_PROTOCOL = '/quorate/gossip/1'
 /** The members that a new node gets fit: 5,000 with 500 bytes each. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 /** For each address: connecting, and learning the members. */
@@ -121,7 +122,7 @@ class Libp2pGossip implements Gossip {
     this.#file = init.folder === undefined ? undefined : new MembersFile(init.folder)
     this.#links = createLinks({
       libp2p: init.libp2p,
-      protocol: init.protocol ?? PROTOCOL,
+      protocol: init.protocol ?? GOSSIP_PROTOCOL,
       maxFrameBytes: MAX_MESSAGE_BYTES,
       maxQueuedBytes: MAX_QUEUED_BYTES,
       hello: () => this.#record.signed,
@@ -347,6 +348,8 @@ class Libp2pGossip implements Gossip {
   // --- links ------------------------------------------------------------------------------------------------------------------
 
   #onHello(peerId: string, hello: Uint8Array): string | undefined {
+    const refused = this.#init.refuseLink?.(peerId)
+    if (refused !== undefined) return refused
     const received = readRecord(hello)
     const { record } = received
     if (record.peerId !== peerId || !received.isGenuine()) return 'the description of the node is not its own'
@@ -401,6 +404,7 @@ class Libp2pGossip implements Gossip {
   }
 
   #onRefused(peerId: string, text: string): void {
+    if (this.#init.refuseLink?.(peerId) !== undefined) return
     const reason = text.replaceAll(CONTROL_CHARACTERS, ' ')
     const { alternativeName } = this.#init
     if (isAboutName(reason) && alternativeName !== undefined && this.#record.name !== alternativeName) {
@@ -459,6 +463,8 @@ class Libp2pGossip implements Gossip {
     if (isOwn && (named === undefined || named === libp2p.peerId.toString())) return
     const connection = await libp2p.dial(address, { signal })
     const peerId = connection.remotePeer.toString()
+    const refused = this.#init.refuseLink?.(peerId)
+    if (refused !== undefined) throw new Error(refused)
     this.#refusals.delete(peerId)
     this.#step({ type: 'contact', peerId })
     await this.#until(() => {

@@ -17,4 +17,4 @@ export type {
   SelfDescription
 } from './api.ts'
 export { GossipInputError } from './errors.ts'
-export { openGossip } from './gossip.ts'
+export { GOSSIP_PROTOCOL, openGossip } from './gossip.ts'

@@ -47,6 +47,7 @@ import type {
   ReloadOutcome,
   ServerReach,
   StatusCounts,
+  StoringCopies,
   TrackerStatus
 } from '@quorate/client/api'
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
@@ -71,6 +72,14 @@ export interface Member {
   readonly draining: boolean
   /** False for a client that has `pin_content` turned off. */
   readonly holdsPins: boolean
+  /** Set for a client that only stores, and says whether its copies count towards the minimum of a pin. It may lie about them. */
+  readonly storing?: StoringCopies | undefined
+}
+
+export interface AdmissionRequest {
+  readonly peer?: PeerIdString | undefined
+  /** Undefined: it may join as a server or a client. */
+  readonly storing?: StoringCopies | undefined
 }
 
 /** The members of the cluster. Answers from memory (`members/`). */
@@ -85,6 +94,8 @@ export interface Members {
 export interface Servers {
   /** Makes a peer a server: it learns the state first, and votes once it has caught up. Does nothing for a voter. */
   add(peer: PeerIdString, options?: AbortOptions): Promise<void>
+  /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one permanently, also without a `peer`. */
+  admit(request: AdmissionRequest, options?: AbortOptions): Promise<void>
   /** Does nothing if the peer is not a member. @throws {LastPeerError} */
   remove(peer: PeerIdString, options?: AbortOptions): Promise<void>
   /** Begins or ends the draining of a member: its pins move to other peers, and it gets no new ones. */
@@ -333,10 +344,14 @@ export interface Agent {
   info(): AgentInfo
   /** Servers and clients, also those that left or failed. */
   members(): readonly GroupMember[]
+  /** The same with the members that only store, which take no part in gossip. */
+  allMembers(): readonly GroupMember[]
   /** @param addresses - host names, IP addresses or multiaddresses */
   join(addresses: readonly string[], options?: AbortOptions): Promise<JoinOutcome>
   /** Lets one new machine join the cluster without its secret. @param validMs - how long the invitation is valid */
-  invite(validMs: number): Invitation
+  invite(validMs: number, storing: StoringCopies | undefined, call?: AbortOptions): Promise<Invitation>
+  /** Lets a peer join that has the secret already. See `Servers.admit`. */
+  admit(request: AdmissionRequest, call?: AbortOptions): Promise<void>
   /** Leaves the cluster permanently, and stops this process. @throws {LastPeerError} */
   leave(options?: AbortOptions): Promise<void>
   /** Declares that a failed node has left permanently. A server loses its vote. @param options - `prune` also removes it from the list of members */

@@ -18,7 +18,7 @@ import {
   readString,
   readStrings
 } from './json.ts'
-import type { MultiaddrString, PeerIdString } from './types.ts'
+import type { MultiaddrString, PeerIdString, StoringCopies } from './types.ts'
 
 /** One node of the group, as the answering node knows it. */
 export interface GroupMember {
@@ -35,6 +35,8 @@ export interface GroupMember {
   readonly protocol: string
   readonly datacenter: string
   readonly tags: Readonly<Record<string, string>>
+  /** Set for a client that only stores. */
+  readonly storing?: StoringCopies
 }
 
 export interface JoinOutcome {
@@ -121,7 +123,8 @@ export const groupMemberCodec: Codec<GroupMember> = {
     build: member.build,
     protocol: member.protocol,
     datacenter: member.datacenter,
-    tags: mapToJson(member.tags, text)
+    tags: mapToJson(member.tags, text),
+    ...(member.storing && { storing: member.storing })
   }),
   decode: (value) => {
     const at = 'member'
@@ -136,7 +139,8 @@ export const groupMemberCodec: Codec<GroupMember> = {
       build: readString(json, 'build', at),
       protocol: readString(json, 'protocol', at),
       datacenter: readString(json, 'datacenter', at),
-      tags: readMap(json, 'tags', at, (tag, place) => readString({ tag }, 'tag', place))
+      tags: readMap(json, 'tags', at, (tag, place) => readString({ tag }, 'tag', place)),
+      ...(json.storing !== undefined && { storing: readWord(readString(json, 'storing', at), `${at}.storing`, ['counted', 'uncounted'] as const) })
     }
   }
 }

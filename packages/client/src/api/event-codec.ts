@@ -26,7 +26,7 @@ import {
 import { pinCodec } from './pin-codec.ts'
 import { trackerStatuses } from './status.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { CidString, PeerIdString, Pin, StatusCounts, TrackerStatus } from './types.ts'
+import type { CidString, PeerIdString, Pin, StatusCounts, TrackerStatus, StoringCopies } from './types.ts'
 
 export const eventTypes = ['state', 'restored', 'pin', 'unpin', 'copy', 'member', 'leader', 'alert', 'stats'] as const
 export type EventType = (typeof eventTypes)[number]
@@ -40,6 +40,8 @@ export interface EventMember {
   readonly datacenter: string
   /** Its pins move to other peers. */
   readonly draining: boolean
+  /** Set for a client that only stores. */
+  readonly storing?: StoringCopies
 }
 
 /** The first event of each stream. Later events say what changes. */
@@ -116,7 +118,8 @@ const memberToJson = (member: EventMember): JsonObject & { readonly [key: string
   role: member.role,
   status: member.status,
   datacenter: member.datacenter,
-  draining: member.draining
+  draining: member.draining,
+  ...(member.storing && { storing: member.storing })
 })
 
 function readWord<T extends string>(json: JsonObject, key: string, at: string, words: readonly T[]): T {
@@ -134,7 +137,8 @@ function readMember(value: unknown, at: string): EventMember {
     role: readWord(json, 'role', at, ['server', 'client']),
     status: readWord(json, 'status', at, ['alive', 'left', 'failed', 'removed']),
     datacenter: readString(json, 'datacenter', at),
-    draining: readBoolean(json, 'draining', at)
+    draining: readBoolean(json, 'draining', at),
+    ...(json.storing !== undefined && { storing: readWord(json, 'storing', at, ['counted', 'uncounted'] as const) })
   }
 }
 

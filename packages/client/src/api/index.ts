@@ -29,11 +29,13 @@ export type { QueryCodec } from './query.ts'
 export * from './raft-codec.ts'
 export * from './route.ts'
 export {
+  type AdmitQuery,
   type AllocationsQuery,
   type CidParams,
   type ConsistencyQuery,
   type EventsQuery,
   type InviteQuery,
+  type InviteStoringQuery,
   type JoinQuery,
   type LocalQuery,
   type LogQuery,

@@ -17,7 +17,7 @@ import {
 } from './query.ts'
 import type { ParamsCodec } from './route.ts'
 import { formatPinTypeFilter, formatStatusFilter, parsePinTypeFilter, parseStatusFilter } from './status.ts'
-import type { CidString, Consistency, PeerIdString, PinType, TrackerStatus } from './types.ts'
+import type { CidString, Consistency, PeerIdString, PinType, StoringCopies, TrackerStatus } from './types.ts'
 
 // --- parameters -------------------------------------------------------------------------------------------------------------
 
@@ -190,6 +190,32 @@ export const inviteQuery: QueryCodec<InviteQuery> = {
     expireInMs: parseParameter(textParameter(query, 'expire-in') || '15m', 'expire-in cannot be parsed', parseDuration)
   }),
   write: ({ expireInMs }) => new URLSearchParams({ 'expire-in': `${expireInMs}ms` })
+}
+
+export interface InviteStoringQuery extends InviteQuery {
+  readonly storing: StoringCopies
+}
+const readStoring = (query: URLSearchParams): StoringCopies =>
+  booleanParameter(query, 'count-copies', false) ? 'counted' : 'uncounted'
+export const inviteStoringQuery: QueryCodec<InviteStoringQuery> = {
+  read: (query) => ({ ...inviteQuery.read(query), storing: readStoring(query) }),
+  write: ({ expireInMs, storing }) =>
+    new URLSearchParams({ 'expire-in': `${expireInMs}ms`, 'count-copies': String(storing === 'counted') })
+}
+
+export interface AdmitQuery {
+  /** Undefined: the peer may join as a server or a client. */
+  readonly storing: StoringCopies | undefined
+}
+export const admitQuery: QueryCodec<AdmitQuery> = {
+  read: (query) => {
+    const storing = readStoring(query)
+    if (booleanParameter(query, 'store-only', false)) return { storing }
+    if (storing === 'counted') throw new BadRequestError('parameter count-copies invalid: it needs store-only')
+    return { storing: undefined }
+  },
+  write: ({ storing }) =>
+    new URLSearchParams(storing === undefined ? {} : { 'store-only': 'true', 'count-copies': String(storing === 'counted') })
 }
 
 export interface PruneQuery {

@@ -72,7 +72,11 @@ import {
   type EventsQuery,
   eventsQuery,
   type InviteQuery,
+  type InviteStoringQuery,
   inviteQuery,
+  inviteStoringQuery,
+  type AdmitQuery,
+  admitQuery,
   type JoinQuery,
   joinQuery,
   type LocalQuery,
@@ -183,6 +187,9 @@ export interface Routes {
   readonly forceLeave: Route<NameParams, PruneQuery, undefined, NoAnswer>
   /** Lets one new machine join the cluster of this node without its secret. */
   readonly invite: Route<None, InviteQuery, undefined, ObjectAnswer<Invitation>>
+  /** A route of its own, because an older release would ignore a parameter and invite a full member. */
+  readonly inviteStoring: Route<None, InviteStoringQuery, undefined, ObjectAnswer<Invitation>>
+  readonly admit: Route<PeerParams, AdmitQuery, undefined, NoAnswer>
   /** The log lines of this node from now on. */
   readonly log: Route<None, LogQuery, undefined, StreamAnswer<LogLine>>
   /** Reads the configuration again. */
@@ -326,6 +333,23 @@ export const routes: Routes = {
     path: '/agent/invite',
     query: inviteQuery,
     answer: objectOf(invitationCodec)
+  },
+  inviteStoring: {
+    ...plain,
+    role: 'admin',
+    method: 'POST',
+    path: '/agent/invite/store-only',
+    query: inviteStoringQuery,
+    answer: objectOf(invitationCodec)
+  },
+  admit: {
+    ...plain,
+    role: 'admin',
+    method: 'POST',
+    path: '/agent/admit/:peer',
+    params: peerParams,
+    query: admitQuery,
+    answer: nothing
   },
   log: { ...plain, role: 'admin', method: 'GET', path: '/agent/log', query: logQuery, answer: streamOf(logLineCodec) },
   reload: { ...plain, role: 'admin', method: 'POST', path: '/agent/reload', answer: objectOf(reloadOutcomeCodec) },

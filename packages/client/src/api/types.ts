@@ -255,3 +255,6 @@ export interface GlobalRepoGc {
 
 /** The required freshness when a single pin is read. `docs/reference/errors.md` explains what happens without a quorum. */
 export type Consistency = 'default' | 'linearizable' | 'local'
+
+/** Whether the copies of a member that only stores count towards the minimum of a pin. */
+export type StoringCopies = 'counted' | 'uncounted'

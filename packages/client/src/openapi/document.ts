@@ -28,6 +28,8 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
       'merge',
       'protected',
       'prune',
+      'store-only',
+      'count-copies',
       'wan',
       'raw-leaves',
       'wrap-with-directory',

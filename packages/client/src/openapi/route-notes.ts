@@ -105,6 +105,15 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
       'Returns a token with which one new machine [can join](../secure/cluster.md#invite-a-machine) the cluster.',
     parameters: ['expire-in']
   },
+  inviteStoring: {
+    meaning:
+      'The same for a machine that [only stores](../secure/storing-members.md). The cluster then admits by invitation only, permanently.',
+    parameters: ['expire-in', 'count-copies']
+  },
+  admit: {
+    meaning: 'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).',
+    parameters: ['store-only', 'count-copies']
+  },
   log: { meaning: 'New log lines of this node.', parameters: ['level'] },
   reload: { meaning: 'Reloads the configuration and lists the changed keys.', parameters: none },
   events: {

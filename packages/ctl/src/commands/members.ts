@@ -10,14 +10,14 @@ const row = (member: GroupMember): string[] => [
   member.name,
   member.address,
   member.status,
-  member.role,
+  member.storing === undefined ? member.role : 'storing',
   member.build,
   member.protocol,
   member.datacenter
 ]
 
 const detailedRow = (member: GroupMember): string[] => {
-  const tags = { ...member.tags, build: member.build, dc: member.datacenter, id: member.id, role: member.role }
+  const tags = { ...member.tags, build: member.build, dc: member.datacenter, id: member.id, role: member.role, ...(member.storing && { storing: member.storing }) }
   const text = Object.entries(tags)
     .map(([key, value]) => `${key}=${value}`)
     .sort()

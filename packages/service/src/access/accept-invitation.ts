@@ -21,6 +21,9 @@ export interface Welcome {
   readonly datacenter: string
   /** Addresses of the inviting peer, for `--bootstrap`. */
   readonly addresses: readonly string[]
+  /** Set if the cluster admits by invitation only: some of its members. */
+  readonly members?: readonly string[] | undefined
+  readonly onlyStores?: boolean | undefined
 }
 
 /**

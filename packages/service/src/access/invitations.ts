@@ -17,6 +17,7 @@ import { defaultLogger } from '@libp2p/logger'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
 import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, formatDuration, type Invitation } from '@quorate/client/api'
 import * as z from 'zod'
 import type { ServiceConfig } from '../config/schema.ts'
@@ -25,6 +26,7 @@ import { formatInvitation } from './invitation-text.ts'
 
 const MAX_INVITATIONS = 100
 const MAX_ADDRESSES = 4
+const MAX_SERVERS = 64
 const MAX_VALID_MS = 24 * 60 * 60 * 1_000
 export const MAX_MESSAGE_BYTES = 16 * 1024
 
@@ -34,7 +36,10 @@ export const welcomeSchema = z.union([
     secret: z.string().regex(/^[0-9a-f]{64}$/),
     /** Empty if the cluster knows nothing of datacenters. A server that names its datacenter opens a port for the others. */
     datacenter: z.string().max(256),
-    addresses: z.array(z.string().max(1024)).min(1).max(64)
+    addresses: z.array(z.string().max(1024)).min(1).max(64),
+    /** Set if the cluster admits by invitation only: the members that the new machine believes until it has the state. */
+    members: z.array(z.string().max(128)).optional(),
+    onlyStores: z.boolean().optional()
   }),
   z.object({ error: z.string().max(1024) })
 ])
@@ -42,11 +47,20 @@ type Welcome = z.infer<typeof welcomeSchema>
 
 const requestSchema = z.object({ secret: z.string().max(128) })
 
+/** What an invitation needs in a cluster that admits by invitation only. */
+export interface InvitationTerms {
+  readonly onlyStores: boolean
+  /** Records the rights of the machine in the replicated state. @returns the servers */
+  readonly admit: (peer: string, options: AbortOptions) => Promise<readonly string[]>
+}
+
 interface StoredInvitation {
+  readonly terms: InvitationTerms | undefined
   readonly hash: Buffer
   readonly expireAtMs: number
   /** The machine that has used it. */
   usedBy: string | undefined
+  admitting?: Promise<readonly string[]> | undefined
 }
 
 export interface InvitationsInit {
@@ -54,6 +68,8 @@ export interface InvitationsInit {
   readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
   /** The addresses of this peer, each ending in its ID, the best one first. */
   readonly addresses: () => readonly string[]
+  /** @default never */
+  readonly isInviteOnly?: () => boolean
   readonly logger: Logger
 }
 
@@ -68,7 +84,7 @@ export class Invitations {
   }
 
   /** @throws {BadRequestError} if the new machine could not join */
-  create(validMs: number): Invitation {
+  create(validMs: number, terms?: InvitationTerms): Invitation {
     const { config, addresses } = this.#init
     if (validMs < 1_000 || validMs > MAX_VALID_MS)
       throw new BadRequestError(`an invitation must be valid for 1s to 24h, not ${formatDuration(validMs)}`)
@@ -76,7 +92,7 @@ export class Invitations {
       throw new BadRequestError(
         'this cluster has no secret: start the new peer with --bootstrap, without an invitation'
       )
-    if (!config.trustedPeers.includes('*'))
+    if (!config.trustedPeers.includes('*') && !this.#needsAdmission(terms))
       throw new BadRequestError(
         'cluster.trusted_peers names the peers that may join, so an invitation cannot admit another one: add the ID of the new peer to it'
       )
@@ -85,8 +101,17 @@ export class Invitations {
       throw new ApiError('bad-request', `there are already ${MAX_INVITATIONS} invitations that have not expired`)
     const secret = randomBytes(32)
     const expireAtMs = Date.now() + validMs
-    this.#open.push({ hash: hashOf(secret.toString('base64url')), expireAtMs, usedBy: undefined })
+    this.#open.push({ terms, hash: hashOf(secret.toString('base64url')), expireAtMs, usedBy: undefined })
     return { token: formatInvitation({ secret, addresses: addresses().slice(0, MAX_ADDRESSES) }), expireAtMs }
+  }
+
+  /** Whether a machine has used an invitation that has not expired. */
+  wasUsedBy(peer: string): boolean {
+    return this.#open.some(({ usedBy, expireAtMs }) => usedBy === peer && Date.now() < expireAtMs)
+  }
+
+  #needsAdmission(terms: InvitationTerms | undefined): boolean {
+    return terms?.onlyStores === true || this.#init.isInviteOnly?.() === true
   }
 
   /**
@@ -109,13 +134,13 @@ export class Invitations {
     const peer = secured.remotePeer.toString()
     const closed = new Promise<void>((resolve) => connection.addEventListener('close', () => resolve(), { once: true }))
     const request: unknown = JSON.parse(Buffer.from((await messages.read(options)).subarray()).toString())
-    const welcome = this.#welcome(requestSchema.parse(request).secret, peer, connection.remoteAddr.toString())
+    const welcome = await this.#welcome(requestSchema.parse(request).secret, peer, connection.remoteAddr.toString(), options)
     await messages.write(Buffer.from(JSON.stringify(welcome)), options)
     // The other side closes the connection once it has the answer.
     await Promise.race([closed, new Promise((resolve) => options.signal?.addEventListener('abort', resolve))])
   }
 
-  #welcome(secret: string, peer: string, address: string): Welcome {
+  async #welcome(secret: string, peer: string, address: string, options: AbortOptions): Promise<Welcome> {
     const { config, logger, addresses } = this.#init
     const hash = hashOf(secret)
     const invitation = this.#open.find((one) => timingSafeEqual(one.hash, hash))
@@ -131,12 +156,26 @@ export class Invitations {
       return { error: `the invitation was already used, by peer ${invitation.usedBy}` }
     }
     invitation.usedBy = peer
+    const { terms } = invitation
+    if (terms !== undefined && this.#needsAdmission(terms)) {
+      // Only once, because a machine that was removed in the meantime could otherwise admit itself again.
+      invitation.admitting ??= terms.admit(peer, options)
+      try {
+        await invitation.admitting
+      } catch (error) {
+        invitation.admitting = undefined
+        return { error: errorMessage(error).slice(0, 1024) }
+      }
+    }
+    const servers = await invitation.admitting
+    const self = peerIdFromPrivateKey(this.#init.privateKey).toString()
     const isAlone = config.datacenter === DEFAULT_DATACENTER && config.wan.listenMultiaddress.length === 0
     logger.info({ peer, address }, 'gave the secret of the cluster to an invited machine')
     return {
       secret: Buffer.from(config.secret).toString('hex'),
       datacenter: isAlone ? '' : config.datacenter,
-      addresses: addresses().slice(0, MAX_ADDRESSES)
+      addresses: addresses().slice(0, MAX_ADDRESSES),
+      ...(servers && { members: [self, ...servers.slice(0, MAX_SERVERS)], onlyStores: terms?.onlyStores })
     }
   }
 

@@ -69,6 +69,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     config,
     privateKey,
     logger,
+    bootstrapPeers: options.bootstrap.flatMap((address) => peerIdOf(address) ?? []),
     savePeerstore: (addresses) => peerstore.write(addresses)
   })
   parts.defer(() => network.stop())
@@ -78,7 +79,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   }
   const addresses = [...config.cluster.peerAddresses, ...known.addresses]
   await network.addressBook.addOperatorAddresses(addresses)
-  const peerstorePeers = addresses.map(peerIdOf).filter((id) => id !== undefined)
+  const peerstorePeers = addresses.map(peerIdOf).filter((id) => id !== undefined).filter((id) => network.trust.limitOf(id) !== 'storing')
 
   const mode = startMode(config, options)
   const { id, rpc } = network
@@ -92,7 +93,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   // Several peers of IPFS Cluster may have the same name. The other nodes need different ones.
   const names = { name: peername, ...(isChosen ? {} : { alternativeName: `${peername}-${id.slice(-6)}` }) }
   const wideArea = new WideAreaLink(
-    { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort },
+    { config, privateKey, ...names, version, logger, joinPort: options.wideAreaPort, trust: network.trust },
     options,
     stopping.signal
   )
@@ -126,7 +127,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
       pool,
       datacenters,
       log: followers,
-      invite: (validMs) => network.invitations.create(validMs),
+      invite: (validMs, terms) => network.invitations.create(validMs, terms),
       reload,
       openApis: openApiWarning(config.api),
       stop: () => stopping.abort(new DOMException('this node has left the cluster', 'AbortError'))
@@ -135,8 +136,10 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   )
   parts.use(await endpoints.serveNode({ agent, info: () => describeNode(network, pool, version) }))
   // Not earlier, because a member refuses nodes of other clusters only once it has read its data.
-  joining = parts.adopt(keepJoined(pool, current().cluster, logger('cluster'), isMember), (running) => running.stop())
-  if (config.cluster.autoJoin) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
+  const gossips = config.cluster.role !== 'storing'
+  const joins = gossips ? current().cluster : { ...current().cluster, startJoin: [], retryJoin: [] }
+  joining = parts.adopt(keepJoined(pool, joins, logger('cluster'), isMember), (running) => running.stop())
+  if (config.cluster.autoJoin && gossips) parts.defer(autoJoin({ config, network, pool, logger: logger('cluster') }))
   const joinFailed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const opened = parts.move()
   return {

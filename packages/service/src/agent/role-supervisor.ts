@@ -50,7 +50,7 @@ export class RoleSupervisor implements RoleControl {
   adopt(running: RunningRole): void {
     const { agent, network, pool } = this.#node
     const { peers } = running.api
-    const { raft, serverIds } = running.parts
+    const { raft, serverIds, sources } = running.parts
     this.#running = running
     agent.setMemberActions({
       leave: async (call) => {
@@ -60,13 +60,15 @@ export class RoleSupervisor implements RoleControl {
         })
         this.finish({ type: 'removed' })
       },
-      remove: (id, call) => peers.remove(id, call)
+      remove: (id, call) => peers.remove(id, call),
+      admit: (request, call) => sources.servers.admit(request, call),
+      members: () => sources.members.list()
     })
     this.#hooks.defer(() => agent.setMemberActions(undefined))
     this.#hooks.defer(
       keepMeeting({
         pool,
-        members: serverIds,
+        members: () => (network.trust.limitOf(network.id) === 'storing' ? [] : serverIds()),
         connected: () => network.connected(),
         addressesOf: (id) => network.addressBook.addressesOf(id),
         logger: this.#log

@@ -27,6 +27,8 @@ export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOpe
   readonly version: string
   /** Rejects all calls that change the cluster. */
   readonly followerMode: boolean
+  /** Whether this member only stores. The servers refuse its writes, and this says so before an upload is read. */
+  readonly onlyStores?: () => boolean
 }
 
 /** Also registers the RPC methods that the same operations of other peers call. */
@@ -36,6 +38,8 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const sharded = new ShardedUploads(components, init.id)
   const holders = new Holders(components, init)
   const refuseFollower = (): void => {
+    if (init.onlyStores?.() === true)
+      throw new ApiError('forbidden', 'this member only stores, and cannot change the cluster. Ask another member')
     if (init.followerMode) throw new ApiError('read-only', errorCodes['read-only'].message)
   }
   return {

@@ -77,7 +77,9 @@ export class PeerOperations implements PeersApi {
     this.#parts.refuseFollower()
     const { members, servers } = this.#parts
     // Only a peer that answers is drained. The copies of a failed peer are replaced after its removal.
-    if (members.ids().length > 1 && (await this.#answers(peer, options))) {
+    // No pin depends on a copy that does not count, and its holder must not be able to delay its removal.
+    const storing = members.list().find(({ id }) => id === peer)?.storing
+    if (members.ids().length > 1 && storing !== 'uncounted' && (await this.#answers(peer, options))) {
       try {
         for await (const { stuck } of this.drain(peer, options)) {
           if (stuck === 0) continue
@@ -159,9 +161,10 @@ export class PeerOperations implements PeersApi {
       yield* mover(options)
       return
     }
+    // A storing member could attract the copies of all others with a false size of its disk.
     const available = members
       .list()
-      .filter(({ status, draining, holdsPins }) => status === 'alive' && !draining && holdsPins)
+      .filter(({ status, draining, holdsPins, storing }) => status === 'alive' && !draining && holdsPins && storing === undefined)
     yield* rebalance(
       {
         ...mover,

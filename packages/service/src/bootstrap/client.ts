@@ -1,5 +1,10 @@
 /** Finds the cluster of a client, and decides whether the client has to join it. The join itself is its first call to a server. */
 
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage } from '@quorate/base'
+import { resolveJoinAddress } from '../config/addresses/join-address.ts'
+import { isLookup } from '../config/addresses/join-lookup.ts'
+import { peerIdOf } from '../config/addresses/peer-address.ts'
 import { readClientFile } from '../data-folder/client-file.ts'
 import { readGroup } from '../data-folder/group-file.ts'
 import { StartError } from '../errors.ts'
@@ -11,6 +16,7 @@ import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 
 /** How often to look for servers. A change of the members ends the pause. */
 const LOOK_INTERVAL_MS = 1_000
+const ASK_INTERVAL_MS = 3_000
 
 export interface ClientBootstrap {
   readonly clusterId: string
@@ -64,11 +70,42 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
     found = { clusterId, servers: peers, joined: client === true }
   } else {
     context.announceWaiting()
-    found = await waitForServers(context)
+    found = await (cluster.role === 'storing' ? askForServers(context) : waitForServers(context))
   }
   // Of its old cluster, it still knows which pins it holds, and deletes those that are gone.
   if (!found.joined && found.clusterId !== stored?.clusterId) await backUpData(config, log)
   return found
+}
+
+/** A member that only stores has no gossip, and asks the nodes whose addresses it has. There is no time limit. */
+async function askForServers(context: BootstrapContext): Promise<ClientBootstrap> {
+  const { config, options, network, peerstore, pool, logger, stop: signal } = context
+  const { startJoin, retryJoin, peerAddresses, dialPeerTimeoutMs: dialTimeoutMs } = config.cluster
+  const log = logger('cluster')
+  const isBelieved = (address: string): boolean => {
+    const peer = peerIdOf(address)
+    return peer === undefined || network.trust.limitOf(peer) === undefined
+  }
+  const known = [...peerAddresses, ...(await peerstore.read()).addresses].filter(isBelieved)
+  const named = [...startJoin, ...retryJoin].filter((entry) => !isLookup(entry))
+  if (known.length + named.length === 0) {
+    throw new StartError(
+      'cluster.role is "storing", and this peer has no address of a peer in cluster.trusted_peers. Start it with --bootstrap <address of a member>'
+    )
+  }
+  for (let reason = ''; ; await delay(ASK_INTERVAL_MS, undefined, { signal })) {
+    try {
+      const resolved = await Promise.all(named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => [])))
+      const init = { addresses: [...known, ...resolved.flat()], dialTimeoutMs, logger: { warn: log.debug.bind(log) }, signal }
+      const { clusterId, peers, client } = await findServers(network, init)
+      return { clusterId, servers: peers, joined: client === true }
+    } catch (error) {
+      signal.throwIfAborted()
+      if (errorMessage(error) !== reason) log.warn(`will keep trying: ${errorMessage(error)}`)
+      reason = errorMessage(error)
+      pool.setWaitingFor(reason)
+    }
+  }
 }
 
 /** Waits until gossip has found a server that is in a cluster. There is no time limit. */

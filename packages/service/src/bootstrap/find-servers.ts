@@ -14,7 +14,7 @@ export interface FindServersInit {
   /** Of nodes of the cluster, in the order to try. */
   readonly addresses: readonly string[]
   readonly dialTimeoutMs: number
-  readonly logger: Logger
+  readonly logger: Pick<Logger, 'warn'>
   readonly signal: AbortSignal
 }
 

@@ -29,7 +29,7 @@ export function startMode(
 /** A peer that was a client stays one, unless it is told to join or to start a cluster as a server. */
 export async function isClient(config: ServiceConfig, options: RunDaemonOptions): Promise<boolean> {
   const { dataFolder, bootstrapExpect } = config.consensus.raft
-  if (options.client || config.cluster.role === 'client') return true
+  if (options.client || config.cluster.role !== 'server') return true
   if (options.bootstrap.length > 0 || options.bootstrapSingle || options.server || bootstrapExpect > 0) return false
   return (await readClientFile(config.folder)) !== undefined && (await readGroup(dataFolder)) === undefined
 }

@@ -9,6 +9,7 @@ import { readClientFile } from '../data-folder/client-file.ts'
 import { readGroup, readMembership } from '../data-folder/group-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from '../data-folder/identity.ts'
 import { initFolder } from '../data-folder/init.ts'
+import { writeInviteOnly } from '../data-folder/invite-only-file.ts'
 import { folderLayout, makePrivateFolder } from '../data-folder/paths.ts'
 import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
 import { StartError } from '../errors.ts'
@@ -28,10 +29,11 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)
     await saveIdentity(folder, await createIdentity())
   const { privateKey } = await loadIdentity(folder, io.env)
-  const { secret, datacenter, addresses } = await acceptInvitation(invitation, privateKey)
+  const { secret, datacenter, addresses, members, onlyStores } = await acceptInvitation(invitation, privateKey)
+  if (members !== undefined) await writeInviteOnly(folder, members)
   await initFolder({
     folder,
-    env: { CLUSTER_DATACENTER: datacenter, ...io.env, CLUSTER_SECRET: secret },
+    env: { CLUSTER_DATACENTER: datacenter, ...io.env, CLUSTER_SECRET: secret, ...(onlyStores === true && { CLUSTER_ROLE: 'storing' }) },
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })

@@ -8,9 +8,11 @@
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
+import type { Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
 import type { Membership } from '../consensus/membership.ts'
 import { ClientSessionExpiredError, type RaftConsensus } from '../consensus/raft-consensus.ts'
+import { isInviteOnlyIn, requireStoringLevel } from '../members/admissions.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
@@ -18,10 +20,11 @@ import type { ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
-import type { OpResult } from '../state/ops.ts'
+import type { OpResult, PeerRecord } from '../state/ops.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { createFollow } from './follow-stream.ts'
+import { StoringJoins } from './storing-joins.ts'
 
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
 const CATCH_UP_MS = 3_000
@@ -41,6 +44,7 @@ export interface AnswerClientsComponents {
   /** This server, as the REST API calls it. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
+  readonly trust: Pick<Trust, 'rightsOf'>
   /** Why this server cannot answer yet; undefined when it can. */
   readonly notReady: () => string | undefined
 }
@@ -85,7 +89,8 @@ function createChecks({ raft, records, notReady }: AnswerClientsComponents, self
 
 /** Lets clients join, and follow the changes that concern them. */
 function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: Checks): void {
-  const { rpc, raft, consensus, records } = components
+  const { rpc, raft, consensus, records, trust } = components
+  const storingJoins = new StoringJoins()
   rpc.handle(rpcMethods.cluster.joinClient, async (request, { peer, signal }) => {
     const { peername, addresses, process, returns } = request
     await caughtUp(0, signal)
@@ -105,15 +110,32 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
       throw new ApiError('bad-request', message)
     }
     const holdsPins = request.holdsPins ? {} : { holdsPins: false as const }
-    return { session: await consensus.joinClient({ peerId: peer, peername, addresses, ...holdsPins }, { signal }) }
+    // Again, because this server may not have known of a removal before the read barrier.
+    checkApplicant(components.admission, self, peer, request)
+    const admitted = isInviteOnlyIn(records) && records.get(peer) !== undefined ? { admitted: true as const } : {}
+    const record: PeerRecord = { peerId: peer, peername, addresses, ...holdsPins, ...admitted }
+    const rights = trust.rightsOf(peer)
+    if (rights === undefined || rights === 'full') {
+      if (request.onlyStores !== true) return { session: await consensus.joinClient(record, { signal }) }
+      const advice = `On a member, run: quorate-ctl peers invite --store-only --peer ${peer}`
+      throw new ApiError('bad-request', `cluster.role of ${peer} is "storing", but it was not admitted as that. ${advice}`)
+    }
+    requireStoringLevel(raft)
+    const next = storingJoins.next({ ...record, storing: rights }, records.list())
+    return { session: typeof next === 'number' ? next : await consensus.joinClient(next, { signal }) }
   })
 
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
     rpcMethods.cluster.follow,
-    async function* ({ after }, context) {
+    async function* ({ after, knowsStoring }, context) {
       await caughtUp(after ?? 0, context.signal)
-      yield* followOwn(after, context)
+      for await (const row of followOwn(after, context)) {
+        // A client of an older release would give all rights to the storing members in the list.
+        if (row.inviteOnly === true && knowsStoring !== true)
+          throw new ApiError('bad-request', 'this cluster may have members that only store. Upgrade this client')
+        yield row
+      }
     },
     0
   )
@@ -209,6 +231,10 @@ function answerTokens({ rpc, consensus }: AnswerClientsComponents): void {
 function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): void {
   rpc.handle(rpcMethods.servers.add, async ({ peer }, { signal }) => {
     await servers.add(peer, { signal })
+    return null
+  })
+  rpc.handle(rpcMethods.servers.admit, async (request, { signal }) => {
+    await servers.admit(request, { signal })
     return null
   })
   rpc.handle(rpcMethods.servers.remove, async ({ peer }, { signal }) => {

@@ -4,6 +4,7 @@
  */
 
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
+import type { Rights, RightsSource } from '../access/trust.ts'
 import type { Member, Members } from '../ports.ts'
 
 /** A member, and the addresses of its IPFS node. */
@@ -15,11 +16,12 @@ export interface FollowedMember extends Member {
   readonly farReaders?: readonly PeerIdString[] | undefined
 }
 
-export class ClientMembers implements Members {
+export class ClientMembers implements Members, RightsSource {
   readonly #self: Member
   #members = new Map<PeerIdString, FollowedMember>()
   #servers: readonly PeerIdString[] = []
   #list: readonly Member[] = []
+  #isInviteOnly = false
 
   constructor(self: Pick<Member, 'id' | 'peername' | 'datacenter' | 'holdsPins'>) {
     this.#self = { ...self, tags: {}, addresses: [], role: 'client', status: 'alive', draining: false }
@@ -48,6 +50,23 @@ export class ClientMembers implements Members {
 
   servers(): readonly PeerIdString[] {
     return this.#servers
+  }
+
+  setInviteOnly(): void {
+    this.#isInviteOnly = true
+  }
+
+  isInviteOnly(): boolean {
+    return this.#isInviteOnly
+  }
+
+  rightsOf(peer: PeerIdString): Rights | undefined {
+    const member = this.#members.get(peer)
+    return member && (member.storing ?? 'full')
+  }
+
+  invitedMembers(): readonly PeerIdString[] | undefined {
+    return this.#isInviteOnly ? this.#list.flatMap(({ id, storing }) => (storing === undefined ? [id] : [])) : undefined
   }
 
   has(peer: PeerIdString): boolean {

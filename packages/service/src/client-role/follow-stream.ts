@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
+import { isInviteOnlyIn } from '../members/admissions.ts'
 import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
 import type { Members, PeerMonitor, Pins, PinsetChange } from '../ports.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
@@ -33,6 +34,15 @@ const MAX_REMOTE_ADDRESSES = 192
 
 type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
 type RowMembers = NonNullable<Row['members']>
+
+const NO_TOKENS: ReturnType<PinsetState['tokens']> = new Map()
+
+/** A member as those that only store get it: without the addresses of the wide-area pool and of other datacenters. */
+const withoutDatacenters = ({ farAddresses = [], ...member }: RowMembers[number]): RowMembers[number] => ({
+  ...member,
+  tags: member.tags.build === undefined ? {} : { build: member.tags.build },
+  ipfsAddresses: member.ipfsAddresses.filter((address) => !farAddresses.includes(address))
+})
 
 export interface FollowComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
@@ -99,14 +109,16 @@ async function* follow(
       const { changes, lastIndex, nextIndex } = queue.take()
       const members = directory()
       const leader = consensus.leader()
-      const tokens = readTokens()
+      const isStoring = records.get(peer)?.storing !== undefined
+      const tokens = isStoring ? NO_TOKENS : readTokens()
       yield {
         // The state publishes its changes a moment before the raft package counts them as applied.
         index: Math.max(lastIndex, nextIndex === undefined ? appliedIndex : Math.min(appliedIndex, nextIndex - 1)),
         pinCount: pins.count(),
         ...(leader === undefined ? {} : { leader }),
+        ...(isInviteOnlyIn(records) && { inviteOnly: true }),
         changes,
-        ...(members === told ? {} : { members }),
+        ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
         ...(tokens === toldTokens ? {} : { tokens: [...tokens.values()].map(encodeTokenRecord) })
       }
       told = members

@@ -31,6 +31,8 @@ export interface FollowerComponents {
   readonly changes: Pick<ChangeFeed, 'publish'>
   readonly logger: Logger
   readonly onMembers: (members: readonly FollowedMember[]) => void
+  /** The cluster admits by invitation only. Called after `onMembers`. */
+  readonly onInviteOnly: () => void
   readonly onTokens: (tokens: readonly StoredToken[]) => void
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
@@ -93,7 +95,7 @@ export class Follower {
 
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
     const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
-    const request = this.#after === undefined ? {} : { after: this.#after }
+    const request = { knowsStoring: true, ...(this.#after !== undefined && { after: this.#after }) }
     let isFirst = true
     try {
       for await (const row of rpc.stream(server, rpcMethods.cluster.follow, request, {
@@ -106,6 +108,7 @@ export class Follower {
         // First, so that the tracker reads a state in which the changes are made.
         seen.through(row.index)
         if (row.members !== undefined) onMembers(row.members)
+        if (row.inviteOnly === true) this.#parts.onInviteOnly()
         if (row.tokens !== undefined) onTokens(row.tokens.map(decodeTokenRecord))
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount

@@ -2,7 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, RaftPeer, RebalanceProgress } from '@quorate/client/api'
-import type { Servers } from '../ports.ts'
+import type { AdmissionRequest, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ServerLink } from './server-link.ts'
@@ -25,6 +25,13 @@ export class RemoteServers implements Servers {
   async add(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     await this.#link.ask('add a peer', options, (server, signal) =>
       this.#rpc.call(server, rpcMethods.servers.add, { peer }, { signal, timeoutMs: this.#timeoutMs })
+    )
+  }
+
+  async admit({ peer, storing }: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
+    const request = { ...(peer !== undefined && { peer }), ...(storing !== undefined && { storing }) }
+    await this.#link.ask('admit a peer', options, (server, signal) =>
+      this.#rpc.call(server, rpcMethods.servers.admit, request, { signal, timeoutMs: this.#timeoutMs })
     )
   }
 

@@ -3,7 +3,12 @@
  * only once every member knows it. Used by `raft-consensus.ts`, and by all that opens a log.
  */
 
-export const FEATURE_LEVELS = { protectedPins: 2, conditionalUnpins: 3, conditionalBatches: 4 } as const
+export const FEATURE_LEVELS = {
+  protectedPins: 2,
+  conditionalUnpins: 3,
+  conditionalBatches: 4,
+  storingMembers: 5
+} as const
 
 /** The highest level that this version knows. */
-export const SUPPORTED_LEVEL = 4
+export const SUPPORTED_LEVEL = 5

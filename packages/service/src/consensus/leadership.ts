@@ -17,7 +17,7 @@ import {
 } from '@quorate/client/api'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
 import { nameOfPeer } from '../peer-names.ts'
-import type { OwnRaftState, Servers } from '../ports.ts'
+import type { AdmissionRequest, OwnRaftState, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { OpResult } from '../state/ops.ts'
@@ -40,6 +40,7 @@ export interface LeadershipComponents {
   readonly consensus: Pick<RaftConsensus, 'peers' | 'leader' | 'withLeader' | 'addPeer' | 'removePeer' | 'drainPeer'>
   /** The name of a member; empty if it is not known. */
   readonly peernameOf: (peer: PeerIdString) => string
+  readonly admit: Servers['admit']
 }
 
 export class Leadership implements Servers {
@@ -58,6 +59,10 @@ export class Leadership implements Servers {
 
   add(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     return this.#parts.consensus.addPeer(peer, options)
+  }
+
+  admit(request: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
+    return this.#parts.admit(request, options)
   }
 
   drain(peer: PeerIdString, draining: boolean, options: AbortOptions = {}): Promise<void> {

@@ -14,6 +14,7 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { retry } from '@quorate/base'
 import { ApiError, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
+import { notInvited, type Trust } from '../access/trust.ts'
 import { IdentityInUseError } from '../errors.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
@@ -37,6 +38,8 @@ export interface MembershipComponents {
   /** Asks a peer, which need not be a member, for the ID of its cluster. */
   readonly clusterOf: (peer: PeerIdString, options: AbortOptions) => Promise<string>
   readonly grants: Pick<Grants, 'issue'>
+  /** @default the secret admits */
+  readonly trust?: Pick<Trust, 'limitOf'>
 }
 
 export interface JoinRequest {
@@ -74,6 +77,7 @@ export class Membership {
   private readonly records: () => readonly PeerRecord[]
   private readonly clusterOf: MembershipComponents['clusterOf']
   private readonly grants: Pick<Grants, 'issue'>
+  private readonly trust: MembershipComponents['trust']
   private readonly clusterId: string
   private timer: NodeJS.Timeout | undefined
   private promoting = false
@@ -88,6 +92,7 @@ export class Membership {
     this.records = components.records
     this.clusterOf = components.clusterOf
     this.grants = components.grants
+    this.trust = components.trust
     this.clusterId = clusterId
   }
 
@@ -110,6 +115,7 @@ export class Membership {
     await this.refuseDuplicateIdentity(request)
     await this.raft.readBarrier(options)
     const { peer, peername, addresses, current } = request
+    this.refuseLimited(peer)
     const names = namesOf(this.raft.status().config, peer)
     const alreadyMember = current?.clusterId === this.clusterId && names.includes(current.name)
     if (!alreadyMember) {
@@ -119,7 +125,8 @@ export class Membership {
           `${nameOfPeer(peer)} was removed from cluster ${this.clusterId}: start it with --bootstrap to join again`
         )
       }
-      await this.propose({ peerId: peer, peername, addresses }, options)
+      const admitted = this.records().find(({ peerId }) => peerId === peer)?.admitted
+      await this.propose({ peerId: peer, peername, addresses, ...(admitted && { admitted }) }, options)
       // The record of an earlier membership may still exist.
       if (names.length === 0 && this.records().some(({ peerId, draining }) => peerId === peer && draining === true)) {
         await this.raft.propose(encodeOperation({ kind: 'peer-drain', peerId: peer, draining: false }), options)
@@ -154,6 +161,7 @@ export class Membership {
    */
   async addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     if (namesOf(this.raft.status().config, peer).length > 0) return
+    this.refuseLimited(peer)
     if (this.isClient(peer)) {
       throw new ApiError(
         'bad-request',
@@ -177,7 +185,7 @@ export class Membership {
   }
 
   /**
-   * Leader only. Removes a server or a client. Does nothing if the peer is not a member.
+   * Leader only. Removes a server, a client or an admission. Does nothing if the peer is not a member.
    *
    * @throws {LastPeerError}
    * @throws {ApiError} `peer-needed` if the other voters could not elect a leader, because too few of them answer
@@ -199,7 +207,8 @@ export class Membership {
       timeoutMs: ANSWERS_TIMEOUT_MS,
       isTemporary: (error) => error instanceof ApiError && error.code === 'peer-needed'
     })
-    if ((!known && !this.isClient(peer)) || this.raft.status().role !== 'leader') return
+    const isAdmitted = this.records().some(({ peerId, admitted }) => peerId === peer && admitted === true)
+    if ((!known && !this.isClient(peer) && !isAdmitted) || this.raft.status().role !== 'leader') return
     await this.raft
       .propose(encodeOperation({ kind: 'peer-forget', peerId: peer }), { ...options, usesReserve: true })
       .catch((error: unknown) => {
@@ -230,6 +239,14 @@ export class Membership {
           .map(nameOfPeer)
           .join(', ')}`
     )
+  }
+
+  /** @throws {ApiError} if the peer may not become a server */
+  private refuseLimited(peer: PeerIdString): void {
+    const limit = this.trust?.limitOf(peer)
+    if (limit === undefined) return
+    const reason = limit === 'storing' ? `${nameOfPeer(peer)} only stores, and cannot be a server` : notInvited(peer)
+    throw new ApiError('bad-request', reason)
   }
 
   private isClient(peer: PeerIdString): boolean {

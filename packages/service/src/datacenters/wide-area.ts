@@ -23,6 +23,7 @@ import {
   type ServerReach
 } from '@quorate/client/api'
 import { type Gossip, type Member, openGossip } from '@quorate/gossip'
+import type { Trust } from '../access/trust.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { rememberSender } from '../http/authenticate.ts'
 import { hostAndPort } from '../members/best-address.ts'
@@ -41,6 +42,7 @@ import { otherDatacenter } from './pass-on.ts'
 import { answerError, NotSentError, PeerHttp } from './peer-http.ts'
 import { roleOfDatacenter } from './policy.ts'
 import { IPFS_NODES_PATH } from './remote-ipfs-nodes.ts'
+import { hasOwnWanSecret, secretTag, WAN_SECRET_ADVICE } from './shared-secret.ts'
 
 const PROTOCOL = '/quorate/wan-gossip/1'
 const DEFAULT_PORT = 9196
@@ -59,6 +61,7 @@ export interface WideAreaInit {
   /** The port of the servers to join whose address has none. @default 9196 */
   readonly joinPort?: number | undefined
   readonly version: string
+  readonly trust: Pick<Trust, 'isInviteOnly'>
   readonly logger: (component: string) => Logger
 }
 
@@ -97,6 +100,7 @@ export class WideArea implements HttpDatacenters {
     const log = logger('datacenters')
     const report = createReporter(log, Number.POSITIVE_INFINITY)
     const filter = new DatacenterFilter(datacenter, report)
+    const isClosed = (): boolean => init.trust.isInviteOnly() && !hasOwnWanSecret(config.cluster)
     const host = await openClusterHost({
       metrics: new BandwidthMeter().metrics,
       privateKey,
@@ -112,7 +116,12 @@ export class WideArea implements HttpDatacenters {
       datastore: undefined,
       onSecretMismatch: ({ code, address, message }) => report(code, address, `wide-area pool: ${message}`),
       isMember: (peer) => filter.members().some(({ peerId }) => peerId === peer),
-      mayConnect: () => true
+      mayConnect: (peer, address) => {
+        if (!isClosed()) return true
+        const reason = 'this cluster admits by invitation only, and cluster.secret is the key of the pool'
+        report('closed', '', `wide-area pool: refused ${peer} at ${address}, because ${reason}. ${WAN_SECRET_ADVICE}`)
+        return false
+      }
     })
     try {
       const { libp2p } = host
@@ -128,7 +137,7 @@ export class WideArea implements HttpDatacenters {
           role: 'server',
           datacenter,
           addresses: addresses(),
-          tags: { build: version }
+          tags: { build: version, ...secretTag(config.cluster) }
         },
         ...(alternativeName === undefined ? {} : { alternativeName: `${alternativeName}.${datacenter}` }),
         folder: join(config.folder, 'gossip', 'wan'),
@@ -146,7 +155,7 @@ export class WideArea implements HttpDatacenters {
       gossip.follow(logFailures(log, (member) => hostAndPort(member.addresses)))
       await area.#http.serve(
         (peer, request, response) => area.#serve(peer, request, response),
-        (peer) => ['alive', 'suspect'].includes(area.#member(peer)?.status ?? '')
+        (peer) => !isClosed() && ['alive', 'suspect'].includes(area.#member(peer)?.status ?? '')
       )
       return area
     } catch (error) {
@@ -187,7 +196,7 @@ export class WideArea implements HttpDatacenters {
       const clusterId = pool.clusterId()
       if (clusterId === this.#filter.clusterId) return
       this.#filter.clusterId = clusterId
-      const tags = { build: this.#init.version, ...(clusterId === undefined ? {} : { cluster: clusterId }) }
+      const tags = { build: this.#init.version, ...secretTag(this.#init.config.cluster), ...(clusterId === undefined ? {} : { cluster: clusterId }) }
       this.#gossip.setTags(tags).catch((error: unknown) => log.error(errorMessage(error)))
     }
     publish()

@@ -187,13 +187,14 @@ async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 function membersNow(members: Members): Map<PeerIdString, EventMember> {
-  const describe = ({ id, peername, role, status, datacenter, draining }: Member): EventMember => ({
+  const describe = ({ id, peername, role, status, datacenter, draining, storing }: Member): EventMember => ({
     id,
     peername,
     role,
     status,
     datacenter,
-    draining
+    draining,
+    ...(storing && { storing })
   })
   return new Map(members.list().map((member) => [member.id, describe(member)]))
 }

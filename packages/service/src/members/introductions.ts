@@ -5,6 +5,7 @@
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type PeersSeen, peerOf, type Raft } from '@quorate/raft'
+import { notInvited, type Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
 import type { JoinAnswer, Membership } from '../consensus/membership.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -22,17 +23,20 @@ const CONFIRM_TIMEOUT_MS = 2_000
 export interface Admission {
   /** Whether `cluster.trusted_peers` of this peer lets a peer join. */
   readonly isTrusted: (peer: PeerIdString) => boolean
+  /** @default the secret admits */
+  readonly trust?: Pick<Trust, 'limitOf'>
   /** The name of this one. */
   readonly datacenter: string
 }
 
 /** @throws {ApiError} if the peer may not join */
 export function checkApplicant(
-  { isTrusted, datacenter }: Admission,
+  { isTrusted, trust, datacenter }: Admission,
   self: PeerIdString,
   peer: PeerIdString,
   applicant: { readonly peername: string; readonly datacenter?: string | undefined }
 ): void {
+  if (trust?.limitOf(peer) === 'uninvited') throw new ApiError('bad-request', notInvited(peer))
   if (!isTrusted(peer)) {
     const reason = 'its cluster.trusted_peers does not name it'
     throw new ApiError('bad-request', `Peer ${nameOfPeer(self)} does not let ${peer} join: ${reason}`)
@@ -78,7 +82,7 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
     // A member writes its record, with addresses, when it first takes part.
     const tookPart = seen.knowsPeer(peer) || peers.some(({ id, addresses }) => id === peer && addresses.length > 0)
     const client = components.isClient(peer)
-    const answer = { clusterId, confirmed, member: names.length > 0, names, client, tookPart, peers }
+    const answer = { clusterId, confirmed, member: names.length > 0, names, client, tookPart, peers, knowsStoring: true }
     return objection === undefined ? answer : { ...answer, objection }
   })
 

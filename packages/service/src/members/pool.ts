@@ -10,6 +10,7 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
+import { notInvited } from '../access/trust.ts'
 import { resolveJoinAddress } from '../config/addresses/join-address.ts'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../config/addresses/join-lookup.ts'
 import type { ServiceConfig } from '../config/schema.ts'
@@ -88,7 +89,12 @@ export class Pool {
       ...(init.alternativeName === undefined ? {} : { alternativeName: init.alternativeName }),
       folder: join(config.folder, 'gossip'),
       log,
-      refuse: (member) => filter.refusal(member)
+      refuse: (member) => filter.refusal(member),
+      refuseLink: (peer) => {
+        const limit = network.trust.limitOf(peer)
+        if (limit === 'storing') return `${peer} only stores, and takes no part in gossip. Set its cluster.role to "storing"`
+        return limit === undefined ? undefined : notInvited(peer)
+      }
     })
     filter.members = () => gossip.members().filter(({ peerId }) => peerId !== network.id)
     const pool = new Pool(init, gossip, filter)

@@ -61,17 +61,20 @@ export class RaftMembers implements Members {
     return this.ids().map((id) => {
       const record = records.get(id)
       const self = id === this.#self.id
-      const known = gossiped.get(id)
+      const storing = record?.storing
+      // A storing member takes no part in gossip, which may still list it from an earlier membership.
+      const known = storing === undefined ? gossiped.get(id) : undefined
       return {
         id,
         peername: self ? this.#self.peername : (record?.peername ?? ''),
         addresses: record?.addresses ?? [],
         role: servers.has(id) ? 'server' : 'client',
-        datacenter: known?.datacenter ?? DEFAULT_DATACENTER,
+        datacenter: (known ?? (storing && gossiped.get(this.#self.id)))?.datacenter ?? DEFAULT_DATACENTER,
         tags: known?.tags ?? {},
         status: self ? 'alive' : statusOf(known?.status, connected.has(id)),
         draining: record?.draining === true,
-        holdsPins: record?.holdsPins !== false
+        holdsPins: record?.holdsPins !== false,
+        ...(storing && { storing })
       }
     })
   }

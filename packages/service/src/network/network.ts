@@ -4,12 +4,15 @@
  */
 
 import { join } from 'node:path'
-import type { PrivateKey } from '@libp2p/interface'
+import { type PrivateKey, stop as stopService } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import type { BandwidthByProtocol } from '@quorate/client/api'
+import { GOSSIP_PROTOCOL } from '@quorate/gossip'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { Invitations } from '../access/invitations.ts'
+import { Trust } from '../access/trust.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { PeerRpc } from '../rpc/peer-rpc.ts'
 import { openRenewable } from '../state/renewable-store.ts'
@@ -35,15 +38,16 @@ export interface Network {
   readonly sessions: Sessions
   /** Lets new machines join without the secret. */
   readonly invitations: Invitations
+  readonly trust: Trust
   /**
    * Sets the functions that recognize members, and servers among them, once this peer knows them. Until then no peer counts as a member.
    *
    * @param isServer - by default, all members are servers
    */
   setMembershipTest(isMember: (peer: string) => boolean, isServer?: (peer: string) => boolean): void
-  /** Whether a peer is a server or a client of the cluster. */
+  /** Whether a peer is a server or a client of the cluster, and does not only store. */
   isMember(peer: string): boolean
-  /** Whether a peer may join: it is a member, or `cluster.trusted_peers` contains it. */
+  /** Whether a peer may join: it is a member or was admitted, or `cluster.trusted_peers` contains it. */
   isTrusted(peer: string): boolean
   /**
    * Must be called whenever the leader or the configuration changes. Without a leader, the configuration may be outdated, so all peers with
@@ -63,25 +67,38 @@ export interface NetworkInit {
   readonly config: ServiceConfig
   readonly privateKey: PrivateKey
   readonly logger: (component: string) => Logger
+  /** The IDs in `--bootstrap`. */
+  readonly bootstrapPeers?: readonly string[]
   /** Stores the addresses of the other peers in the `peerstore` file. */
   readonly savePeerstore: (addresses: readonly string[]) => Promise<void>
 }
 
-export async function openNetwork({ config, privateKey, logger, savePeerstore }: NetworkInit): Promise<Network> {
+export async function openNetwork(init: NetworkInit): Promise<Network> {
+  const { config, privateKey, logger, savePeerstore, bootstrapPeers = [] } = init
   const { cluster } = config
   const self = peerIdFromPrivateKey(privateKey).toString()
   let isMember = (_peer: string): boolean => false
   let isServer = isMember
+  const trust = await Trust.open({
+    config,
+    firstPeers: [...bootstrapPeers, ...config.consensus.raft.initPeerset],
+    onChange: () => void onRightsChanged(),
+    logger: logger('cluster')
+  })
+  const trustsAll = cluster.trustedPeers.includes('*')
   const isTrusted = (peer: string): boolean =>
-    cluster.trustedPeers.includes('*') || cluster.trustedPeers.includes(peer) || isMember(peer)
+    trust.isInviteOnly()
+      ? trust.rightsOf(peer) !== undefined
+      : trustsAll || cluster.trustedPeers.includes(peer) || isMember(peer)
   let leader: string | undefined
-  const mayConnect = (peer: string): boolean => leader === undefined || peer === leader || isTrusted(peer)
+  const mayConnect = (peer: string): boolean => leader === undefined || peer === leader || trustsAll || isTrusted(peer) || invitations.wasUsedBy(peer)
   const report = createReporter(logger('libp2p'))
   const bandwidth = new BandwidthMeter()
   const invitations = new Invitations({
     privateKey,
     config: cluster,
     addresses: () => host.libp2p.getMultiaddrs().map(String),
+    isInviteOnly: () => trust.isInviteOnly(),
     logger: logger('cluster')
   })
   const folder = join(config.folder, 'libp2p')
@@ -111,15 +128,42 @@ export async function openNetwork({ config, privateKey, logger, savePeerstore }:
   const { libp2p } = host
   const disconnect = (): void => {
     for (const connection of libp2p.getConnections()) {
-      if (!mayConnect(connection.remotePeer.toString())) connection.abort(new Error('the peer is no longer trusted'))
+      const peer = connection.remotePeer.toString()
+      const gossips = connection.streams.some(({ protocol }) => protocol === GOSSIP_PROTOCOL)
+      if (!mayConnect(peer) || (gossips && trust.limitOf(peer) !== undefined))
+        connection.abort(new Error('the peer is no longer trusted'))
     }
   }
   let disconnecting: NodeJS.Timeout | undefined
+  const disconnectSoon = (): void => {
+    disconnecting ??= setTimeout(() => {
+      disconnecting = undefined
+      disconnect()
+    }, DISCONNECT_AFTER_MS).unref()
+  }
+  let closingDht: Promise<void> | undefined
+  /** Every peer with the secret can write to the DHT. The members know each other's addresses without it. */
+  const closeDht = async (): Promise<void> => {
+    try {
+      await libp2p.services.dht?.setMode('client')
+      await stopService(libp2p.services.dht)
+    } catch (error) {
+      logger('libp2p').error({ error: errorMessage(error) }, 'cannot stop the DHT of the cluster network')
+    }
+  }
+  const onRightsChanged = (): Promise<void> => {
+    disconnectSoon()
+    closingDht ??= closeDht()
+    return closingDht
+  }
+  if (trust.isInviteOnly()) await onRightsChanged()
   const addressBook = new AddressBook({ libp2p, logger: logger('pstoremgr'), save: savePeerstore })
   const sessions = new Sessions(libp2p, newSession(Date.now()))
-  const rpc = new PeerRpc({ libp2p, isMember: (peer) => isMember(peer), isServer: (peer) => isServer(peer) })
+  const rpc = new PeerRpc({ libp2p, isMember: (peer) => isMember(peer), isServer: (peer) => isServer(peer), limitOf: (peer) => peer === self && cluster.role === 'storing' ? 'storing' : trust.limitOf(peer) })
   const staleConnections = new StaleConnections(libp2p)
   const stop = async (): Promise<void> => {
+    await trust.stop()
+    await closingDht
     clearTimeout(disconnecting)
     staleConnections.stop()
     await addressBook.stop()
@@ -144,18 +188,16 @@ export async function openNetwork({ config, privateKey, logger, savePeerstore }:
     addressBook,
     sessions,
     invitations,
+    trust,
     setMembershipTest: (test, serverTest = test) => {
       isMember = test
       isServer = serverTest
     },
-    isMember: (peer) => isMember(peer),
+    isMember: (peer) => isMember(peer) && trust.limitOf(peer) === undefined,
     isTrusted,
     setLeader: (current) => {
       leader = current
-      disconnecting ??= setTimeout(() => {
-        disconnecting = undefined
-        disconnect()
-      }, DISCONNECT_AFTER_MS).unref()
+      disconnectSoon()
     },
     connected,
     answering: () => connected().difference(staleConnections.silent),

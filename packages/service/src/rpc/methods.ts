@@ -3,7 +3,7 @@
  * the schemas below and in `schemas.ts`.
  *
  * `open`: any peer that knows the cluster's secret, because a joining peer is not a member yet. `member`: servers and clients. `server`: only
- * members in the current Raft configuration.
+ * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
 import { rebalanceSteps } from '@quorate/client/api'
@@ -47,6 +47,7 @@ import {
   statedOptions,
   status,
   statusPage,
+  storingCopies,
   tokenRecord
 } from './schemas.ts'
 
@@ -126,7 +127,9 @@ export const rpcMethods = {
         tookPart: z.boolean(),
         /** Why the data of the caller must not be used: entries that it acknowledged are missing. */
         objection: z.string().max(1024).optional(),
-        peers: z.array(member)
+        peers: z.array(member),
+        /** The peer limits members that only store. Missing in older releases. */
+        knowsStoring: z.boolean().optional()
       })
     ),
     /** Exchanges the lists of first members before a new cluster starts. Only a peer that is also starting answers. */
@@ -158,12 +161,15 @@ export const rpcMethods = {
         addresses: multiaddrs,
         process: session,
         holdsPins: z.boolean(),
-        returns: z.boolean()
+        returns: z.boolean(),
+        /** The caller expects to be a member that only stores. The servers decide whether it is one. */
+        onlyStores: z.boolean().optional()
       }),
       z.object({ session: count })
     ),
     /** For clients: the changes of their pins after a log index, and the members. Does not end. */
-    follow: stream('Cluster.follow', 'member', z.object({ after: after.optional() }), z.array(followed))
+    follow: stream(
+'Cluster.follow', 'member', z.object({ after: after.optional(), knowsStoring: z.boolean().optional() }), z.array(followed))
   },
   /** The pinset, for clients (`client-role/remote-pins.ts`). */
   pins: {
@@ -239,6 +245,8 @@ export const rpcMethods = {
   /** The operations of `Servers`, for clients. */
   servers: {
     add: unary('Servers.add', 'member', z.object({ peer: peerId }), nothing),
+    /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one. */
+    admit: unary('Servers.admit', 'member', z.object({ peer: peerId.optional(), storing: storingCopies.optional() }), nothing),
     remove: unary('Servers.remove', 'member', z.object({ peer: peerId }), nothing),
     drain: unary('Servers.drain', 'member', z.object({ peer: peerId, draining: z.boolean() }), nothing),
     transfer: unary('Servers.transfer', 'member', z.object({ to: peerId.optional() }), z.object({ leader: peerId })),

@@ -6,8 +6,10 @@
 import type { Libp2p } from '@libp2p/interface'
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
-import { createRpc, type RpcEndpoint } from '@quorate/wire'
+import { ApiError } from '@quorate/client/api'
+import { createRpc, type RpcEndpoint, RpcRefusedError } from '@quorate/wire'
 import { withPeerName } from '../peer-names.ts'
+import { CALLS_FROM, CALLS_TO, type PeerLimit } from './allow-lists.ts'
 import {
   methodsByName,
   type RpcRequest,
@@ -44,14 +46,20 @@ export interface PeerRpcInit {
   readonly isMember: (peer: string) => boolean
   /** Whether the caller is a member of the Raft configuration in force. @default isMember */
   readonly isServer?: (peer: string) => boolean
+  /** Whether a peer, which may be this one, is limited to the calls of `allow-lists.ts`. @default none is */
+  readonly limitOf?: (peer: string) => PeerLimit | undefined
 }
 
 export class PeerRpc {
   readonly #endpoint: RpcEndpoint
   readonly #passOn: PassOn
+  readonly #self: string
+  readonly #limitOf: (peer: string) => PeerLimit | undefined
 
   constructor(init: PeerRpcInit) {
-    const { isMember, isServer = isMember } = init
+    const { isMember, isServer = isMember, limitOf = () => undefined } = init
+    this.#self = init.libp2p.peerId.toString()
+    this.#limitOf = limitOf
     const mayCall: Readonly<Record<TrustLevel, (peer: string) => boolean>> = {
       open: () => true,
       member: isMember,
@@ -62,6 +70,8 @@ export class PeerRpc {
       protocol: RPC_PROTOCOL,
       authorize: (peer, name) => {
         const method = methodsByName.get(name)
+        const limit = limitOf(peer)
+        if (limit !== undefined && !CALLS_FROM[limit].has(name)) return false
         return method !== undefined && mayCall[method.trust](peer)
       }
     })
@@ -152,6 +162,15 @@ export class PeerRpc {
   }
 
   #routeTo(peer: string, method: UnaryMethod | StreamMethod): PassOn | RpcEndpoint {
-    return this.#passOn.isNeeded(peer, method.name) ? this.#passOn : this.#endpoint
+    const isStoring = this.#limitOf(this.#self) === 'storing'
+    // The receiver would refuse it too, but the caller would then try all other servers.
+    if (isStoring && !CALLS_FROM.storing.has(method.name))
+      throw new ApiError('forbidden', `this member only stores, and may not call ${method.name}. Ask another member`)
+    const limit = this.#limitOf(peer)
+    if (limit !== undefined && !CALLS_TO[limit].has(method.name)) {
+      const reason = limit === 'storing' ? 'it only stores' : 'it is no known member, and not in cluster.trusted_peers'
+      throw new RpcRefusedError('forbidden', peer, `Peer ${peer} is not asked for ${method.name}: ${reason}`)
+    }
+    return !isStoring && this.#passOn.isNeeded(peer, method.name) ? this.#passOn : this.#endpoint
   }
 }

@@ -267,6 +267,8 @@ export const MAX_PINS_AT_ONCE = 100
 /** The number of a write in the session of a client (`SessionStamp`). The same write has the same number at every server. */
 export const stamp = z.object({ session: count, sequence: count, answeredThrough: count })
 
+export const storingCopies = z.enum(['counted', 'uncounted'])
+
 /** A member as a server sees it, and the addresses of its IPFS node. */
 const memberState = member.extend({
   role: z.enum(['server', 'client']),
@@ -275,6 +277,7 @@ const memberState = member.extend({
   tags: z.record(z.string(), z.string()),
   draining: z.boolean(),
   holdsPins: z.boolean(),
+  storing: storingCopies.optional(),
   ipfsAddresses: multiaddrs,
   /** Those of `ipfsAddresses` that belong to other datacenters, and the IPFS nodes there that may read here. Missing in older releases. */
   farAddresses: multiaddrs.optional(),
@@ -288,6 +291,8 @@ export const followed = z.object({
   /** The number of pins there. */
   pinCount: count,
   leader: peerId.optional(),
+  /** The cluster admits by invitation only. */
+  inviteOnly: z.boolean().optional(),
   /** Changes of pins that the caller holds, or held before; of all pins for `Pins.changes`. */
   changes: z.array(
     z.discriminatedUnion('type', [

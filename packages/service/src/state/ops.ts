@@ -14,7 +14,8 @@ import {
   checkPin,
   type MultiaddrString,
   type PeerIdString,
-  type Pin
+  type Pin,
+  type StoringCopies
 } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
@@ -32,6 +33,10 @@ export interface PeerRecord {
   readonly session?: number
   /** A client that holds no pins. */
   readonly holdsPins?: false
+  /** The peer may only store. Only for groups of feature level 5, like `admitted`. */
+  readonly storing?: StoringCopies
+  /** The peer may join, and has not yet. In a `client-join`: the command fails if the peer has no record any more. */
+  readonly admitted?: true
 }
 
 /** A pin as `pin-codec.ts` encodes it. */
@@ -68,6 +73,8 @@ export type Operation =
    * session.
    */
   | { readonly kind: 'client-join'; readonly record: PeerRecord }
+  /** Lets a peer join, or changes whether the copies of a storing member count. Only for groups of feature level 5. */
+  | { readonly kind: 'peer-admit'; readonly record: PeerRecord }
   /** Begins or ends the draining of a member. */
   | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
   /** Deletes the record of a removed peer. Does nothing if there is none. */
@@ -83,6 +90,9 @@ export type Operation =
  * level, because every release can read it.
  */
 export const DIGEST_RESET = { kind: 'peer-forget', peerId: 'digest-reset' } as const satisfies Operation
+
+/** A cluster admits by invitation only if it has a peer record with this ID, which no peer has. So snapshots need no other kind of record. */
+export const INVITE_ONLY_ID = 'inviteOnly'
 
 /** Limits of one `batch`, so that each peer applies it within a few milliseconds. A single pin may exceed the size. */
 export const batchLimits = { changes: 512, bytes: 64 * 1024 } as const
@@ -120,6 +130,8 @@ export type OpErrorCode =
   | 'PIN_PROTECTED'
   /** There is no record of the peer. */
   | 'PEER_NOT_FOUND'
+  /** A storing member cannot get other rights, nor can a client become one. */
+  | 'PEER_HAS_ROLE'
   /** There would be more than `MAX_PEER_RECORDS` peer records. */
   | 'TOO_MANY_PEERS'
   /** There would be more than `MAX_TOKENS` access tokens. */
@@ -157,7 +169,8 @@ const KIND = {
   tokenRevoke: 12,
   protect: 13,
   unpinUnchanged: 14,
-  batchUntil: 15
+  batchUntil: 15,
+  peerAdmit: 16
 } as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
@@ -190,7 +203,7 @@ type DecodedKind =
       readonly to: readonly PeerIdString[]
     }
   | { readonly kind: 'protect'; readonly cid: CidString; readonly cidBytes: Uint8Array; readonly protected: boolean }
-  | { readonly kind: 'peer-record' | 'client-join'; readonly record: PeerRecord }
+  | { readonly kind: 'peer-record' | 'client-join' | 'peer-admit'; readonly record: PeerRecord }
   | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
   | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
   | { readonly kind: 'token-create'; readonly record: StoredToken }
@@ -253,6 +266,10 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
       break
     case 'client-join':
       writer.u8(KIND.clientJoin)
+      writer.raw(encodePeerRecord(operation.record))
+      break
+    case 'peer-admit':
+      writer.u8(KIND.peerAdmit)
       writer.raw(encodePeerRecord(operation.record))
       break
     case 'peer-drain':
@@ -353,6 +370,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedKind {
       return { kind: 'peer-record', record: decodePeerRecord(reader.raw(reader.remaining)) }
     case KIND.clientJoin:
       return { kind: 'client-join', record: decodePeerRecord(reader.raw(reader.remaining)) }
+    case KIND.peerAdmit:
+      return { kind: 'peer-admit', record: decodePeerRecord(reader.raw(reader.remaining)) }
     case KIND.peerDrain: {
       const draining = reader.u8() === 1
       const peerId = reader.string()
@@ -406,8 +425,8 @@ export function checkCommand(payload: Uint8Array): void {
 }
 
 /** The bits of the byte after the addresses. The byte is absent if no bit is set. */
-const RECORD_FLAG = { draining: 1, client: 2, withoutPins: 4 } as const
-const ALL_RECORD_FLAGS = 7
+const RECORD_FLAG = { draining: 1, client: 2, withoutPins: 4, storing: 8, counted: 16, admitted: 32 } as const
+const ALL_RECORD_FLAGS = 63
 
 export function encodePeerRecord(record: PeerRecord): Uint8Array {
   const writer = new ByteWriter()
@@ -418,7 +437,10 @@ export function encodePeerRecord(record: PeerRecord): Uint8Array {
   const flags =
     (record.draining === true ? RECORD_FLAG.draining : 0) |
     (record.session === undefined ? 0 : RECORD_FLAG.client) |
-    (record.holdsPins === false ? RECORD_FLAG.withoutPins : 0)
+    (record.holdsPins === false ? RECORD_FLAG.withoutPins : 0) |
+    (record.storing === undefined ? 0 : RECORD_FLAG.storing) |
+    (record.storing === 'counted' ? RECORD_FLAG.counted : 0) |
+    (record.admitted === true ? RECORD_FLAG.admitted : 0)
   if (flags !== 0) writer.u8(flags)
   if (record.session !== undefined) writer.varint(record.session)
   return writer.finish()
@@ -440,12 +462,15 @@ export function decodePeerRecord(bytes: Uint8Array): PeerRecord {
   if (flags === 0 || flags > ALL_RECORD_FLAGS) throw new MalformedError(`a peer record has the unknown flags ${flags}`)
   const session = (flags & RECORD_FLAG.client) === 0 ? undefined : reader.varint()
   reader.end()
+  const storing = (flags & RECORD_FLAG.counted) === 0 ? 'uncounted' : 'counted'
   return {
     peerId,
     peername,
     addresses,
     ...((flags & RECORD_FLAG.draining) === 0 ? {} : { draining: true }),
     ...(session === undefined ? {} : { session }),
-    ...((flags & RECORD_FLAG.withoutPins) === 0 ? {} : { holdsPins: false })
+    ...((flags & RECORD_FLAG.withoutPins) === 0 ? {} : { holdsPins: false }),
+    ...((flags & RECORD_FLAG.storing) === 0 ? {} : { storing }),
+    ...((flags & RECORD_FLAG.admitted) === 0 ? {} : { admitted: true })
   }
 }

@@ -21,6 +21,7 @@ import {
   type OpResult,
   type PeerRecord
 } from './ops.ts'
+import { nextPeerRecord } from './peer-changes.ts'
 import { decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import {
   PEER_PREFIX,
@@ -232,26 +233,21 @@ export class PinBatch {
         }
         return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       case 'peer-record':
-      case 'client-join': {
+      case 'client-join':
+      case 'peer-admit': {
         const before = this.peers.get(operation.record.peerId)
-        const { peerId, peername, addresses, holdsPins } = operation.record
-        // A peer writes its own record, which does not contain the `draining` mark. The mark of the stored record is kept.
-        const record: PeerRecord = {
-          peerId,
-          peername,
-          addresses,
-          ...(before?.draining === true ? { draining: true } : {}),
-          ...(operation.kind === 'client-join' ? { session: index } : {}),
-          ...(holdsPins === false ? { holdsPins } : {})
-        }
+        const record = nextPeerRecord(operation.kind, operation.record, before, index)
+        if ('code' in record) return failed(record.code, record.message)
         if (!this.peers.has(record.peerId) && this.peers.size >= MAX_PEER_RECORDS) {
           return failed(
             'TOO_MANY_PEERS',
             `cannot store the addresses of ${record.peerId}: there are already records of ${this.peers.size} peers`
           )
         }
-        if (before?.session !== undefined) this.#sessions.close(before.session)
-        if (record.session !== undefined) this.#sessions.open(record.session)
+        if (before?.session !== record.session) {
+          if (before?.session !== undefined) this.#sessions.close(before.session)
+          if (record.session !== undefined) this.#sessions.open(record.session)
+        }
         this.#ownPeers().set(record.peerId, record)
         this.#touchedPeers.add(record.peerId)
         return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(record))

@@ -47,6 +47,8 @@ export class SwarmKeeper {
   readonly #parts: SwarmKeeperComponents
   readonly #firstDelayMs: number
   readonly #addresses = new Map<PeerIdString, readonly MultiaddrString[]>()
+  /** Those of the members that only store. Their nodes give and read blocks, and are not trusted. They are not stored. */
+  readonly #storing = new Map<PeerIdString, readonly MultiaddrString[]>()
   #far: readonly MultiaddrString[] = []
   /** Undefined while no leader has told them. A leader of an older release never does. */
   #readers: readonly PeerIdString[] | undefined
@@ -133,10 +135,10 @@ export class SwarmKeeper {
 
   /** The addresses of a member's IPFS node; empty if they are not known. */
   addressesOf(peer: PeerIdString): readonly MultiaddrString[] {
-    return this.#addresses.get(peer) ?? []
+    return this.#addresses.get(peer) ?? this.#storing.get(peer) ?? []
   }
 
-  /** The IDs of the IPFS nodes of all members, this one included. */
+  /** The IDs of the IPFS nodes of all full members, and of this one. */
   memberNodes(): readonly PeerIdString[] {
     return [this.#lastId?.id ?? [], ...[...this.#addresses.keys()].map((peer) => this.nodeOf(peer) ?? [])].flat()
   }
@@ -152,10 +154,12 @@ export class SwarmKeeper {
   }
 
   /** Sets the addresses of a member's IPFS node. The known ones stay while the member, or the server that tells of it, knows none. */
-  setPeer(peer: PeerIdString, addresses: readonly MultiaddrString[]): void {
+  setPeer(peer: PeerIdString, addresses: readonly MultiaddrString[], { isStoring = false } = {}): void {
     if (peer === this.#membership?.id || addresses.length === 0) return
-    if (this.#stopping.signal.aborted || this.#addresses.get(peer)?.join() === addresses.join()) return
-    this.#addresses.set(peer, addresses)
+    const [known, other] = isStoring ? [this.#storing, this.#addresses] : [this.#addresses, this.#storing]
+    if (this.#stopping.signal.aborted || known.get(peer)?.join() === addresses.join()) return
+    other.delete(peer)
+    known.set(peer, addresses)
     this.#connectSoon()
   }
 
@@ -181,9 +185,9 @@ export class SwarmKeeper {
       ids === this.#ids ? this.#servers : members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : []))
     const current = new Set(ids)
     for (const peer of this.#remembered) if (hasLeader || current.has(peer)) this.#remembered.delete(peer)
-    const removed = [...this.#addresses.keys()].filter((peer) => !current.has(peer) && !this.#remembered.has(peer))
-    for (const peer of removed) this.#addresses.delete(peer)
-    const isComplete = hasLeader && ids.every((peer) => peer === id || this.#addresses.has(peer))
+    const removed = [...this.#addresses.keys(), ...this.#storing.keys()].filter((peer) => !current.has(peer) && !this.#remembered.has(peer))
+    for (const peer of removed) if (!this.#addresses.delete(peer)) this.#storing.delete(peer)
+    const isComplete = hasLeader && ids.every((peer) => peer === id || this.addressesOf(peer).length > 0)
     const isChanged = removed.length > 0 || isComplete !== this.#isComplete || servers.join() !== this.#servers.join()
     this.#ids = ids
     this.#servers = servers
@@ -196,9 +200,16 @@ export class SwarmKeeper {
     return [...new Set(this.#far.map(nodeIn)).difference(members)]
   }
 
+  /** Without addresses that name the node of a full member, which would lose its rights. */
+  #storingAddresses(): readonly MultiaddrString[] {
+    const taken = new Set([...this.memberNodes(), ...this.#far.map(nodeIn)])
+    return [...this.#storing.values()].flat().filter((address) => !taken.has(nodeIn(address)))
+  }
+
   #roles(): SwarmRoles {
+    const storing = new Set(this.#storingAddresses().map(nodeIn))
     const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
-    return { relays: servers, remotes: this.#remoteNodes(), readers: this.readers(), isComplete: this.#isComplete }
+    return { relays: servers, remotes: [...this.#remoteNodes(), ...storing], readers: [...this.readers(), ...storing], isComplete: this.#isComplete }
   }
 
   #connectSoon(): void {
@@ -215,7 +226,7 @@ export class SwarmKeeper {
     this.#connectedMs = performance.now()
     void this.#file?.write({ members: Object.fromEntries(this.#addresses), readers: this.#readers })
     try {
-      const addresses = [...[...this.#addresses.values()].flat(), ...this.#far]
+      const addresses = [...[...this.#addresses.values()].flat(), ...this.#storingAddresses(), ...this.#far]
       await this.#parts.connector.connectSwarm(addresses, { signal: this.#stopping.signal, roles: this.#roles() })
     } catch (error) {
       if (!this.#stopping.signal.aborted) {

@@ -83,6 +83,7 @@ export async function openClientParts(
     changes,
     logger: logger('cluster'),
     onMembers,
+    onInviteOnly: () => members.setInviteOnly(),
     onTokens: (list) => {
       tokens = new Map(list.map((token) => [token.id, token]))
     },
@@ -162,6 +163,7 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
     (peer) => members.has(peer),
     (peer) => members.servers().includes(peer)
   )
+  network.trust.follow(members)
   for (const server of init.servers) await addressBook.learn(server)
   members.set(init.servers.map(unseenServer))
 
@@ -200,9 +202,10 @@ async function openPins(
   const { libp2p, rpc, sessions } = network
   const { peername, datacenter, pinContent: holdsPins } = config.cluster
   const timeoutMs = writeTimeoutMs(config)
+  const onlyStores = config.cluster.role === 'storing'
   const join = async (server: PeerIdString, returns: boolean, signal: AbortSignal): Promise<number> => {
     const addresses = libp2p.getMultiaddrs().map(String)
-    const request = { peername, datacenter, addresses, process: sessions.session, holdsPins, returns }
+    const request = { peername, datacenter, addresses, process: sessions.session, holdsPins, returns, onlyStores }
     const { session } = await rpc.call(server, rpcMethods.cluster.joinClient, request, { signal, timeoutMs })
     // Reads and the stream wait until the server knows this client.
     seen.through(session)
@@ -210,8 +213,10 @@ async function openPins(
   }
   const numbers = new SessionClient()
   if (!joined) {
+    // The servers let a storing member in only once all of them have started.
+    const findMs = onlyStores ? Number.POSITIVE_INFINITY : JOIN_MS
     numbers.opened(
-      await link.ask('join the cluster', { signal, findMs: JOIN_MS }, (server, signal) => join(server, false, signal))
+      await link.ask('join the cluster', { signal, findMs }, (server, signal) => join(server, false, signal))
     )
     logger('cluster').info({ clusterId }, 'joined the cluster as a client')
   }
@@ -247,6 +252,7 @@ function answerMembership({ network, clusterId }: ClientInit, members: ClientMem
     member: false,
     names: [],
     tookPart: false,
+    knowsStoring: true,
     peers: members
       .list()
       .filter(({ role }) => role === 'server')

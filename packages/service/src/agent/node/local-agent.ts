@@ -11,11 +11,15 @@ import {
   type LogLine,
   type LogQuery,
   type PeerIdString,
-  type ReloadOutcome
+  type ReloadOutcome,
+  type StoringCopies
 } from '@quorate/client/api'
+import type { InvitationTerms } from '../../access/invitations.ts'
 import type { StartMode } from '../../bootstrap/start-mode.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import type { Pool } from '../../members/pool.ts'
+import { withStoringMembers } from '../../members/storing-members.ts'
+import type { AdmissionRequest, Member } from '../../ports.ts'
 import type { LogFollowers } from '../../telemetry/log-followers.ts'
 
 export interface LocalAgentComponents {
@@ -23,7 +27,7 @@ export interface LocalAgentComponents {
   readonly datacenters: HttpDatacenters
   readonly log: LogFollowers
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
-  readonly invite: (validMs: number) => Invitation
+  readonly invite: (validMs: number, terms: InvitationTerms) => Invitation
   readonly openApis?: AgentInfo['openApis']
   /** Stops the process after it has left. */
   readonly stop: () => void
@@ -35,6 +39,8 @@ export interface MemberActions {
   leave(options: AbortOptions): Promise<void>
   /** Removes a member that does not run. */
   remove(peer: PeerIdString, options: AbortOptions): Promise<void>
+  admit(request: AdmissionRequest, options: AbortOptions): Promise<void>
+  members(): readonly Member[]
 }
 
 export class LocalAgent implements HttpAgent {
@@ -58,7 +64,7 @@ export class LocalAgent implements HttpAgent {
 
   info(): AgentInfo {
     const { pool } = this.#parts
-    const members = pool.members()
+    const members = this.allMembers()
     const count = (status: GroupMember['status']): number => members.filter((member) => member.status === status).length
     const { name, role, datacenter } = pool.gossip.self
     const joinErrors = [
@@ -85,19 +91,39 @@ export class LocalAgent implements HttpAgent {
     return this.#parts.pool.members()
   }
 
+  allMembers(): readonly GroupMember[] {
+    return withStoringMembers(this.members(), this.#member?.members() ?? [], this.#parts.pool.id)
+  }
+
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {
     if (addresses.length === 0) throw new BadRequestError('parameter addresses invalid: it names no address')
     return await this.#parts.pool.join(addresses, options)
   }
 
-  invite(validMs: number): Invitation {
+  async invite(validMs: number, storing: StoringCopies | undefined, call: AbortOptions = {}): Promise<Invitation> {
     const { pool, invite } = this.#parts
     if (pool.clusterId() === undefined)
       throw new ApiError(
         'not-ready',
         `this peer has no cluster yet to which it could invite others. ${pool.waitingFor()}`
       )
-    return invite(validMs)
+    if (this.#member?.members().some((member) => member.id === pool.id && member.storing !== undefined) === true)
+      throw new ApiError('forbidden', 'this member only stores, and cannot invite. Ask another member')
+    const invitation = invite(validMs, {
+      onlyStores: storing !== undefined,
+      admit: async (peer, options) => {
+        await this.admit({ peer, storing }, options)
+        return (this.#member?.members() ?? []).flatMap(({ id, role }) => (role === 'server' ? [id] : []))
+      }
+    })
+    // The secret must admit nobody by the time that the machine gets it.
+    if (storing !== undefined) await this.admit({ storing }, call)
+    return invitation
+  }
+
+  async admit(request: AdmissionRequest, call: AbortOptions = {}): Promise<void> {
+    if (this.#member === undefined) throw new ApiError('not-ready', 'this peer is not ready yet: it is starting')
+    await this.#member.admit(request, call)
   }
 
   async leave(options: AbortOptions = {}): Promise<void> {
@@ -110,14 +136,14 @@ export class LocalAgent implements HttpAgent {
 
   async forceLeave(name: string, options: { readonly prune: boolean }, call: AbortOptions = {}): Promise<void> {
     const { pool } = this.#parts
-    const member = pool.members().find((other) => other.name.toLowerCase() === name.toLowerCase())
+    const member = this.allMembers().find((other) => other.name.toLowerCase() === name.toLowerCase())
     if (member === undefined) throw new ApiError('member-not-found', `No node found with name '${name}'`)
     if (member.status === 'alive') {
       throw new ApiError('bad-request', `node '${name}' is alive: stop it with \`quorate-ctl leave\` there`)
     }
     this.#refuseWhileStarting()
     await this.#member?.remove(member.id, call)
-    pool.gossip.forceLeave(member.name, options)
+    if (member.storing === undefined) pool.gossip.forceLeave(member.name, options)
   }
 
   log(level: LogQuery['level'], { signal = new AbortController().signal }: AbortOptions): AsyncIterable<LogLine> {

@@ -41,7 +41,7 @@ export async function openServerParts(
   const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
   const isAlive = answersNow(network, monitor)
   const candidates = new Candidates(
-    { monitor, members: () => members?.holders() ?? NO_PEERS, connected: () => network.connected(), isAlive },
+    { monitor, members: () => members?.holders() ?? NO_PEERS, connected: () => network.connected(), isAlive, rightsOf: (peer) => network.trust.rightsOf(peer) },
     config.allocator.balanced.allocateBy
   )
   let isRemoved = false
@@ -59,7 +59,7 @@ export async function openServerParts(
       nodeStart: joined.nodeStart,
       bootstrap: joined.bootstrap,
       knownPeers: joined.knownPeers,
-      peerstorePeers: node.peerstorePeers.filter((id) => id !== network.id),
+      peerstorePeers: node.peerstorePeers.filter((id) => id !== network.id && network.trust.limitOf(id) === undefined),
       readyTimeoutMs: joined.forming ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
       signal: control.signal,
       onEnd,
@@ -187,7 +187,8 @@ function createRepair(
           pin: { ...pin, replicationFactorMin: 0 },
           existing: pin,
           userAllocations: [],
-          excluded: lost
+          excluded: lost,
+          wantedMin: pin.replicationFactorMin
         }),
       reallocate: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
       logger: logger('repair')

@@ -7,6 +7,7 @@ import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import { ClusterTokens } from '../../access/cluster-tokens.ts'
+import { configuresInviteOnly } from '../../access/trust.ts'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
 import { resetMissingDigest } from '../../consensus/digest-reset.ts'
 import { Leadership } from '../../consensus/leadership.ts'
@@ -15,6 +16,8 @@ import { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { nameIn } from '../../data-folder/group-file.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
+import { sharedSecretProblem } from '../../datacenters/shared-secret.ts'
+import { Admissions, rightsInState } from '../../members/admissions.ts'
 import { answerStrangers } from '../../members/introductions.ts'
 import { MembershipWatch } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
@@ -108,7 +111,17 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   // After a restart, gossip does not know the members that are down.
   parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
   const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
-  const servers = new Leadership({ raft, rpc: network.rpc, consensus, peernameOf }, id)
+  const { trust, rpc } = network
+  const admissions = new Admissions({
+    id, raft, consensus, members, trust, rpc,
+    records: state.peerRecords,
+    sharedSecret: () => sharedSecretProblem(config.cluster, init.agent.datacenters.members()),
+    logger: logger('cluster')
+  })
+  // A first server brings the setting of its former cluster, for example after `state import`, because the secret is the same.
+  if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
+    parts.defer(admissions.recordSetting())
+  const servers = new Leadership({ raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) }, id)
   const expiry = new Expiry(
     {
       raft,
@@ -180,7 +193,8 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),
-          admission: { isTrusted: network.isTrusted, datacenter: config.cluster.datacenter },
+          trust,
+          admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter },
           notReady: () => readiness.refusal()
         },
         id
@@ -204,6 +218,7 @@ function startConsensus(
       logger: logger('cluster'),
       records: () => state.peerRecords.list(),
       grants,
+      trust: network.trust,
       clusterOf: async (peer, options) =>
         (await rpc.call(peer, rpcMethods.cluster.membership, null, { ...options, timeoutMs: CLUSTER_ID_TIMEOUT_MS }))
           .clusterId
@@ -216,6 +231,7 @@ function startConsensus(
   )
   const isServer = (peer: PeerIdString): boolean => transport.admits(peer)
   network.setMembershipTest((peer) => isServer(peer) || isClientIn(state, peer), isServer)
+  network.trust.follow(rightsInState(state.peerRecords, isServer, () => consensus.peers()))
   const followLeader = (): void => network.setLeader(consensus.leader())
   followLeader()
   parts.defer(raft.on('config', followLeader))
@@ -259,8 +275,8 @@ function startMembership(
   watch.start()
   parts.defer(() => watch.stop())
 
-  const { sessions, isTrusted } = network
-  const admission = { isTrusted, datacenter: config.cluster.datacenter }
+  const { sessions, isTrusted, trust } = network
+  const admission = { isTrusted, trust, datacenter: config.cluster.datacenter }
   const isClient = (peer: PeerIdString): boolean => isClientIn(state, peer)
   answerStrangers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
   const records = new PeerRecordKeeper(

@@ -2,7 +2,7 @@
 
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import type { CidString, PeerIdString } from '@quorate/client/api'
+import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
 import { createClusterPeer } from '../../api/cluster-peer.ts'
 import type { PinMover } from '../../api/peers.ts'
 import { Workers } from '../../api/workers.ts'
@@ -20,6 +20,7 @@ import { createPinProblemsInformer } from '../../monitor/informers/pins.ts'
 import { createServicesInformer } from '../../monitor/informers/services.ts'
 import { createTagsInformer } from '../../monitor/informers/tags.ts'
 import type { MetricStore } from '../../monitor/metric-store.ts'
+import { limitStoringMetric } from '../../monitor/storing-metrics.ts'
 import type { Network } from '../../network/network.ts'
 import { knowNames } from '../../peer-names.ts'
 import { reasonToKeep } from '../../pins/placement/copies-confirmed.ts'
@@ -51,7 +52,7 @@ export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
 /** What a peer needs of the open node. */
 export interface PeerComponents {
   readonly config: ServiceConfig
-  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'>
+  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & { readonly trust: Pick<Network['trust'], 'rightsOf'> }
   readonly agent?: Agent | undefined
   /** `registry` has the services of this node. */
   readonly endpoints: Pick<Endpoints, 'registry'>
@@ -104,6 +105,10 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
   const { peername } = config.cluster
   const { connector, swarm } = ipfs
   void swarm.follow({ id, members, leader: sources.leader, folder: config.folder })
+  const storingOf = (peer: PeerIdString): StoringCopies | undefined => {
+    const rights = network.trust.rightsOf(peer)
+    return rights === 'full' ? undefined : rights
+  }
   let isCaughtUp = false
   const caughtUp = async (options: AbortOptions): Promise<void> => {
     if (!isCaughtUp) await pins.refresh('linearizable', options)
@@ -117,6 +122,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
         holdsPins,
         pinset: pins,
         caughtUp,
+        storingOf,
         statusAt: (peer, cid, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
       },
       cid,
@@ -163,9 +169,13 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       logger: logger('monitor'),
       servers: () => members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : [])),
       connected: () => network.connected(),
-      put: (peer, { ttlMs, ...metric }) => {
+      put: (peer, { ttlMs, ...given }) => {
+        const isStoring = storingOf(peer) !== undefined
+        const metric = isStoring ? limitStoringMetric(given) : given
+        // The sender would repeat all its metrics after a refusal.
+        if (metric === undefined) return true
         const isStored = monitor.put(peer, metric, ttlMs)
-        noteMetric(swarm, peer, metric)
+        noteMetric(swarm, peer, metric, isStoring)
         return isStored
       }
     },
@@ -208,6 +218,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       version,
       isRemoved: sources.isRemoved,
       followerMode: config.cluster.followerMode,
+      onlyStores: () => storingOf(id) !== undefined,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
       repinGraceMs: repinGraceMs(config),
       onCollected: () => exchange.refresh(config.informer.disk?.metricType ?? '')

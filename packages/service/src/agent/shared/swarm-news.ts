@@ -9,18 +9,20 @@ import type { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
 export function noteMetric(
   swarm: SwarmKeeper,
   peer: PeerIdString,
-  { name, value }: { readonly name: string; readonly value: string }
+  { name, value }: { readonly name: string; readonly value: string },
+  isStoring: boolean
 ): void {
-  if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value))
+  if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value), { isStoring })
   else if (name === REMOTE_NODES_METRIC) swarm.setFar(readRemoteMetric(value))
   else if (name === REMOTE_READERS_METRIC) swarm.setReaders(readRemoteMetric(value))
 }
 
 export function noteMembers(swarm: SwarmKeeper, members: readonly FollowedMember[]): void {
-  for (const { id, ipfsAddresses, farAddresses = [], farReaders } of members) {
+  for (const { id, ipfsAddresses, farAddresses = [], farReaders, storing } of members) {
     swarm.setPeer(
       id,
-      ipfsAddresses.filter((address) => !farAddresses.includes(address))
+      ipfsAddresses.filter((address) => !farAddresses.includes(address)),
+      { isStoring: storing !== undefined }
     )
     swarm.setFar(farAddresses)
     if (farReaders !== undefined) swarm.setReaders(farReaders)

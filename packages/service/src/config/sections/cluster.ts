@@ -13,6 +13,7 @@ import {
   integer,
   joinAddresses,
   joinAddressesOrLookups,
+  peerIds,
   peerIdsOrAll,
   requiredPath,
   text,
@@ -58,6 +59,21 @@ export const clusterShape = {
   trustedPeers: peerIdsOrAll(
     ['*'],
     'The peers that may connect and join without being members yet. `["*"]`: all peers that know the secret. `[]`: none. Members may always connect. See [who may connect](../secure/cluster.md#choose-who-may-connect).',
+    { omit: true }
+  ),
+  inviteOnly: boolean(
+    false,
+    'The secret alone admits no peer: a new one needs an invitation, or its ID in `trusted_peers`. The cluster keeps this permanently. See [members that only store](../secure/storing-members.md).',
+    { omit: true }
+  ),
+  storingPeers: peerIds(
+    [],
+    'The peers that may join without an invitation, but only to store. Set it on all servers. It implies `invite_only`.',
+    { omit: true }
+  ),
+  countStoringPeers: boolean(
+    false,
+    'Whether the copies of `storing_peers` count towards the minimum of a pin. The cluster records this for each of them when it joins.',
     { omit: true }
   ),
   pinContent: boolean(true, 'Whether a client holds pins. Servers always do.', { omit: true }),
@@ -138,9 +154,9 @@ export const clusterShape = {
     }
   ),
   role: choice(
-    ['server', 'client'],
+    ['server', 'client', 'storing'],
     'server',
-    'What this peer does in the cluster. A `server` votes and stores the pinset. A `client` has neither, and asks the servers. Both hold pins and serve the API.',
+    'What this peer does in the cluster. A `server` votes and stores the pinset. A `client` has neither, and asks the servers. Both hold pins and serve the API. `storing` is a client that [only stores](../secure/storing-members.md).',
     { omit: true }
   ),
   autoJoin: boolean(
@@ -231,8 +247,8 @@ export const clusterShape = {
       zero: true
     }
   ),
-  pinOnlyOnTrustedPeers: boolean(false, 'All members are trusted here.', { inert: true }),
-  pinOnlyOnUntrustedPeers: boolean(false, 'All members are trusted here.', { inert: true }),
+  pinOnlyOnTrustedPeers: boolean(false, 'Where pins go. See `count_storing_peers`.', { inert: true }),
+  pinOnlyOnUntrustedPeers: boolean(false, 'Where pins go. See `count_storing_peers`.', { inert: true }),
   disableRepinning: boolean(
     false,
     'Do not replace the copies of a peer that is removed or stays down. The pins that it held then have too few copies.'
@@ -294,6 +310,8 @@ export function clusterRules(cluster: ClusterSection): readonly { readonly key: 
       reason: `it is ${min}, and must not be above replication_factor_max, ${max}`
     })
   }
+  const both = cluster.storingPeers.find((peer) => cluster.trustedPeers.includes(peer))
+  if (both !== undefined) faults.push({ key: 'storing_peers', reason: `it contains ${both}, and so does trusted_peers` })
   if (cluster.pinOnlyOnTrustedPeers && cluster.pinOnlyOnUntrustedPeers) {
     faults.push({ key: 'pin_only_on_trusted_peers', reason: 'it excludes pin_only_on_untrusted_peers; both are true' })
   }

@@ -7,6 +7,7 @@
  * - A holder with a full disk remains a holder.
  * - Peers that the user names are chosen in the order of the user.
  * - An unreachable holder keeps its allocation until another peer can replace it.
+ * - Members that only store may lie about their disks, so they never get all copies (`chooseWithStoring`).
  */
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
@@ -29,6 +30,8 @@ export interface AllocationInput {
   readonly userAllocations: readonly PeerIdString[]
   /** Peers that must not hold the pin. */
   readonly excluded?: ReadonlySet<PeerIdString> | undefined
+  /** The minimum of the pin, for a caller that lowers `replicationFactorMin` to get whatever is available. */
+  readonly wantedMin?: number | undefined
 }
 
 export type AllocationResult =
@@ -51,6 +54,7 @@ export function chooseAllocations(input: AllocationInput): AllocationResult {
   const allowed = excluded === undefined ? input.candidates : input.candidates.filter(({ peer }) => !excluded.has(peer))
   const holders = named(allowed, input.current)
   const here = holders.filter(({ isComplete, isHeard }) => isComplete || isHeard)
+  if (allowed.some(({ storing }) => storing !== undefined)) return chooseWithStoring(input, allowed, holders, here)
   if (here.length >= max) {
     const best = here.length === max ? here : ranked(here, userAllocations).slice(0, max)
     return { ok: true, allocations: idsOf(best) }
@@ -70,6 +74,51 @@ export function chooseAllocations(input: AllocationInput): AllocationResult {
   return { ok: true, allocations: idsOf([...here, ...added, ...away].slice(0, max)) }
 }
 
+const isFullMember = ({ storing }: Candidate): boolean => storing === undefined
+const isCounted = ({ storing }: Candidate): boolean => storing !== 'uncounted'
+
+/**
+ * Fills the places in three steps: the first with a full member, those up to the minimum with members whose copies count, and the rest with any. Each
+ * step keeps the current holders before it adds others.
+ *
+ * @param here - the reachable holders
+ */
+function chooseWithStoring(
+  input: AllocationInput,
+  allowed: readonly Candidate[],
+  holders: readonly Candidate[],
+  here: readonly Candidate[]
+): AllocationResult {
+  const { replicationFactorMin: min, replicationFactorMax: max, wantedMin = min, userAllocations } = input
+  const chosen: Candidate[] = []
+  const rankedHere = ranked(here, userAllocations)
+  const kept = [...rankedHere.filter(isFullMember), ...rankedHere.filter((holder) => !isFullMember(holder))]
+  const complete = allowed.filter((candidate) => candidate.isComplete && !holders.includes(candidate))
+  const fill = (count: number, isFit: (candidate: Candidate) => boolean): void => {
+    const isOpen = (candidate: Candidate): boolean => isFit(candidate) && !chosen.includes(candidate)
+    chosen.push(...kept.filter(isOpen).slice(0, Math.max(0, count - chosen.length)))
+    const wanted = count - chosen.length
+    if (wanted <= 0) return
+    const open = complete.filter(isOpen)
+    const alive = open.filter(({ isAlive }) => isAlive)
+    chosen.push(...spread(ranked(alive.length >= wanted ? alive : open, userAllocations), chosen, wanted))
+  }
+  const wishes = named([...here, ...complete], userAllocations).filter(isCounted)
+  // The user may choose only storing members.
+  if (wishes.length < max || wishes.some(isFullMember)) fill(1, isFullMember)
+  fill(wantedMin, isCounted)
+  if (chosen.length < min) {
+    const present = here.filter(isCounted).length
+    const reasons = whyNot(input, new Set(chosen))
+    return { ok: false, needed: min - present, wanted: max - present, available: chosen.length - present, reasons }
+  }
+  // The missing places of the minimum stay free for holders that may return.
+  fill(max - Math.max(0, wantedMin - chosen.length), () => true)
+  const away = holders.filter((holder) => !here.includes(holder))
+  const waitedFor = [...away.filter(isCounted), ...away.filter((holder) => !isCounted(holder))]
+  return { ok: true, allocations: idsOf([...chosen, ...waitedFor].slice(0, max)) }
+}
+
 /** Why each of the others cannot get the pin. */
 function whyNot(
   { candidates, allocateBy, excluded }: AllocationInput,
@@ -77,7 +126,8 @@ function whyNot(
 ): ReadonlyMap<PeerIdString, string> {
   const others = candidates.filter((candidate) => !usable.has(candidate)).sort(byPeer)
   return new Map(
-    others.map(({ peer, metrics, isFull }) => {
+    others.map(({ peer, metrics, isFull, storing }) => {
+      if (storing === 'uncounted') return [peer, 'it only stores, and its copies do not count towards the minimum']
       const missing = allocateBy.filter((_name, position) => metrics[position] === undefined)
       const reason =
         isFull && missing.includes('freespace')

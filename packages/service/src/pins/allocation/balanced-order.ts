@@ -7,7 +7,7 @@
  * buckets in turn, so that all regions, and all zones within a region, are used evenly.
  */
 
-import type { PeerIdString } from '@quorate/client/api'
+import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { Metric } from '../../ports.ts'
 
 /** A member that may hold a pin. */
@@ -25,6 +25,8 @@ export interface Candidate {
   readonly isHeard: boolean
   /** Whether it answers now. A metric stays valid for a while after its peer has failed. */
   readonly isAlive: boolean
+  /** See `Member`. */
+  readonly storing?: StoringCopies | undefined
 }
 
 /**

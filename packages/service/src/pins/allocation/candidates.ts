@@ -5,6 +5,7 @@
 
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
+import type { Rights } from '../../access/trust.ts'
 import type { Metric, PeerMonitor } from '../../ports.ts'
 import { type AllocationInput, allocate } from './allocate.ts'
 import { type Candidate, zoneOf } from './balanced-order.ts'
@@ -28,11 +29,13 @@ export interface CandidatesComponents {
   readonly connected: () => ReadonlySet<PeerIdString>
   /** Whether a peer answers now. */
   readonly isAlive: (peer: PeerIdString) => boolean
+  /** @default all have full rights */
+  readonly rightsOf?: (peer: PeerIdString) => Rights | undefined
   /** Milliseconds of a monotonic clock. @default performance.now */
   readonly now?: () => number
 }
 
-export interface AllocationRequest extends Pick<AllocationInput, 'userAllocations' | 'excluded'> {
+export interface AllocationRequest extends Pick<AllocationInput, 'userAllocations' | 'excluded' | 'wantedMin'> {
   readonly pin: Pin
   /** The stored pin; undefined if the pin is new. */
   readonly existing: Pin | undefined
@@ -60,7 +63,7 @@ export class Candidates {
   }
 
   /** Returns the peers for a pin, and reserves the space of its new copies. @throws {NotEnoughAllocationsError} */
-  allocate({ pin, existing, userAllocations, excluded }: AllocationRequest): readonly PeerIdString[] {
+  allocate({ pin, existing, userAllocations, excluded, wantedMin }: AllocationRequest): readonly PeerIdString[] {
     const current = existing?.allocations ?? []
     const { replicationFactorMin, replicationFactorMax } = pin
     const holders = allocate({
@@ -70,7 +73,8 @@ export class Candidates {
       candidates: this.#current(),
       current,
       userAllocations,
-      excluded
+      excluded,
+      wantedMin
     })
     for (const peer of holders) if (!current.includes(peer)) this.#reserve(peer)
     return holders
@@ -90,8 +94,10 @@ export class Candidates {
 
   #candidate(peer: PeerIdString): Candidate {
     const metrics = this.#allocateBy.map((name) => this.#metric(name, peer))
+    const rights = this.#parts.rightsOf?.(peer)
     return {
       peer,
+      storing: rights === 'full' ? undefined : rights,
       metrics,
       zone: zoneOf(metrics),
       isComplete: !metrics.includes(undefined),

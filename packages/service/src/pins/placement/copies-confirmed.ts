@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
+import type { CidString, PeerIdString, PinInfo, StoringCopies } from '@quorate/client/api'
 import { nameOfPeer } from '../../peer-names.ts'
 import type { PinsetReader } from '../../ports.ts'
 import { concerns } from '../../tracker/decide.ts'
@@ -18,13 +18,15 @@ export interface CopiesConfirmedComponents {
   readonly pinset: Pick<PinsetReader, 'get'>
   /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
+  /** See `Member`. @default no member only stores */
+  readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
   /** The status of a pin at another peer. */
   readonly statusAt: (peer: PeerIdString, cid: CidString, options: AbortOptions) => Promise<Pick<PinInfo, 'status'>>
 }
 
 /** @returns why the copy must stay for now; undefined if it may be removed */
 export async function reasonToKeep(
-  { id, holdsPins, pinset, caughtUp, statusAt }: CopiesConfirmedComponents,
+  { id, holdsPins, pinset, caughtUp, statusAt, storingOf = () => undefined }: CopiesConfirmedComponents,
   cid: CidString,
   signal: AbortSignal
 ): Promise<string | undefined> {
@@ -40,8 +42,11 @@ export async function reasonToKeep(
   // Either the pin has moved back, and the tracker learns of it soon, or the leader still has to move it away.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
+  // A storing member may claim a copy that it does not have.
+  if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
+    return 'this copy is kept because all peers that the pin is allocated to only store'
   const missing = await Promise.all(
-    pin.allocations.map(async (peer) => {
+    pin.allocations.filter((peer) => storingOf(peer) !== 'uncounted').map(async (peer) => {
       const answer = await statusAt(peer, cid, { signal: limited }).catch(() => undefined)
       return answer?.status === 'pinned' ? undefined : peer
     })

@@ -56,7 +56,11 @@ export async function* watchDrain(
     // Nothing moves the pins that every peer holds, but the others may still be copying them from this one.
     if (stopped || (left === 0 && everywhere > 0)) {
       // A member that is drained too may leave before the others have copied its pins.
-      const others = holdersIn(members).filter(({ id, draining }) => id !== peer && !draining)
+      // The word of a storing member does not replace the copy of a full one.
+      const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+      const others = holdersIn(members).filter(
+        ({ id, draining, storing }) => id !== peer && !draining && (isStoring || storing === undefined)
+      )
       needed = await countNeeded(statuses(options), peer, new Set(others.map(({ id }) => id)))
     }
     const { copying, failed } = needed

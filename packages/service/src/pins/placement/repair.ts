@@ -146,7 +146,7 @@ export class Repair implements BackgroundWorker {
         settled = undefined
         this.#activity.wait('standby', 'the leader does this')
       } else {
-        const situation = `${members.ids().join()}|${[...lost].sort().join()}`
+        const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
         const changed = this.#changed
         const all = situation !== settled || this.#now() >= retryAtMs || changed === undefined
         if (all || changed.size > 0) {
@@ -201,6 +201,11 @@ export class Repair implements BackgroundWorker {
     return new Set([...down, ...drained.map(({ id }) => id)])
   }
 
+  /** The members whose copies do not count towards the minimum. */
+  #uncounted(): ReadonlySet<PeerIdString> {
+    return new Set(this.#parts.members.list().flatMap(({ id, storing }) => (storing === 'uncounted' ? [id] : [])))
+  }
+
   async *#pinsOf(cids: ReadonlySet<CidString>): AsyncGenerator<Pin> {
     for (const cid of cids) {
       const pin = await this.#parts.pinset.get(cid)
@@ -216,6 +221,9 @@ export class Repair implements BackgroundWorker {
     const { members, choose, reallocate, isLeader } = this.#parts
     const { signal } = this.#stopping
     const current = new Set(members.ids())
+    const uncounted = this.#uncounted()
+    const isTooFew = (peers: readonly PeerIdString[], pin: Pin): boolean =>
+      peers.filter((peer) => !uncounted.has(peer)).length < pin.replicationFactorMin
     let moved = 0
     let incomplete = 0
     let group: Promise<boolean>[] = []
@@ -229,11 +237,11 @@ export class Repair implements BackgroundWorker {
       const isUnallocated = lacksAllocations(pin)
       if (pin.allocations.length === 0 && !isUnallocated) continue
       const living = pin.allocations.filter((peer) => current.has(peer) && !lost.has(peer))
-      const complete = living.length === pin.allocations.length && living.length >= pin.replicationFactorMin
+      const complete = living.length === pin.allocations.length && !isTooFew(living, pin)
       const mayMove = this.#graceMs !== undefined || isUnallocated || pin.allocations.some((peer) => lost.has(peer))
       if (complete || !mayMove) continue
       const chosen = choose(pin, lost)
-      if (chosen.length < pin.replicationFactorMin) incomplete++
+      if (isTooFew(chosen, pin)) incomplete++
       const to = planMove(pin, chosen, lost, current)
       if (to === undefined) continue
       group.push(reallocate(pin.cid, pin.allocations, to, { signal }))

@@ -35,6 +35,7 @@ import {
   synthesize
 } from './global-status.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
+import { checkedList } from './storing-lists.ts'
 
 /** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
 const FAILED_TIMEOUT_MS = 1_000
@@ -198,7 +199,8 @@ export class ClusterStatus {
       try {
         if (label.id === this.#init.id) return shortOf(await ask.here())
         const timeoutMs = failed.has(label.id) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
-        return shortOf(await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal }))
+        const info = await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal })
+        return shortOf(label.storing === undefined ? info : { ...info, peername: label.peername })
       } catch (error) {
         // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
         if (pin === undefined && (error as { code?: unknown }).code === 'pin-not-found')
@@ -258,7 +260,11 @@ export class ClusterStatus {
     // In the order in which the answer names the peers.
     const listings = this.holders(local)
       .toSorted(byId)
-      .map((label) => ({ label, pages: listOf(label.id) }))
+      .map((label) => {
+        const pages = listOf(label.id)
+        const isBelieved = label.storing === undefined || label.id === this.#init.id
+        return { label, pages: isBelieved ? pages : checkedList(pages, label.peername, this.#parts.pins) }
+      })
     const silence = this.#silence(call)
     const describeFailure = (label: PeerLabel, error: unknown, pin: Pin) =>
       this.#unknownCopy(label, error, pin, silence)

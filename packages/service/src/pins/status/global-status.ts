@@ -13,6 +13,7 @@ import type {
   PinInfo,
   PinInfoShort,
   StatusCounts,
+  StoringCopies,
   TrackerStatus
 } from '@quorate/client/api'
 import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '../../ports.ts'
@@ -29,6 +30,8 @@ const noAddresses: readonly string[] = []
 export interface PeerLabel {
   readonly id: PeerIdString
   readonly peername: string
+  /** See `Member`. */
+  readonly storing?: StoringCopies | undefined
 }
 
 /** Creates the status of a peer that was not asked, did not answer, or left it out because it follows from the pin. */

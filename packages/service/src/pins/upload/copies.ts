@@ -78,7 +78,7 @@ export class Copies {
       pinOptions: isEverywhere(pin) ? pinOptions : { ...pinOptions, userAllocations: pin.allocations },
       copyTo: {
         nodes: others.map(ipfsNodeOf).filter((node) => node !== undefined),
-        count: Math.min(others.length, leastCopies(pin, ids(members)) - 1)
+        count: Math.min(others.length, leastCopies(pin, members) - 1)
       }
     }
   }
@@ -92,13 +92,13 @@ export class Copies {
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members, tracker, rpc, blockerTo, logger } = this.#components
     const { cid } = pin
-    const count = leastCopies(pin, ids(members))
-    const holders = holdersOf(pin, ids(members))
+    const count = leastCopies(pin, members)
+    const storing = new Map(members.list().map((member) => [member.id, member.storing]))
+    const holders = holdersOf(pin, ids(members)).filter((peer) => storing.get(peer) !== 'uncounted')
+    const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
     /** Why a holder has no copy, by peer. */
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
-    const copies = await awaitCopies({
-      holders,
-      count,
+    const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
       statusOf: (peer, signal) =>
@@ -111,7 +111,11 @@ export class Copies {
               { signal, timeoutMs: STATUS_TIMEOUT_MS }
             ),
       signal: call.signal ?? new AbortController().signal
-    })
+    }
+    let copies = await awaitCopies({ ...asking, holders, count })
+    // Storing members may claim copies that they do not have, so their word alone is not enough.
+    const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
+    if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
     // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
     const causes =
       copies < count
@@ -145,9 +149,10 @@ function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdS
   return isEverywhere(pin) ? members : pin.allocations
 }
 
-/** The minimum number of copies: `replication_factor_min`, or a majority of the members if every peer holds the pin. */
-function leastCopies(pin: Pin, members: readonly PeerIdString[]): number {
-  return isEverywhere(pin) ? Math.floor(members.length / 2) + 1 : pin.replicationFactorMin
+/** The minimum number of copies: `replication_factor_min`, or a majority of the members whose copies count if every peer holds the pin. */
+function leastCopies(pin: Pin, members: Members): number {
+  if (!isEverywhere(pin)) return pin.replicationFactorMin
+  return Math.floor(holdersIn(members).filter(({ storing }) => storing !== 'uncounted').length / 2) + 1
 }
 
 interface AwaitCopiesInit {

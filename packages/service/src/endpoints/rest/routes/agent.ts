@@ -8,7 +8,7 @@ import type { RouteServer } from '../route-server.ts'
 export function agentRoutes(server: RouteServer, agent: Agent): void {
   server.object(routes.agent, async () => agent.info())
   server.stream(routes.members, async function* ({ query }) {
-    yield* query.wan ? agent.datacenters.members() : agent.members()
+    yield* query.wan ? agent.datacenters.members() : agent.allMembers()
   })
   server.stream(routes.healthReachability, async function* ({ signal }) {
     yield* await agent.datacenters.reachability({ signal })
@@ -21,7 +21,9 @@ export function agentRoutes(server: RouteServer, agent: Agent): void {
   )
   server.none(routes.leave, ({ signal }) => agent.leave({ signal }))
   server.none(routes.forceLeave, ({ params, query, signal }) => agent.forceLeave(params.name, query, { signal }))
-  server.object(routes.invite, async ({ query }) => agent.invite(query.expireInMs))
+  server.object(routes.invite, ({ query, signal }) => agent.invite(query.expireInMs, undefined, { signal }))
+  server.object(routes.inviteStoring, ({ query, signal }) => agent.invite(query.expireInMs, query.storing, { signal }))
+  server.none(routes.admit, ({ params, query, signal }) => agent.admit({ ...params, ...query }, { signal }))
   server.stream(routes.log, ({ query, sender, signal }) => whileAdmitted(sender, agent.log(query.level, { signal })))
   server.object(routes.reload, ({ signal }) => agent.reload({ signal }))
 }
