@@ -1,9 +1,8 @@
 /** `peers invite`: lets a new machine join the cluster without its secret. Not a command of `ipfs-cluster-ctl`. */
 
 import { formatTime, invitationCodec, parseDuration, parsePeerId } from '@quorate/client'
-import { parseOption } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
-import { UsageError } from '../io.ts'
+import { CtlError } from '../io.ts'
 
 export const peersInvite: Command = {
   options: {
@@ -18,11 +17,11 @@ export const peersInvite: Command = {
   operands: { usage: '', min: 0, max: 0 },
   run: async (args, context) => {
     const expireInMs = args.parsed('expire-in', parseDuration)
-    if (args.flag('count-copies') && !args.flag('store-only')) throw new UsageError('--count-copies needs --store-only')
+    if (args.flag('count-copies') && !args.flag('store-only')) throw new CtlError('--count-copies needs --store-only')
     const storing = args.flag('count-copies') ? 'counted' : 'uncounted'
     const options = { signal: context.signal, ...(args.flag('store-only') && ({ storing } as const)) }
     if (args.text('peer') !== '')
-      return await context.client.admit(parseOption('--peer', args.text('peer'), parsePeerId), options)
+      return await context.client.admit(args.parsed('peer', parsePeerId), options)
     const invitation = await context.client.invite({ expireInMs, ...options })
     const note = args.flag('store-only') ? '\nIt will only store. This cluster admits by invitation only.\n' : ''
     await context.print(

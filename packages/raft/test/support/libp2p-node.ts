@@ -19,6 +19,8 @@ import { createLibp2pTransport, type Libp2pTransportInit } from '../../src/trans
 export const newSecret = (): Uint8Array => randomBytes(32)
 
 export interface HostInit {
+  /** Without the greeting of a cluster, as an IPFS node is. */
+  readonly isPlain?: boolean
   /** 32 bytes. */
   readonly secret: Uint8Array
   /** @default a new one */
@@ -27,14 +29,14 @@ export interface HostInit {
   readonly port?: number
 }
 
-export function createHost({ secret, privateKey, port = 0 }: HostInit): Promise<Libp2p> {
+export function createHost({ secret, privateKey, port = 0, isPlain }: HostInit): Promise<Libp2p> {
   return createLibp2p({
     ...(privateKey === undefined ? {} : { privateKey }),
     addresses: { listen: [`/ip4/127.0.0.1/tcp/${port}`] },
     transports: [tcp()],
     connectionEncrypters: [fastNoise(noise())],
     streamMuxers: [yamux()],
-    connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) }),
+    ...(isPlain !== true && { connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) }) }),
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
     connectionMonitor: { enabled: false }
   })

@@ -90,6 +90,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
     rpc: rpc.asPeerRpc,
     connected: () => new Set(['a']),
     bandwidth: () => ({}),
+    trust: { rightsOf: () => 'full' },
     libp2p: { getMultiaddrs: () => [] }
   } as unknown as StartRoleComponents['network']
   const pool = { setWaitingFor: () => undefined }

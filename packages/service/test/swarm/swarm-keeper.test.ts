@@ -48,6 +48,19 @@ describe('the IPFS nodes of the members', () => {
     ])
   })
 
+  it('are not trusted if they only store, and such a member cannot claim the node of another', async (context) => {
+    const { keeper, connected, roles } = setUp(context, async () => idOf('x'))
+    await keeper.start(() => undefined)
+    keeper.setPeer('liar', ['/false/p2p/B'], { isStoring: true })
+    keeper.setPeer('s', ['/p2p/S'], { isStoring: true })
+    keeper.setPeer('b', ['/p2p/B'])
+    await until(() => connected.length > 0)
+    assert.deepEqual(connected, [['/p2p/B', '/p2p/S']])
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['S'], ['S']])
+    // Other datacenters let these nodes read.
+    assert.deepEqual(keeper.memberNodes(), ['x', 'B'])
+  })
+
   it('are retried after a failure, but only once if an address changes in the meantime', async (context) => {
     context.mock.timers.enable({ apis: ['setTimeout'] })
     const { keeper, connected, fail } = setUp(context, async () => idOf('x'))

@@ -10,7 +10,7 @@ export function noteMetric(
   swarm: SwarmKeeper,
   peer: PeerIdString,
   { name, value }: { readonly name: string; readonly value: string },
-  isStoring: boolean
+  isStoring = false
 ): void {
   if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value), { isStoring })
   else if (name === REMOTE_NODES_METRIC) swarm.setFar(readRemoteMetric(value))

@@ -236,3 +236,41 @@ describe('allocation', () => {
     )
   })
 })
+
+describe('members that only store', () => {
+  /** By the first letter: `f` is a full member, `c` counts and `u` does not. The storing members claim the most free space. */
+  function among(peers: readonly string[], min: number, max: number, changes: Partial<AllocationInput> = {}) {
+    const candidates = peers.map((peer) => ({
+      ...candidate(peer, [free(peer, peer.startsWith('f') ? 1 : peer.startsWith('c') ? 1e12 : 1e15)]),
+      storing: ({ c: 'counted', u: 'uncounted' } as const)[peer[0] as 'c' | 'u']
+    }))
+    const rules = { replicationFactorMin: min, replicationFactorMax: max, allocateBy: ['freespace'] }
+    const result = chooseAllocations({ ...rules, candidates, current: [], userAllocations: [], ...changes })
+    return result.ok ? result.allocations : undefined
+  }
+
+  it('never get all copies, and fill the minimum only if their copies count', () => {
+    const all = ['f1', 'f2', 'f3', 'c1', 'c2', 'u1', 'u2']
+    const cases = [fc.subarray(all), fc.subarray(all), fc.integer({ min: 1, max: 4 }), fc.nat(3)] as const
+    const property = fc.property(...cases, (peers, current, min, more) => {
+      const counted = (some: readonly string[]): number => some.filter((peer) => !peer.startsWith('u')).length
+      const hasFull = (some: readonly string[]): boolean => some.some((peer) => peer.startsWith('f'))
+      const chosen = among(peers, min, min + more, { current })
+      if (counted(peers) < min) return assert.equal(chosen, undefined)
+      assert.ok(chosen !== undefined && counted(chosen) >= min)
+      assert.equal(new Set(chosen).size, Math.min(min + more, peers.length))
+      assert.equal(hasFull(chosen), hasFull(peers))
+    })
+    fc.assert(property, { seed: 49, numRuns: 500 })
+  })
+
+  it('do not displace a full member, and get all copies only if the user names them', () => {
+    assert.deepEqual(among(['f1', 'f2', 'c1'], 1, 2, { current: ['c1', 'f1', 'f2'] })?.toSorted(), ['f1', 'f2'])
+    assert.deepEqual(among(['f1', 'c1'], 1, 1, { userAllocations: ['c1'] }), ['c1'])
+    assert.deepEqual(among(['f1', 'u1'], 1, 1, { userAllocations: ['u1'] }), ['f1'])
+  })
+
+  it('leave the places of the minimum free during a repair', () => {
+    assert.deepEqual(among(['f1', 'u1', 'u2'], 0, 3, { wantedMin: 2 })?.length, 2)
+  })
+})

@@ -113,7 +113,7 @@ describe('the copy of a pin that was moved away', () => {
   const keep = (
     pin: Pin | undefined,
     pinnedAt: string[],
-    { caughtUp = async () => undefined, holdsPins = true }: Partial<CopiesConfirmedComponents> = {}
+    { caughtUp = async () => undefined, holdsPins = true, ...others }: Partial<CopiesConfirmedComponents> = {}
   ): Promise<string | undefined> =>
     reasonToKeep(
       {
@@ -121,6 +121,7 @@ describe('the copy of a pin that was moved away', () => {
         holdsPins,
         pinset: { get: async () => pin },
         caughtUp,
+        ...others,
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
       },
       testCid(1),
@@ -130,6 +131,13 @@ describe('the copy of a pin that was moved away', () => {
   it('stays until every new copy is confirmed', async () => {
     assert.match((await keep(pinAt(1, ['b', 'c']), ['b'])) ?? '', /pinned theirs: c$/)
     assert.equal(await keep(pinAt(1, ['b', 'c']), ['b', 'c']), undefined)
+  })
+
+  it('stays whatever storing members claim, and does not wait for those whose copies do not count', async () => {
+    const storingOf = (peer: string) => (({ s: 'counted', u: 'uncounted' }) as const)[peer as 's' | 'u']
+    assert.match((await keep(pinAt(1, ['s', 'u']), ['s', 'u'], { storingOf })) ?? '', /only store$/)
+    assert.match((await keep(pinAt(1, ['b', 's']), ['s'], { storingOf })) ?? '', /pinned theirs: b$/)
+    assert.equal(await keep(pinAt(1, ['b', 'u']), ['b'], { storingOf }), undefined)
   })
 
   it('is removed if the pin was removed', async () => {

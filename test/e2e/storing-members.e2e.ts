@@ -1,0 +1,93 @@
+/** A member that only stores, as docs/secure/storing-members.md describes it. */
+
+import assert from 'node:assert/strict'
+import { mkdtemp, readFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { allocationsOf, untilStatus } from './support/content.ts'
+import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
+
+async function add(daemon: Daemon, text: string): Promise<string> {
+  const added = await Array.fromAsync(daemon.client.add([{ path: 'file', content: Buffer.from(text.repeat(100)) }]))
+  return added.at(-1)!.cid!
+}
+
+async function joinWith(invitation: string, name: string): Promise<Daemon> {
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-'))
+  const [swarmPort, apiPort] = [await freePort(), await freePort()]
+  const env = {
+    CLUSTER_PEERNAME: name,
+    CLUSTER_MDNSINTERVAL: '0s',
+    CLUSTER_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${swarmPort}`,
+    CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${apiPort}`,
+    CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: '',
+    CLUSTER_DNS_LISTENMULTIADDRESS: '',
+    CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: '',
+    CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '',
+    CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '',
+    CLUSTER_EMBEDDED_NETWORK: 'private',
+    CLUSTER_EMBEDDED_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
+  }
+  return await Daemon.join(name, folder, invitation, env, { swarmPort, apiPort })
+}
+
+it('an invited member holds copies, cannot unpin, restarts, and is removed', async (context) => {
+  const server = await Daemon.init({ name: 'server' })
+  const daemons = [server]
+  context.after(() => cleanUp(daemons))
+  await server.start().ready()
+  const before = await add(server, 'before')
+  const invited = await server.ctl('peers', 'invite', '--store-only')
+  assert.equal(invited.code, 0, invited.stderr)
+  const store = await joinWith(/quorate-join_\S+/.exec(invited.stdout)![0], 'store')
+  daemons.push(store)
+  await store.ready(30_000)
+  await untilStatus([store], before, 'pinned', 20_000)
+  assert.match((await server.ctl('members')).stdout, /^store +127\.0\.0\.1:\d+ +alive +storing/m)
+  assert.equal((await server.client.status(before)).peerMap[store.id]?.status, 'pinned')
+
+  await assert.rejects(store.client.unpin(before), { code: 'forbidden', message: /only stores/ })
+  assert.ok((await allocationsOf(server)).has(before))
+  const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2 }
+  await assert.rejects(server.client.pin(before, twoCopies), /its copies do not count/)
+  await server.client.admit(store.id, { storing: 'counted' })
+  await until('its copies count', () => server.client.pin(before, twoCopies), 10_000)
+
+  await Promise.all([server.stop('SIGKILL'), store.stop('SIGKILL')])
+  await Promise.all([server.start().ready(30_000), store.start().ready(30_000)])
+  await untilStatus([store], await add(server, 'after'), 'pinned', 20_000)
+  await assert.rejects(store.client.unpin(before), { code: 'forbidden' })
+
+  // Servers still join by invitation, and find the others by gossip.
+  const second = await joinWith((await server.client.invite()).token, 'second')
+  daemons.push(second)
+  await second.ready(30_000)
+  const isListed = async (): Promise<boolean> =>
+    (await Array.fromAsync(second.client.members())).filter(({ status }) => status === 'alive').length === 3
+  await until('the second server lists all', isListed, 20_000)
+  assert.match(await readFile(join(second.folder, 'invite-only.json'), 'utf8'), new RegExp(server.id))
+
+  const ended = store.exited(40_000)
+  const removed = await server.ctl('peers', 'rm', 'store')
+  assert.equal(removed.code, 0, removed.stderr)
+  assert.equal(await ended, 0)
+  assert.equal(await store.start(['--bootstrap', server.address]).exited(20_000), 1)
+  assert.match(store.log, /admits by invitation only/)
+})
+
+it('a peer in storing_peers waits for its server, and joins without an invitation', async (context) => {
+  const env = { CLUSTER_SECRET: secret() }
+  const [server, store] = await Promise.all([
+    Daemon.init({ name: 'server', env }),
+    Daemon.init({ name: 'store', env: { ...env, CLUSTER_ROLE: 'storing' } })
+  ])
+  context.after(() => cleanUp([server, store]))
+  store.start([], { CLUSTER_TRUSTEDPEERS: server.id, CLUSTER_PEERADDRESSES: server.address })
+  await until('it waits', () => store.log.includes('will keep trying'), 20_000)
+  server.start([], { CLUSTER_STORINGPEERS: store.id, CLUSTER_COUNTSTORINGPEERS: 'true' })
+  await store.ready(30_000)
+  const members = await Array.fromAsync(server.client.members())
+  assert.equal(members.find(({ id }) => id === store.id)?.storing, 'counted')
+  await until('the log has the setting', () => server.log.includes('admits by invitation only from now on'), 10_000)
+})
