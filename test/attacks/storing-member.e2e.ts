@@ -157,7 +157,7 @@ describe('a member that only stores, and says what it likes', () => {
   })
 
   it('reports only its own disk, and cannot push blocks from the IPFS node that it names', async (context) => {
-    const node = await createHost({ secret: undefined, isPlain: true })
+    const node = await createHost({ secret: undefined })
     context.after(() => node.stop())
     const [ipfsAddress = ''] = (await server.client.id()).ipfs.addresses
     const ipfsId = node.peerId.toString()

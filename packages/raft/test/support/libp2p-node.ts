@@ -19,24 +19,22 @@ import { createLibp2pTransport, type Libp2pTransportInit } from '../../src/trans
 export const newSecret = (): Uint8Array => randomBytes(32)
 
 export interface HostInit {
-  /** Without the greeting of a cluster, as an IPFS node is. */
-  readonly isPlain?: boolean
-  /** 32 bytes. */
-  readonly secret: Uint8Array
+  /** 32 bytes. Undefined: the host sends no greeting, like an IPFS node. */
+  readonly secret: Uint8Array | undefined
   /** @default a new one */
   readonly privateKey?: PrivateKey
   /** @default 0, which means any free port */
   readonly port?: number
 }
 
-export function createHost({ secret, privateKey, port = 0, isPlain }: HostInit): Promise<Libp2p> {
+export function createHost({ secret, privateKey, port = 0 }: HostInit): Promise<Libp2p> {
   return createLibp2p({
     ...(privateKey === undefined ? {} : { privateKey }),
     addresses: { listen: [`/ip4/127.0.0.1/tcp/${port}`] },
     transports: [tcp()],
     connectionEncrypters: [fastNoise(noise())],
     streamMuxers: [yamux()],
-    ...(isPlain !== true && { connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) }) }),
+    ...(secret && { connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) }) }),
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
     connectionMonitor: { enabled: false }
   })
