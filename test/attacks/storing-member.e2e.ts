@@ -12,6 +12,7 @@ import { methodsByName, rpcMethods } from '../../packages/service/src/rpc/method
 import { readPayload, writePayload } from '../../packages/service/src/rpc/payloads.ts'
 import { RPC_PROTOCOL } from '../../packages/service/src/rpc/peer-rpc.ts'
 import { createRpc } from '../../packages/wire/src/index.ts'
+import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { absentCid, inlineCid, untilStatus } from '../e2e/support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from '../e2e/support/daemon.ts'
 import { Attacker } from './support/attacker.ts'
@@ -52,7 +53,7 @@ describe('a member that only stores, and says what it likes', () => {
     await client.client.admit(liar.id, { storing: 'uncounted' })
     await liar.serve(RPC_PROTOCOL, lies())
     await liar.callRpc(server, cluster.joinClient, JOIN)
-    const isKnown = async () => (await Array.fromAsync(client.client.members())).some(({ storing }) => storing)
+    const isKnown = async () => (await collect(client.client.members())).some(({ storing }) => storing)
     await until('the client knows the storing member', isKnown, 10_000)
   })
   after(async () => {
@@ -61,7 +62,14 @@ describe('a member that only stores, and says what it likes', () => {
   })
 
   function lies(): Record<string, () => Uint8Array> {
-    const copy = { peername: 'server', ipfsPeerId: undefined, ipfsPeerAddresses: [], timestampMs: 1, error: '', next: '' }
+    const copy = {
+      peername: 'server',
+      ipfsPeerId: undefined,
+      ipfsPeerAddresses: [],
+      timestampMs: 1,
+      error: '',
+      next: ''
+    }
     const pinned = (cid: string) =>
       listedCopyOf({
         ...defaultPinOptions,
@@ -97,10 +105,22 @@ describe('a member that only stores, and says what it likes', () => {
   it('is refused every call of the table but those that read', async () => {
     for (const daemon of [server, client]) {
       assert.deepEqual(await allowedOf(liar, daemon), [
-        ...['Cluster.follow', 'Cluster.joinClient', 'Cluster.membership', 'Monitor.push', 'Peer.duplicates', 'Peer.info'],
+        ...[
+          'Cluster.follow',
+          'Cluster.joinClient',
+          'Cluster.membership',
+          'Monitor.push',
+          'Peer.duplicates',
+          'Peer.info'
+        ],
         ...['Pins.changes', 'Pins.get', 'Pins.list', 'Pins.refresh', 'Pins.search', 'Tracker.status']
       ])
-      assert.deepEqual(await allowedOf(fresh, daemon), ['Cluster.join', 'Cluster.joinClient', 'Cluster.membership', 'Peer.duplicates'])
+      assert.deepEqual(await allowedOf(fresh, daemon), [
+        'Cluster.join',
+        'Cluster.joinClient',
+        'Cluster.membership',
+        'Peer.duplicates'
+      ])
     }
   })
 
@@ -133,7 +153,10 @@ describe('a member that only stores, and says what it likes', () => {
   })
 
   it('takes no part in gossip, consensus, the DHT or forwarded HTTP', async () => {
-    for (const [attacker, privateKey, reason] of [[liar, key, /only stores/], [fresh, freshKey, /by invitation only/]] as const) {
+    for (const [attacker, privateKey, reason] of [
+      [liar, key, /only stores/],
+      [fresh, freshKey, /by invitation only/]
+    ] as const) {
       const self = { name: 'false', role: 'server', datacenter: 'dc1', addresses: [] } as const
       const gossip = await openGossip({ libp2p: attacker.libp2p, privateKey, self, log })
       const { joined, failures } = await gossip.join([server.address, client.address])
@@ -142,11 +165,19 @@ describe('a member that only stores, and says what it likes', () => {
       for (const failure of failures) assert.match(failure.reason, reason)
       await sayHello(attacker, server)
       await assert.rejects(readLog(attacker, server), { name: 'RpcRefusedError' })
-      await until('the DHT is closed', () => attacker.openStream(server, '/quorate/kad/1').then(() => false, (error) => error.name === 'UnsupportedProtocolError'), 5_000)
+      await until(
+        'the DHT is closed',
+        () =>
+          attacker.openStream(server, '/quorate/kad/1').then(
+            () => false,
+            (error) => error.name === 'UnsupportedProtocolError'
+          ),
+        5_000
+      )
       const http = await attacker.openStream(server, '/quorate/http/1').catch(() => undefined)
       await until('the HTTP stream is closed', () => http?.closed ?? true, 5_000)
     }
-    const names = (await Array.fromAsync(server.client.members())).map(({ name }) => name)
+    const names = (await collect(server.client.members())).map(({ name }) => name)
     assert.ok(!names.includes('false'), names.join())
   })
 
@@ -163,10 +194,21 @@ describe('a member that only stores, and says what it likes', () => {
     const ipfsId = node.peerId.toString()
     const ipfsAddresses = [`/p2p/${ipfsId}`, `/p2p/${ipfsId}/p2p-circuit`, ipfsAddress]
     const values = {
-      ...{ ping: formatPing({ peername: 'server', ipfsId, ipfsAddresses }), freespace: '1000000000000000', copysize: 'NaN' },
+      ...{
+        ping: formatPing({ peername: 'server', ipfsId, ipfsAddresses }),
+        freespace: '1000000000000000',
+        copysize: 'NaN'
+      },
       ...{ services: '{}', mirrors: '[]', far_nodes: 'not JSON', far_readers: `["${fresh.id}"]`, lost_writes: '1' }
     }
-    const metrics = Object.entries(values).map(([name, value]) => ({ name, value, weight: 1e15, partitionable: false, valid: true, ttlMs: 60_000 }))
+    const metrics = Object.entries(values).map(([name, value]) => ({
+      name,
+      value,
+      weight: 1e15,
+      partitionable: false,
+      valid: true,
+      ttlMs: 60_000
+    }))
     await liar.callRpc(server, monitor.push, { metrics })
     const stored: string[] = []
     for (const name of Object.keys(values))
@@ -185,11 +227,14 @@ describe('a member that only stores, and says what it likes', () => {
     assert.deepEqual(pin.allocations.toSorted(), [server.id, client.id].sort())
     await untilStatus([server, client], real, 'pinned', 10_000)
     for (const daemon of [server, client]) {
-      const listed = await Array.fromAsync(daemon.client.statusAll())
-      assert.deepEqual(listed.map(({ cid, name }) => [cid, name]), [[real, 'real']])
+      const listed = await collect(daemon.client.statusAll())
+      assert.deepEqual(
+        listed.map(({ cid, name }) => [cid, name]),
+        [[real, 'real']]
+      )
       assert.equal(listed[0]?.peerMap[liar.id]?.status, 'pinned')
       assert.notEqual(listed[0]?.peerMap[liar.id]?.peername, 'server')
-      const peers = await Array.fromAsync(daemon.client.peers())
+      const peers = await collect(daemon.client.peers())
       assert.deepEqual(peers.filter(({ id, peername }) => id === server.id || peername === 'server').length, 1)
     }
   })

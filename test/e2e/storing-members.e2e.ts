@@ -5,11 +5,12 @@ import { mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
+import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { allocationsOf, untilStatus } from './support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
 
 async function add(daemon: Daemon, text: string): Promise<string> {
-  const added = await Array.fromAsync(daemon.client.add([{ path: 'file', content: Buffer.from(text.repeat(100)) }]))
+  const added = await collect(daemon.client.add([{ path: 'file', content: Buffer.from(text.repeat(100)) }]))
   return added.at(-1)!.cid!
 }
 
@@ -64,7 +65,7 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   daemons.push(second)
   await second.ready(30_000)
   const isListed = async (): Promise<boolean> =>
-    (await Array.fromAsync(second.client.members())).filter(({ status }) => status === 'alive').length === 3
+    (await collect(second.client.members())).filter(({ status }) => status === 'alive').length === 3
   await until('the second server lists all', isListed, 20_000)
   assert.match(await readFile(join(second.folder, 'invite-only.json'), 'utf8'), new RegExp(server.id))
 
@@ -87,7 +88,7 @@ it('a peer in storing_peers waits for its server, and joins without an invitatio
   await until('it waits', () => store.log.includes('will keep trying'), 20_000)
   server.start([], { CLUSTER_STORINGPEERS: store.id, CLUSTER_COUNTSTORINGPEERS: 'true' })
   await store.ready(30_000)
-  const members = await Array.fromAsync(server.client.members())
+  const members = await collect(server.client.members())
   assert.equal(members.find(({ id }) => id === store.id)?.storing, 'counted')
   await until('the log has the setting', () => server.log.includes('admits by invitation only from now on'), 10_000)
 })

@@ -140,7 +140,9 @@ export const groupMemberCodec: Codec<GroupMember> = {
       protocol: readString(json, 'protocol', at),
       datacenter: readString(json, 'datacenter', at),
       tags: readMap(json, 'tags', at, (tag, place) => readString({ tag }, 'tag', place)),
-      ...(json.storing !== undefined && { storing: readWord(readString(json, 'storing', at), `${at}.storing`, ['counted', 'uncounted'] as const) })
+      ...(json.storing !== undefined && {
+        storing: readWord(readString(json, 'storing', at), `${at}.storing`, ['counted', 'uncounted'] as const)
+      })
     }
   }
 }

@@ -26,7 +26,7 @@ import {
 import { pinCodec } from './pin-codec.ts'
 import { trackerStatuses } from './status.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { CidString, PeerIdString, Pin, StatusCounts, TrackerStatus, StoringCopies } from './types.ts'
+import type { CidString, PeerIdString, Pin, StatusCounts, StoringCopies, TrackerStatus } from './types.ts'
 
 export const eventTypes = ['state', 'restored', 'pin', 'unpin', 'copy', 'member', 'leader', 'alert', 'stats'] as const
 export type EventType = (typeof eventTypes)[number]

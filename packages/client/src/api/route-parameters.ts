@@ -215,7 +215,9 @@ export const admitQuery: QueryCodec<AdmitQuery> = {
     return { storing: undefined }
   },
   write: ({ storing }) =>
-    new URLSearchParams(storing === undefined ? {} : { 'store-only': 'true', 'count-copies': String(storing === 'counted') })
+    new URLSearchParams(
+      storing === undefined ? {} : { 'store-only': 'true', 'count-copies': String(storing === 'counted') }
+    )
 }
 
 export interface PruneQuery {

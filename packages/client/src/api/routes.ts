@@ -63,7 +63,9 @@ import { pinPageCodec, pinSearchQuery } from './pin-search.ts'
 import { type RaftLeader, type RaftPeer, raftLeaderCodec, raftPeerCodec } from './raft-codec.ts'
 import type { AddAnswer, BytesAnswer, EventsAnswer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './route.ts'
 import {
+  type AdmitQuery,
   type AllocationsQuery,
+  admitQuery,
   allocationsQuery,
   type CidParams,
   type ConsistencyQuery,
@@ -75,8 +77,6 @@ import {
   type InviteStoringQuery,
   inviteQuery,
   inviteStoringQuery,
-  type AdmitQuery,
-  admitQuery,
   type JoinQuery,
   joinQuery,
   type LocalQuery,

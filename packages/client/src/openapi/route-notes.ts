@@ -111,7 +111,8 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: ['expire-in', 'count-copies']
   },
   admit: {
-    meaning: 'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).',
+    meaning:
+      'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).',
     parameters: ['store-only', 'count-copies']
   },
   log: { meaning: 'New log lines of this node.', parameters: ['level'] },

@@ -17,7 +17,14 @@ const row = (member: GroupMember): string[] => [
 ]
 
 const detailedRow = (member: GroupMember): string[] => {
-  const tags = { ...member.tags, build: member.build, dc: member.datacenter, id: member.id, role: member.role, ...(member.storing && { storing: member.storing }) }
+  const tags = {
+    ...member.tags,
+    build: member.build,
+    dc: member.datacenter,
+    id: member.id,
+    role: member.role,
+    ...(member.storing && { storing: member.storing })
+  }
   const text = Object.entries(tags)
     .map(([key, value]) => `${key}=${value}`)
     .sort()

@@ -34,7 +34,9 @@ export function createHost({ secret, privateKey, port = 0 }: HostInit): Promise<
     transports: [tcp()],
     connectionEncrypters: [fastNoise(noise())],
     streamMuxers: [yamux()],
-    ...(secret && { connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) }) }),
+    ...(secret && {
+      connectionProtector: secretProtector({ secret, onMismatch: (error) => assert.fail(error.message) })
+    }),
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
     connectionMonitor: { enabled: false }
   })

@@ -134,7 +134,12 @@ export class Invitations {
     const peer = secured.remotePeer.toString()
     const closed = new Promise<void>((resolve) => connection.addEventListener('close', () => resolve(), { once: true }))
     const request: unknown = JSON.parse(Buffer.from((await messages.read(options)).subarray()).toString())
-    const welcome = await this.#welcome(requestSchema.parse(request).secret, peer, connection.remoteAddr.toString(), options)
+    const welcome = await this.#welcome(
+      requestSchema.parse(request).secret,
+      peer,
+      connection.remoteAddr.toString(),
+      options
+    )
     await messages.write(Buffer.from(JSON.stringify(welcome)), options)
     // The other side closes the connection once it has the answer.
     await Promise.race([closed, new Promise((resolve) => options.signal?.addEventListener('abort', resolve))])

@@ -79,7 +79,10 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   }
   const addresses = [...config.cluster.peerAddresses, ...known.addresses]
   await network.addressBook.addOperatorAddresses(addresses)
-  const peerstorePeers = addresses.map(peerIdOf).filter((id) => id !== undefined).filter((id) => network.trust.limitOf(id) !== 'storing')
+  const peerstorePeers = addresses
+    .map(peerIdOf)
+    .filter((id) => id !== undefined)
+    .filter((id) => network.trust.limitOf(id) !== 'storing')
 
   const mode = startMode(config, options)
   const { id, rpc } = network

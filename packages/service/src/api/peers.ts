@@ -164,7 +164,10 @@ export class PeerOperations implements PeersApi {
     // A storing member could attract the copies of all others with a false size of its disk.
     const available = members
       .list()
-      .filter(({ status, draining, holdsPins, storing }) => status === 'alive' && !draining && holdsPins && storing === undefined)
+      .filter(
+        ({ status, draining, holdsPins, storing }) =>
+          status === 'alive' && !draining && holdsPins && storing === undefined
+      )
     yield* rebalance(
       {
         ...mover,

@@ -95,8 +95,15 @@ async function askForServers(context: BootstrapContext): Promise<ClientBootstrap
   }
   for (let reason = ''; ; await delay(ASK_INTERVAL_MS, undefined, { signal })) {
     try {
-      const resolved = await Promise.all(named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => [])))
-      const init = { addresses: [...known, ...resolved.flat()], dialTimeoutMs, logger: { warn: log.debug.bind(log) }, signal }
+      const resolved = await Promise.all(
+        named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => []))
+      )
+      const init = {
+        addresses: [...known, ...resolved.flat()],
+        dialTimeoutMs,
+        logger: { warn: log.debug.bind(log) },
+        signal
+      }
       const { clusterId, peers, client } = await findServers(network, init)
       return { clusterId, servers: peers, joined: client === true }
     } catch (error) {

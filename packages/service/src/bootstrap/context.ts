@@ -13,7 +13,7 @@ import type { BootstrapExpect } from './bootstrap-expect.ts'
 /** A node whose network is open. */
 export interface BootstrapContext {
   readonly config: ServiceConfig
-  readonly options: Pick<RunDaemonOptions, 'bootstrap' | 'bootstrapSingle' | 'server' | 'names'>
+  readonly options: Pick<RunDaemonOptions, 'bootstrap' | 'bootstrapSingle' | 'clusterPort' | 'server' | 'names'>
   readonly network: Network
   readonly peerstore: PeerstoreFile
   /** The IDs in `peer_addresses` and in the peerstore. */

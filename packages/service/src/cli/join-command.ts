@@ -33,7 +33,12 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
   if (members !== undefined) await writeInviteOnly(folder, members)
   await initFolder({
     folder,
-    env: { CLUSTER_DATACENTER: datacenter, ...io.env, CLUSTER_SECRET: secret, ...(onlyStores === true && { CLUSTER_ROLE: 'storing' }) },
+    env: {
+      CLUSTER_DATACENTER: datacenter,
+      ...io.env,
+      CLUSTER_SECRET: secret,
+      ...(onlyStores === true && { CLUSTER_ROLE: 'storing' })
+    },
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })

@@ -118,7 +118,10 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
     if (rights === undefined || rights === 'full') {
       if (request.onlyStores !== true) return { session: await consensus.joinClient(record, { signal }) }
       const advice = `On a member, run: quorate-ctl peers invite --store-only --peer ${peer}`
-      throw new ApiError('bad-request', `cluster.role of ${peer} is "storing", but it was not admitted as that. ${advice}`)
+      throw new ApiError(
+        'bad-request',
+        `cluster.role of ${peer} is "storing", but it was not admitted as that. ${advice}`
+      )
     }
     requireStoringLevel(raft)
     const next = storingJoins.next({ ...record, storing: rights }, records.list())

@@ -21,7 +21,9 @@ export class StoringJoins {
   next(asked: PeerRecord, records: readonly PeerRecord[]): PeerRecord | number {
     const { peerId } = asked
     const name = asked.peername.replaceAll(/\p{C}/gu, '')
-    const isTaken = records.some((other) => other.peerId !== peerId && other.peername.toLowerCase() === name.toLowerCase())
+    const isTaken = records.some(
+      (other) => other.peerId !== peerId && other.peername.toLowerCase() === name.toLowerCase()
+    )
     const record = {
       ...asked,
       // Operators choose members by name.

@@ -196,7 +196,11 @@ export class WideArea implements HttpDatacenters {
       const clusterId = pool.clusterId()
       if (clusterId === this.#filter.clusterId) return
       this.#filter.clusterId = clusterId
-      const tags = { build: this.#init.version, ...secretTag(this.#init.config.cluster), ...(clusterId === undefined ? {} : { cluster: clusterId }) }
+      const tags = {
+        build: this.#init.version,
+        ...secretTag(this.#init.config.cluster),
+        ...(clusterId === undefined ? {} : { cluster: clusterId })
+      }
       this.#gossip.setTags(tags).catch((error: unknown) => log.error(errorMessage(error)))
     }
     publish()

@@ -78,7 +78,9 @@ export class Admissions {
     const { raft, consensus, trust, sharedSecret, logger } = this.#parts
     await consensus.withLeader('admit a peer', options, (_leader, signal) => raft.readBarrier({ signal }))
     if (storing === undefined && !trust.isInviteOnly())
-      throw new BadRequestError('this cluster needs no admission by ID: the secret and cluster.trusted_peers admit peers')
+      throw new BadRequestError(
+        'this cluster needs no admission by ID: the secret and cluster.trusted_peers admit peers'
+      )
     if (peer !== undefined && consensus.peers().includes(peer)) {
       if (storing === undefined) return
       throw new BadRequestError(
@@ -127,7 +129,10 @@ export class Admissions {
       .filter(({ id, role, status }) => id !== self && (role === 'server' || status === 'alive'))
       .map(async ({ id, role }) => {
         try {
-          const answer = await rpc.call(id, rpcMethods.cluster.membership, null, { ...options, timeoutMs: ASK_TIMEOUT_MS })
+          const answer = await rpc.call(id, rpcMethods.cluster.membership, null, {
+            ...options,
+            timeoutMs: ASK_TIMEOUT_MS
+          })
           return answer.knowsStoring === true ? [] : [`${nameOfPeer(id)} runs an older version`]
         } catch (error) {
           return role === 'server' ? [`${nameOfPeer(id)} does not answer (${errorMessage(error)})`] : []
@@ -136,6 +141,8 @@ export class Admissions {
     const blockers = (await Promise.all(asked)).flat()
     options.signal?.throwIfAborted()
     if (blockers.length > 0)
-      throw new BadRequestError(`the cluster cannot have members that only store yet: ${blockers.slice(0, 10).join('; ')}`)
+      throw new BadRequestError(
+        `the cluster cannot have members that only store yet: ${blockers.slice(0, 10).join('; ')}`
+      )
   }
 }

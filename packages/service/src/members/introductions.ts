@@ -82,7 +82,16 @@ export function answerStrangers(components: IntroductionsComponents, self: PeerI
     // A member writes its record, with addresses, when it first takes part.
     const tookPart = seen.knowsPeer(peer) || peers.some(({ id, addresses }) => id === peer && addresses.length > 0)
     const client = components.isClient(peer)
-    const answer = { clusterId, confirmed, member: names.length > 0, names, client, tookPart, peers, knowsStoring: true }
+    const answer = {
+      clusterId,
+      confirmed,
+      member: names.length > 0,
+      names,
+      client,
+      tookPart,
+      peers,
+      knowsStoring: true
+    }
     return objection === undefined ? answer : { ...answer, objection }
   })
 

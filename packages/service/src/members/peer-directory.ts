@@ -73,7 +73,10 @@ export class PeerDirectory {
   async infoOf(peer: PeerIdString, options: AbortOptions = {}): Promise<PeerInfo> {
     if (peer === this.#init.id) return await this.info(options)
     try {
-      const info = await this.#parts.rpc.call(peer, rpcMethods.peer.info, null, { ...options, timeoutMs: INFO_TIMEOUT_MS })
+      const info = await this.#parts.rpc.call(peer, rpcMethods.peer.info, null, {
+        ...options,
+        timeoutMs: INFO_TIMEOUT_MS
+      })
       const member = this.#parts.members.list().find(({ id }) => id === peer)
       // Commands find a peer by its name in this list.
       return member?.storing === undefined ? info : { ...info, id: peer, peername: member.peername }

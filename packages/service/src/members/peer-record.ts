@@ -80,7 +80,9 @@ export class PeerRecordKeeper {
     const stored = records.find((record) => record.peerId === id)
     if (
       addresses.length === 0 ||
-      (stored?.peername === peername && stored.admitted !== true && stored.addresses.toSorted().join() === addresses.toSorted().join())
+      (stored?.peername === peername &&
+        stored.admitted !== true &&
+        stored.addresses.toSorted().join() === addresses.toSorted().join())
     )
       return
     if (performance.now() < this.#notBeforeMs) return

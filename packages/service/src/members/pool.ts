@@ -92,7 +92,8 @@ export class Pool {
       refuse: (member) => filter.refusal(member),
       refuseLink: (peer) => {
         const limit = network.trust.limitOf(peer)
-        if (limit === 'storing') return `${peer} only stores, and takes no part in gossip. Set its cluster.role to "storing"`
+        if (limit === 'storing')
+          return `${peer} only stores, and takes no part in gossip. Set its cluster.role to "storing"`
         return limit === undefined ? undefined : notInvited(peer)
       }
     })

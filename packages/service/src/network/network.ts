@@ -91,7 +91,8 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
       ? trust.rightsOf(peer) !== undefined
       : trustsAll || cluster.trustedPeers.includes(peer) || isMember(peer)
   let leader: string | undefined
-  const mayConnect = (peer: string): boolean => leader === undefined || peer === leader || trustsAll || isTrusted(peer) || invitations.wasUsedBy(peer)
+  const mayConnect = (peer: string): boolean =>
+    leader === undefined || peer === leader || trustsAll || isTrusted(peer) || invitations.wasUsedBy(peer)
   const report = createReporter(logger('libp2p'))
   const bandwidth = new BandwidthMeter()
   const invitations = new Invitations({
@@ -159,7 +160,12 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   if (trust.isInviteOnly()) await onRightsChanged()
   const addressBook = new AddressBook({ libp2p, logger: logger('pstoremgr'), save: savePeerstore })
   const sessions = new Sessions(libp2p, newSession(Date.now()))
-  const rpc = new PeerRpc({ libp2p, isMember: (peer) => isMember(peer), isServer: (peer) => isServer(peer), limitOf: (peer) => peer === self && cluster.role === 'storing' ? 'storing' : trust.limitOf(peer) })
+  const rpc = new PeerRpc({
+    libp2p,
+    isMember: (peer) => isMember(peer),
+    isServer: (peer) => isServer(peer),
+    limitOf: (peer) => (peer === self && cluster.role === 'storing' ? 'storing' : trust.limitOf(peer))
+  })
   const staleConnections = new StaleConnections(libp2p)
   const stop = async (): Promise<void> => {
     await trust.stop()

@@ -169,7 +169,11 @@ export const rpcMethods = {
     ),
     /** For clients: the changes of their pins after a log index, and the members. Does not end. */
     follow: stream(
-'Cluster.follow', 'member', z.object({ after: after.optional(), knowsStoring: z.boolean().optional() }), z.array(followed))
+      'Cluster.follow',
+      'member',
+      z.object({ after: after.optional(), knowsStoring: z.boolean().optional() }),
+      z.array(followed)
+    )
   },
   /** The pinset, for clients (`client-role/remote-pins.ts`). */
   pins: {
@@ -246,7 +250,12 @@ export const rpcMethods = {
   servers: {
     add: unary('Servers.add', 'member', z.object({ peer: peerId }), nothing),
     /** Lets a peer join a cluster that admits by invitation only. With `storing`, the cluster becomes one. */
-    admit: unary('Servers.admit', 'member', z.object({ peer: peerId.optional(), storing: storingCopies.optional() }), nothing),
+    admit: unary(
+      'Servers.admit',
+      'member',
+      z.object({ peer: peerId.optional(), storing: storingCopies.optional() }),
+      nothing
+    ),
     remove: unary('Servers.remove', 'member', z.object({ peer: peerId }), nothing),
     drain: unary('Servers.drain', 'member', z.object({ peer: peerId, draining: z.boolean() }), nothing),
     transfer: unary('Servers.transfer', 'member', z.object({ to: peerId.optional() }), z.object({ leader: peerId })),

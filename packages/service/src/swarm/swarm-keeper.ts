@@ -185,7 +185,9 @@ export class SwarmKeeper {
       ids === this.#ids ? this.#servers : members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : []))
     const current = new Set(ids)
     for (const peer of this.#remembered) if (hasLeader || current.has(peer)) this.#remembered.delete(peer)
-    const removed = [...this.#addresses.keys(), ...this.#storing.keys()].filter((peer) => !current.has(peer) && !this.#remembered.has(peer))
+    const removed = [...this.#addresses.keys(), ...this.#storing.keys()].filter(
+      (peer) => !current.has(peer) && !this.#remembered.has(peer)
+    )
     for (const peer of removed) if (!this.#addresses.delete(peer)) this.#storing.delete(peer)
     const isComplete = hasLeader && ids.every((peer) => peer === id || this.addressesOf(peer).length > 0)
     const isChanged = removed.length > 0 || isComplete !== this.#isComplete || servers.join() !== this.#servers.join()
@@ -209,7 +211,12 @@ export class SwarmKeeper {
   #roles(): SwarmRoles {
     const storing = new Set(this.#storingAddresses().map(nodeIn))
     const servers = this.#servers.flatMap((peer) => this.nodeOf(peer) ?? [])
-    return { relays: servers, remotes: [...this.#remoteNodes(), ...storing], readers: [...this.readers(), ...storing], isComplete: this.#isComplete }
+    return {
+      relays: servers,
+      remotes: [...this.#remoteNodes(), ...storing],
+      readers: [...this.readers(), ...storing],
+      isComplete: this.#isComplete
+    }
   }
 
   #connectSoon(): void {

@@ -39,7 +39,10 @@ function setUp(leader: string | undefined, waitMs = 60_000, name = 'a') {
     { raft, rpc: rpc.asPeerRpc, membership, logger: silent, connected: () => new Set(['a', 'b']) },
     { id, waitForLeaderTimeoutMs: waitMs }
   )
-  const leadership = new Leadership({ raft, rpc: rpc.asPeerRpc, consensus, peernameOf: (peer) => `${peer}-name`, admit: () => assert.fail('not used') }, id)
+  const leadership = new Leadership(
+    { raft, rpc: rpc.asPeerRpc, consensus, peernameOf: (peer) => `${peer}-name`, admit: () => assert.fail('not used') },
+    id
+  )
   return { raft, rpc, leadership }
 }
 

@@ -57,9 +57,12 @@ describe('the first member that only stores', () => {
       previousSecret: key(9),
       wan: { secret: wan === undefined ? undefined : key(wan) }
     })
-    const far = (secret: number) => [{ datacenter: 'dc2', status: 'alive', tags: secretTag(cluster(secret, 3)) } as const]
+    const far = (secret: number) => [
+      { datacenter: 'dc2', status: 'alive', tags: secretTag(cluster(secret, 3)) } as const
+    ]
     assert.equal(sharedSecretProblem(cluster(1), []), undefined)
-    for (const wan of [undefined, 1, 9]) assert.match(sharedSecretProblem(cluster(1, wan), far(2)) ?? '', /key of the wide/)
+    for (const wan of [undefined, 1, 9])
+      assert.match(sharedSecretProblem(cluster(1, wan), far(2)) ?? '', /key of the wide/)
     assert.match(sharedSecretProblem(cluster(1, 3), far(1)) ?? '', /'dc2' has the same/)
     assert.equal(sharedSecretProblem(cluster(1, 3), far(2)), undefined)
   })
@@ -70,7 +73,10 @@ describe('the record of a member that only stores', () => {
   const storing: PeerRecord = { ...plain, session: 3, storing: 'uncounted' }
 
   it('keeps its role whatever a command says', () => {
-    assert.deepEqual(nextPeerRecord('client-join', { ...plain, storing: 'counted' }, storing, 7), { ...storing, session: 7 })
+    assert.deepEqual(nextPeerRecord('client-join', { ...plain, storing: 'counted' }, storing, 7), {
+      ...storing,
+      session: 7
+    })
     assert.deepEqual(nextPeerRecord('client-join', plain, storing, 7), { ...storing, session: 7 })
     for (const kind of ['peer-record', 'peer-admit'] as const)
       assert.partialDeepStrictEqual(nextPeerRecord(kind, plain, storing, 7), { code: 'PEER_HAS_ROLE' })

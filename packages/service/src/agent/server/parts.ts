@@ -41,7 +41,13 @@ export async function openServerParts(
   const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
   const isAlive = answersNow(network, monitor)
   const candidates = new Candidates(
-    { monitor, members: () => members?.holders() ?? NO_PEERS, connected: () => network.connected(), isAlive, rightsOf: (peer) => network.trust.rightsOf(peer) },
+    {
+      monitor,
+      members: () => members?.holders() ?? NO_PEERS,
+      connected: () => network.connected(),
+      isAlive,
+      rightsOf: (peer) => network.trust.rightsOf(peer)
+    },
     config.allocator.balanced.allocateBy
   )
   let isRemoved = false

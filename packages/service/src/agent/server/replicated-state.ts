@@ -113,7 +113,12 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
   const { trust, rpc } = network
   const admissions = new Admissions({
-    id, raft, consensus, members, trust, rpc,
+    id,
+    raft,
+    consensus,
+    members,
+    trust,
+    rpc,
     records: state.peerRecords,
     sharedSecret: () => sharedSecretProblem(config.cluster, init.agent.datacenters.members()),
     logger: logger('cluster')
@@ -121,7 +126,10 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   // A first server brings the setting of its former cluster, for example after `state import`, because the secret is the same.
   if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
     parts.defer(admissions.recordSetting())
-  const servers = new Leadership({ raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) }, id)
+  const servers = new Leadership(
+    { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
+    id
+  )
   const expiry = new Expiry(
     {
       raft,

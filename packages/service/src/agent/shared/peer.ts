@@ -52,7 +52,9 @@ export const repinGraceMs = ({ cluster }: ServiceConfig): number | undefined =>
 /** What a peer needs of the open node. */
 export interface PeerComponents {
   readonly config: ServiceConfig
-  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & { readonly trust: Pick<Network['trust'], 'rightsOf'> }
+  readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & {
+    readonly trust: Pick<Network['trust'], 'rightsOf'>
+  }
   readonly agent?: Agent | undefined
   /** `registry` has the services of this node. */
   readonly endpoints: Pick<Endpoints, 'registry'>

@@ -311,7 +311,8 @@ export function clusterRules(cluster: ClusterSection): readonly { readonly key: 
     })
   }
   const both = cluster.storingPeers.find((peer) => cluster.trustedPeers.includes(peer))
-  if (both !== undefined) faults.push({ key: 'storing_peers', reason: `it contains ${both}, and so does trusted_peers` })
+  if (both !== undefined)
+    faults.push({ key: 'storing_peers', reason: `it contains ${both}, and so does trusted_peers` })
   if (cluster.pinOnlyOnTrustedPeers && cluster.pinOnlyOnUntrustedPeers) {
     faults.push({ key: 'pin_only_on_trusted_peers', reason: 'it excludes pin_only_on_untrusted_peers; both are true' })
   }

@@ -47,7 +47,8 @@ const NEEDS = new Map<string, Need | undefined>([
 
 function needOf(path: string): Need | undefined {
   if (NEEDS.has(path) || isDashboardPath(path)) return NEEDS.get(path)
-  if (path.startsWith('/agent/')) return /^\/agent\/(?:leave|force-leave|invit|admit)/.test(path) ? 'catalog' : 'network'
+  if (path.startsWith('/agent/'))
+    return /^\/agent\/(?:leave|force-leave|invit|admit)/.test(path) ? 'catalog' : 'network'
   return 'pinset'
 }
 

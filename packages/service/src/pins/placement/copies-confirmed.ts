@@ -46,10 +46,12 @@ export async function reasonToKeep(
   if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
     return 'this copy is kept because all peers that the pin is allocated to only store'
   const missing = await Promise.all(
-    pin.allocations.filter((peer) => storingOf(peer) !== 'uncounted').map(async (peer) => {
-      const answer = await statusAt(peer, cid, { signal: limited }).catch(() => undefined)
-      return answer?.status === 'pinned' ? undefined : peer
-    })
+    pin.allocations
+      .filter((peer) => storingOf(peer) !== 'uncounted')
+      .map(async (peer) => {
+        const answer = await statusAt(peer, cid, { signal: limited }).catch(() => undefined)
+        return answer?.status === 'pinned' ? undefined : peer
+      })
   )
   const unconfirmed = missing.filter((peer) => peer !== undefined)
   return unconfirmed.length === 0
