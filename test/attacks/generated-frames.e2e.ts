@@ -72,7 +72,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Pins.unpin': { cid, stamp, after: 1 },
     'Servers.add': { peer: id },
     'Servers.admit': { peer: 'generated' },
-  'Servers.remove': { peer: 'generated' },
+    'Servers.remove': { peer: 'generated' },
     'Servers.drain': { peer: 'generated', draining: true },
     'Servers.transfer': { to: id },
     'Servers.status': null,

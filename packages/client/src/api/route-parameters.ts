@@ -192,32 +192,25 @@ export const inviteQuery: QueryCodec<InviteQuery> = {
   write: ({ expireInMs }) => new URLSearchParams({ 'expire-in': `${expireInMs}ms` })
 }
 
-export interface InviteStoringQuery extends InviteQuery {
-  readonly storing: StoringCopies
-}
-const readStoring = (query: URLSearchParams): StoringCopies =>
-  booleanParameter(query, 'count-copies', false) ? 'counted' : 'uncounted'
-export const inviteStoringQuery: QueryCodec<InviteStoringQuery> = {
-  read: (query) => ({ ...inviteQuery.read(query), storing: readStoring(query) }),
-  write: ({ expireInMs, storing }) =>
-    new URLSearchParams({ 'expire-in': `${expireInMs}ms`, 'count-copies': String(storing === 'counted') })
-}
-
 export interface AdmitQuery {
   /** Undefined: the peer may join as a server or a client. */
   readonly storing: StoringCopies | undefined
 }
 export const admitQuery: QueryCodec<AdmitQuery> = {
   read: (query) => {
-    const storing = readStoring(query)
-    if (booleanParameter(query, 'store-only', false)) return { storing }
-    if (storing === 'counted') throw new BadRequestError('parameter count-copies invalid: it needs store-only')
-    return { storing: undefined }
+    const storing = query.get('storing') ?? undefined
+    if (storing === undefined || storing === 'counted' || storing === 'uncounted') return { storing }
+    throw new BadRequestError(`parameter storing invalid: ${JSON.stringify(storing)} is neither counted nor uncounted`)
   },
-  write: ({ storing }) =>
-    new URLSearchParams(
-      storing === undefined ? {} : { 'store-only': 'true', 'count-copies': String(storing === 'counted') }
-    )
+  write: ({ storing }) => new URLSearchParams(storing === undefined ? {} : { storing })
+}
+
+export interface InviteStoringQuery extends InviteQuery {
+  readonly storing: StoringCopies
+}
+export const inviteStoringQuery: QueryCodec<InviteStoringQuery> = {
+  read: (query) => ({ ...inviteQuery.read(query), storing: admitQuery.read(query).storing ?? 'uncounted' }),
+  write: ({ expireInMs, storing }) => new URLSearchParams({ 'expire-in': `${expireInMs}ms`, storing })
 }
 
 export interface PruneQuery {

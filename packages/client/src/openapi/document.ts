@@ -28,8 +28,6 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
       'merge',
       'protected',
       'prune',
-      'store-only',
-      'count-copies',
       'wan',
       'raw-leaves',
       'wrap-with-directory',

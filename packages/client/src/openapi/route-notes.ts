@@ -108,12 +108,12 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   inviteStoring: {
     meaning:
       'The same for a machine that [only stores](../secure/storing-members.md). The cluster then admits by invitation only, permanently.',
-    parameters: ['expire-in', 'count-copies']
+    parameters: ['expire-in', 'storing']
   },
   admit: {
     meaning:
       'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).',
-    parameters: ['store-only', 'count-copies']
+    parameters: ['storing']
   },
   log: { meaning: 'New log lines of this node.', parameters: ['level'] },
   reload: { meaning: 'Reloads the configuration and lists the changed keys.', parameters: none },

@@ -8,6 +8,7 @@ import { assertPrinted } from './printed-page.ts'
 
 /** For each parameter, a value with a different meaning than the default. */
 const samples: Readonly<Record<string, string>> = {
+  storing: 'counted',
   cids: 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   chunker: 'size-1048576',
   'cid-version': '1',

@@ -56,10 +56,12 @@ describe('a stranger', () => {
       names: ['b'],
       client: false,
       tookPart: false,
-      peers
+      peers,
+      knowsStoring: true
     })
     raft.onBarrier = () => Promise.reject(named('ReadUnavailableError'))
     const answer = {
+      knowsStoring: true,
       clusterId: 'cluster',
       confirmed: false,
       member: false,
