@@ -65,6 +65,8 @@ const { metafile } = await build({
   conditions: ['quorate-source'],
   // A peer builds the web page only in a checkout.
   external: ['classic-level', '@quorate/dashboard'],
+  // Its main file is UMD, whose `require` calls a bundler cannot follow.
+  alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   plugins: [lazy],
   // Libraries in CommonJS call `require` for modules of Node.
   banner: {

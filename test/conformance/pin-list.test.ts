@@ -32,11 +32,34 @@ describe('a list of pins', () => {
       `https://example.org/ipfs/${a}?download=true\nhttps://${b}.ipfs.example.org/`,
       `- ${a}\n2. "${b}",`,
       `${a}, ${b}`,
+      `•\u00a0“${a}”,\n- [x] <ipfs://${b}>`,
+      `[1] example.org/ipfs/${a}.\n---\n(2) \u200e${b}.ipfs.example.org`,
       `CID\n${a}\n${b}`,
+      `CIDs\n#;Hash;Size\n1;="${a}";2\n;;\n2;${b};3`,
+      `[\n{"cid": {"/": "${a}"},},\n{"Hash": "${b}", "Size": 1}, // new\n]`,
       `["${a}",\n"${b}"]`,
       JSON.stringify([{ cid: a }, { cid: b }], undefined, 2)
     ]) {
       assert.deepEqual(await pinsIn(text), [{ cid: a }, { cid: b }], text)
+    }
+  })
+
+  it('may have names as people and programs write them', async () => {
+    for (const [text, name] of [
+      [`${a} – my site,`, 'my site'],
+      [`${a}: “a #1, b”  # note`, 'a #1, b'],
+      [`${a},„a, b“`, 'a, b'],
+      [`my site: ${a}`, 'my site'],
+      [`* [my site](https://example.org/ipfs/${a})`, 'my site'],
+      [`added ${a} - a #1,`, '- a #1,'],
+      [`"one\n\n# two",${a}`, 'one\n\n# two'],
+      [`cid\tname\n${a}\t"big" file`, '"big" file'],
+      [`sep=:\nname:cid\na,b;c:${a}`, 'a,b;c'],
+      [`Inhalt;Name;Größe\n${a};my site;1`, 'my site'],
+      [`CID   NAME     SIZE\n${a}  my site  1 MB`, 'my site'],
+      [`{"data": {"files": [{"id": "1", "name": "my site", "cid": "${a}", "keyvalues": {}}]}}`, 'my site']
+    ] as const) {
+      assert.deepEqual(await pinsIn(text), [{ cid: a, name }], text)
     }
   })
 
@@ -56,6 +79,63 @@ describe('a list of pins', () => {
         { cid: b, mode: 'direct' }
       ])
     }
+  })
+
+  it('never has half of a name with a line break', async () => {
+    const [first, second, third] = await read(`${a} recursive one\ntwo\n${b} direct three\u2028four`)
+    assert.deepEqual(first, { pin: { cid: a, mode: 'recursive' }, line: 1 })
+    assert.match(JSON.stringify(second), /may continue the name in line 1.*"line":2/)
+    assert.deepEqual(third, { pin: { cid: b, name: 'three\u2028four', mode: 'direct' }, line: 3 })
+    const options = { type: 'pin', mode: 'recursive', replication_factor_min: -1, replication_factor_max: -1 }
+    assert.deepEqual(
+      await pinsIn(`${a} | one\n# two | PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive`),
+      [{ cid: a, name: 'one\n# two', ...options }]
+    )
+  })
+
+  it('may be JSON in any layout, which is read while it arrives even if it is one line', async () => {
+    const name = fc.string({ unit: fc.constantFrom(...'a ,:"\\#/{}[]\nü😀'), minLength: 1, maxLength: 8 })
+    const forms = [
+      (names: string[]) => names.map((name) => ({ name, cid: a })),
+      (names: string[]) => ({ results: names.map((name) => ({ pin: { cid: a, name } })), count: names.length }),
+      (names: string[]) => [{ rows: names.map((name) => ({ ipfs_pin_hash: a, metadata: { name }, regions: [{}] })) }]
+    ]
+    await fc.assert(
+      fc.asyncProperty(fc.array(name), fc.constantFrom(...forms), fc.nat(2), async (names, form, indent) => {
+        const expected = names.map((name) => ({ cid: a, name }))
+        assert.deepEqual(await pinsIn(JSON.stringify(form(names), null, indent)), expected)
+      }),
+      { seed: 35 }
+    )
+    const names = fc.sample(name, { seed: 35, numRuns: 4000 })
+    let sent = 0
+    async function* keys(): AsyncGenerator<Uint8Array> {
+      const members = names.map((Name) => `"${a}":${JSON.stringify({ Type: 'direct', Name })}`)
+      const bytes = Buffer.from(`{"Keys":{${members.join()}}}`)
+      for (; sent < bytes.length; sent += 999) yield bytes.subarray(sent, sent + 999)
+    }
+    let count = 0
+    for await (const entry of readPinList(keys())) {
+      if (count === 0) assert.ok(sent < 150_000)
+      assert.deepEqual(entry, { pin: { cid: a, name: names[count++], mode: 'direct' }, line: 1 })
+    }
+    assert.equal(count, names.length)
+  })
+
+  it('has a note for all that is left out', async () => {
+    const page = JSON.stringify({ count: 3, results: [{ pin: { cid: a } }] })
+    for (const [text, notes] of [
+      [
+        `My pins\n\ncid,size\n${a},1`,
+        ['these lines above the header are not imported: 1', 'these columns are not imported: size']
+      ],
+      [`${page}\n${page}`, ['pages of the list are missing: the file has 2 of 3 pins']],
+      [page.repeat(3), []]
+    ] as const)
+      assert.deepEqual(
+        (await read(text)).flatMap((entry) => ('note' in entry ? entry.note : [])),
+        notes
+      )
   })
 
   it('may be the text of `pin ls`', async () => {
@@ -125,6 +205,8 @@ describe('a list of pins', () => {
       [`${b}\n/ipfs/${a}/index.html\n${b}`, /is a path and not a CID/],
       [`${b}\n${a},12,report\n${b}`, /3 columns/],
       [`${b}\nsee ${a} and ${b}\n${b}`, /several CIDs/],
+      [`${b}\n${b}, ${a.slice(0, -1)}\n${b}`, /looks like a mistyped CID/],
+      [`${b}\n${a},"one\n${b}`, /quote is never closed/],
       [`cid,name\n${a},one, two\n${b},`, /3 cells, and the header has 2/]
     ] as const) {
       const [bad, last] = (await read(text)).slice(-2)
@@ -132,6 +214,12 @@ describe('a list of pins', () => {
       assert.deepEqual(last, { pin: { cid: b }, line: 3 })
     }
     await assert.rejects(read(`cid,name\n${a},"one\n${b},two`), /the quote in line 2 is never closed/)
+    assert.match(
+      JSON.stringify(await read(`cid,name\n${a},"one\n${b},two"`)),
+      /^\[\{"error":"the quote in line 2 ends only here/
+    )
+    assert.match(JSON.stringify((await read(`{"results": [\n{"cid": "${a}"}`)).at(-1)), /cut off.*"line":2/)
+    await assert.rejects(read(Buffer.from(`${a}\n\udc00`, 'utf16le')), /line 2 is not valid UTF-16/)
     await assert.rejects(read('PK\x03\x04\0\0'), /not a text file/)
   })
 })

@@ -192,6 +192,16 @@ describe('pin import', () => {
     ])
   })
 
+  it('says how many indirect pins it has left out', async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), 'quorate-ctl-'))
+    t.after(() => rm(folder, { recursive: true }))
+    await writeFile(join(folder, 'pins'), `${cid} direct\n${`${otherCid} indirect\n`.repeat(2)}`)
+    await using peer = await FakePeer.start({ 'POST /pins': stream([`{"line":1,"cid":"${cid}"}`]) })
+    const { code, err } = await run(peer, ['pin', 'import', join(folder, 'pins')])
+    assert.equal(code, 0, err)
+    assert.match(err, /^note: indirect pins left out, .*: 2\n$/)
+  })
+
   it('says that a file cannot be read', async () => {
     await using peer = await FakePeer.start({})
     const { code, err } = await run(peer, ['pin', 'import', '/nowhere/pins'])

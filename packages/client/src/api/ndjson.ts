@@ -6,7 +6,7 @@
  */
 
 import { type Codec, DecodeError, encodeJson, parseJson } from './json.ts'
-import { decoderFor } from './text-encoding.ts'
+import { decodeWithLineFeeds, isInvalidText } from './text-encoding.ts'
 
 /** The longest line that the reader accepts. A pin with the status of every peer has a few hundred kilobytes at most. */
 export const maxLineBytes = 16 * 1024 * 1024
@@ -31,33 +31,35 @@ export async function* decodeLines<T>(codec: Codec<T>, source: AsyncIterable<Uin
 }
 
 /**
- * Yields the lines that end in each chunk, including empty ones. The last line needs no newline.
+ * Yields the lines that end in each chunk, including empty ones. The last line needs no newline. The source may be a file with any line end and
+ * encoding, as in `curl --data-binary @pins.json`.
  *
- * @throws {DecodeError} when a line is longer than `maxBytes`
+ * @throws {DecodeError} when a line is longer than `maxBytes`, or is not text
  * @throws any error of the source
  */
 export async function* splitLines(
   source: AsyncIterable<Uint8Array>,
   maxBytes: number
 ): AsyncGenerator<readonly string[]> {
-  let decoder: TextDecoder | undefined
   /** The pieces of the current line. They are joined only at its end, because joining them at each chunk would take quadratic time. */
   let pieces: string[] = []
   let length = 0
-  for await (const chunk of source) {
-    decoder ??= decoderFor(chunk)
-    const lines = decoder.decode(chunk, { stream: true }).split('\n')
-    const rest = lines.pop()!
-    if (lines.length > 0) {
-      lines[0] = pieces.join('') + lines[0]
-      pieces = []
-      length = 0
-      yield lines
+  try {
+    for await (const text of decodeWithLineFeeds(source, () => {})) {
+      const lines = text.split('\n')
+      const rest = lines.pop()!
+      if (lines.length > 0) {
+        lines[0] = pieces.join('') + lines[0]
+        pieces = []
+        length = 0
+        yield lines
+      }
+      pieces.push(rest)
+      length += rest.length
+      if (length > maxBytes) throw new DecodeError('a line of the stream', `longer than ${maxBytes} bytes`)
     }
-    pieces.push(rest)
-    length += rest.length
-    if (length > maxBytes) throw new DecodeError('a line of the stream', `longer than ${maxBytes} bytes`)
+  } catch (cause) {
+    throw isInvalidText(cause) ? new DecodeError('a line of the stream', 'not valid UTF-16', { cause }) : cause
   }
-  const rest = pieces.join('') + (decoder?.decode() ?? '')
-  if (rest !== '') yield [rest]
+  if (length > 0) yield [pieces.join('')]
 }

@@ -1,12 +1,25 @@
 /**
- * Decodes the text of files that people write or move around. It is UTF-8, or UTF-16 as Notepad and PowerShell on Windows save it. A byte order mark
- * is not part of the text. Excel and older editors save Windows-1252, which has no mark.
+ * The one decoder of the files that people write or move around. They are UTF-8, or UTF-16 as Notepad and PowerShell on Windows save it. A byte order
+ * mark is not part of the text. Excel and older editors save Windows-1252, which has no mark.
  */
 
-function encodingOf([first, second]: Uint8Array): string {
-  // Without a mark, the zero byte of the first character shows UTF-16. It is ASCII in all files that are read here.
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
-  return (first === 0xfe && second === 0xff) || (first === 0 && second !== 0) ? 'utf-16be' : 'utf-8'
+const CARRIAGE_RETURN = 0x0d
+const LINE_FEED = 0x0a
+/** What a decoder puts in place of invalid bytes. */
+const REPLACEMENT = '\ufffd'
+
+function encodingOf(start: Uint8Array): string {
+  const [first, second] = start
+  if (first === 0xff && second === 0xfe) return 'utf-16le'
+  if (first === 0xfe && second === 0xff) return 'utf-16be'
+  // Without a mark, the zero bytes of ASCII characters show UTF-16. Only the first line counts, because others may have been appended.
+  const head = start.subarray(0, 256)
+  const lineEnd = head.findIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN)
+  const pairs = Math.min(head.length, lineEnd < 0 ? head.length : lineEnd + 2) >> 1
+  let balance = 0
+  for (let at = 0; at < 2 * pairs; at += 2) balance += Number(start[at + 1] === 0) - Number(start[at] === 0)
+  if (Math.abs(balance) <= pairs / 8) balance = Number(second === 0) - Number(first === 0)
+  return balance === 0 || pairs === 0 ? 'utf-8' : balance > 0 ? 'utf-16le' : 'utf-16be'
 }
 
 /** @param start - the first bytes of the text; at least two, if it has as many */
@@ -20,8 +33,6 @@ export function decodeText(bytes: Uint8Array, onGuess?: () => void): string {
   return decoder.encoding === 'utf-8' ? decodeLinesOfBytes(bytes, onGuess) : decoder.decode(bytes)
 }
 
-const CARRIAGE_RETURN = 0x0d
-const LINE_FEED = 0x0a
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true })
 
 /** Decides for each line, because one line from another editor must not garble the others. */
@@ -31,21 +42,16 @@ function decodeLinesOfBytes(bytes: Uint8Array, onGuess: (() => void) | undefined
   } catch {
     onGuess?.()
   }
-  const windows = new TextDecoder('windows-1252')
-  let text = ''
+  const [utf8, windows] = [new TextDecoder(), new TextDecoder('windows-1252')]
   // The mark of UTF-8 would be three letters in Windows-1252.
-  let start = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0
-  for (let end = start + 1; end <= bytes.length; end++) {
-    if (end < bytes.length && bytes[end] !== LINE_FEED && bytes[end] !== CARRIAGE_RETURN) continue
-    const line = bytes.subarray(start, end)
-    try {
-      text += strictUtf8.decode(line)
-    } catch {
-      text += windows.decode(line)
-    }
-    start = end
-  }
-  return text
+  const body = bytes.subarray(bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0)
+  // Without `stream`, early releases of Node 24 decode Latin-1, in which € and the typographic quotes are control characters.
+  const guesses = windows.decode(body, { stream: true }).split(/([\r\n])/)
+  const lines = utf8.decode(body).split(/([\r\n])/)
+  // A valid line can contain the replacement character too. Its three bytes are these letters.
+  return lines
+    .map((line, at) => (!line.includes(REPLACEMENT) || guesses[at]!.includes('ï¿½') ? line : guesses[at]))
+    .join('')
 }
 
 /** Bytes that wait for the end of their line. A longer line is decoded in parts. */
@@ -55,28 +61,85 @@ const MAX_WAITING_BYTES = 64 * 1024
  * Decodes a file while it is read. Where the chunks end has no effect on the text.
  *
  * @param onGuess - called whenever a part is not Unicode, and is read as Windows-1252. Without it, such a part is an error
- * @throws {TypeError} if the bytes are not valid text
+ * @throws {TypeError} if the bytes are not valid text. The text before them has been yielded, so the caller knows the line
  */
 export async function* decodeChunks(chunks: AsyncIterable<Uint8Array>, onGuess?: () => void): AsyncGenerator<string> {
   let decoder: TextDecoder | undefined
-  let waiting: Uint8Array = new Uint8Array(0)
-  const decode = (bytes: Uint8Array, stream: boolean): string => {
-    decoder ??= decoderFor(bytes, { fatal: true })
-    const mayGuess = onGuess !== undefined && decoder.encoding === 'utf-8'
-    return mayGuess ? decodeLinesOfBytes(bytes, onGuess) : decoder.decode(bytes, { stream })
+  function* decode(bytes: Uint8Array, { encoding }: TextDecoder): Generator<string> {
+    let text: string
+    try {
+      text = onGuess && encoding === 'utf-8' ? decodeLinesOfBytes(bytes, onGuess) : decoder!.decode(bytes)
+    } catch (error) {
+      yield new TextDecoder(encoding).decode(bytes).split(REPLACEMENT, 1)[0]!
+      throw error
+    }
+    if (text !== '') yield text
   }
+  /** Joined only when a line ends, because joining at each chunk would take quadratic time. */
+  let waiting: Uint8Array[] = []
+  let length = 0
   for await (const chunk of chunks) {
-    const bytes = new Uint8Array(waiting.length + chunk.length)
-    bytes.set(waiting)
-    bytes.set(chunk, waiting.length)
-    const isLong = bytes.length > MAX_WAITING_BYTES
-    // An ASCII byte ends a character in UTF-8 and in Windows-1252.
-    const end =
-      bytes.findLastIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN) + 1 ||
-      (isLong ? bytes.findLastIndex((byte) => byte < 0x80) + 1 || bytes.length : 0)
-    const isKnown = decoder !== undefined || end >= 2
-    waiting = isKnown ? bytes.subarray(end) : bytes
-    if (isKnown && end > 0) yield decode(bytes.subarray(0, end), true)
+    waiting.push(chunk)
+    length += chunk.length
+    const isUtf16 = decoder !== undefined && decoder.encoding !== 'utf-8'
+    const hasLineEnd = chunk.includes(LINE_FEED) || chunk.includes(CARRIAGE_RETURN)
+    if (!isUtf16 && !hasLineEnd && length <= MAX_WAITING_BYTES) continue
+    if (decoder === undefined && length < 2) continue
+    const bytes = joined(waiting, length)
+    decoder ??= decoderFor(bytes, { fatal: true })
+    const end = completeBytes(bytes, decoder.encoding)
+    waiting = end < length ? [bytes.subarray(end)] : []
+    length -= end
+    yield* decode(bytes.subarray(0, end), decoder)
   }
-  yield decode(waiting, false)
+  const bytes = joined(waiting, length)
+  decoder ??= decoderFor(bytes, { fatal: true })
+  yield* decode(bytes, decoder)
 }
+
+function joined(pieces: readonly Uint8Array[], length: number): Uint8Array {
+  if (pieces.length === 1) return pieces[0]!
+  const bytes = new Uint8Array(length)
+  let at = 0
+  for (const piece of pieces) {
+    bytes.set(piece, at)
+    at += piece.length
+  }
+  return bytes
+}
+
+/** The number of bytes that can be decoded without those that follow. */
+function completeBytes(bytes: Uint8Array, encoding: string): number {
+  if (encoding === 'utf-8') {
+    // An ASCII byte ends a character in UTF-8 and in Windows-1252.
+    return (
+      bytes.findLastIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN) + 1 ||
+      bytes.findLastIndex((byte) => byte < 0x80) + 1 ||
+      bytes.length
+    )
+  }
+  const end = bytes.length & ~1
+  const startsPair = ((bytes[encoding === 'utf-16le' ? end - 1 : end - 2] ?? 0) & 0xfc) === 0xd8
+  return startsPair ? end - 2 : end
+}
+
+/**
+ * Like {@link decodeChunks}, and turns CRLF and CR into LF.
+ *
+ * @throws {TypeError} if the bytes are not valid text
+ */
+export async function* decodeWithLineFeeds(
+  chunks: AsyncIterable<Uint8Array>,
+  onGuess?: () => void
+): AsyncGenerator<string> {
+  let endedWithReturn = false
+  for await (const text of decodeChunks(chunks, onGuess)) {
+    const rest = endedWithReturn && text.startsWith('\n') ? text.slice(1) : text
+    endedWithReturn = text.endsWith('\r')
+    yield rest.includes('\r') ? rest.replace(/\r\n?/g, '\n') : rest
+  }
+}
+
+/** Whether a decoder has thrown this error because of its input. */
+export const isInvalidText = (error: unknown): boolean =>
+  (error as { code?: unknown } | undefined)?.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'

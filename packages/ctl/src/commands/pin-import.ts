@@ -8,6 +8,9 @@ import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'
 import { readPinList } from '../pin-list/read-pin-list.ts'
 
+/** Each object of a list can have other keys, and so another note. */
+const MAX_NOTES = 100
+
 export const pinImport: Command = {
   options: pinFlags,
   operands: { usage: '<file|->', min: 1, max: 1 },
@@ -25,7 +28,8 @@ export const pinImport: Command = {
       else if (answer.error !== '')
         await io.writeErr(`line ${answer.line}: ${printable([answer.cid, answer.error].join(' ').trim())}\n`)
     }
-    for (const note of request.notes) await io.writeErr(`note: ${printable(note)}\n`)
+    for (const [note, count] of request.notes)
+      await io.writeErr(`note: ${printable(note)}${count === 0 ? '' : `: ${count}`}\n`)
     if (!json) await io.writeOut(`pinned ${pinned} CIDs\n`)
     if (refused > 0) {
       throw new CtlError(`${refused} of ${pinned + refused} lines were refused`, {
@@ -44,7 +48,8 @@ interface Correction {
 
 /** Turns a file into the lines of `POST /pins`. */
 class ListRequest {
-  readonly notes = new Set<string>()
+  /** Each note, and how often it has occurred if it is counted. */
+  readonly notes = new Map<string, number>()
   readonly #defaults: object
   /** By the number of the line in the request, until it is answered. */
   readonly #corrections = new Map<number, Correction>()
@@ -60,7 +65,8 @@ class ListRequest {
     try {
       for await (const entry of readPinList(path === '-' ? process.stdin : createReadStream(path))) {
         if ('note' in entry) {
-          this.notes.add(entry.note)
+          if (entry.counted) this.notes.set(entry.note, (this.notes.get(entry.note) ?? 0) + 1)
+          else if (this.notes.size < MAX_NOTES) this.notes.set(entry.note, 0)
           continue
         }
         while (++sent < entry.line) yield ''

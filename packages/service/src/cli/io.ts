@@ -18,6 +18,17 @@ export interface CommandIo {
   err(text: string): void
 }
 
+const MAX_ANSWER_BYTES = 64 * 1024
+
+/** The lines of a pipe, or of a file in any encoding. */
+async function* linesOf(stdin: NodeJS.ReadableStream): AsyncGenerator<string> {
+  const { splitLines } = await import('@quorate/client/api')
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of stdin) yield typeof chunk === 'string' ? Buffer.from(chunk) : chunk
+  }
+  for await (const lines of splitLines(bytes(), MAX_ANSWER_BYTES)) yield* lines
+}
+
 /** Asks questions and reads one line from stdin for each. A command must use a single instance, because it reads ahead. */
 export class Questions {
   readonly #io: CommandIo
@@ -35,13 +46,13 @@ export class Questions {
    */
   async ask(question: string, options: { readonly hidden?: boolean } = {}): Promise<string | undefined> {
     const isTerminal = 'isTTY' in this.#io.stdin && this.#io.stdin.isTTY === true
-    this.#reader ??= createInterface({ input: this.#io.stdin, output: this.#echo(), terminal: isTerminal })
-    this.#lines ??= this.#reader[Symbol.asyncIterator]()
     if (isTerminal) {
+      this.#reader ??= createInterface({ input: this.#io.stdin, output: this.#echo(), terminal: true })
       // After a correction, the reader redraws the whole line, including the question.
       this.#reader.setPrompt(question)
       this.#reader.prompt()
     } else this.#io.out(question)
+    this.#lines ??= this.#reader?.[Symbol.asyncIterator]() ?? linesOf(this.#io.stdin)
     this.#isHidden = options.hidden === true && isTerminal
     const { value, done } = await this.#lines.next()
     if (this.#isHidden) this.#io.out('\n')
@@ -62,6 +73,7 @@ export class Questions {
   /** Closes stdin, which would otherwise keep the process running. */
   close(): void {
     this.#reader?.close()
+    void this.#lines?.return?.()
   }
 
   /** Receives the output of the reader: the question, and on a terminal the typed text. */

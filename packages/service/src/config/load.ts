@@ -127,7 +127,8 @@ export async function loadAndObserve(
       { path: 'source', value: show(source), reason: 'it must be an http or https address' }
     ])
   }
-  const remote = parseJsonFile(await fetchSource(source, options), source, aboutText)
+  const text = await fetchSource(source, options, () => aboutText.push(notUnicode(source)))
+  const remote = parseJsonFile(text, source, aboutText)
   const fetched = remote.document
   refuseFetchedLookups(fetched, source)
   if (fetched.source !== undefined && fetched.source !== null && fetched.source !== '') {

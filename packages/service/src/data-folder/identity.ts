@@ -9,12 +9,12 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
-import { replaceFile } from '@quorate/base/disk'
 import type { Environment } from '../config/environment.ts'
 import { ConfigFolderError } from '../config/errors.ts'
 import { fileFault } from '../config/files/file-fault.ts'
-import { jsonFault, readTextFile } from '../config/files/text-file.ts'
+import { jsonFault, plainJson, readTextFile } from '../config/files/text-file.ts'
 import { isObject } from '../config/schema.ts'
+import { saveJson } from './config-file.ts'
 import { folderLayout } from './paths.ts'
 
 export interface Identity {
@@ -41,7 +41,7 @@ export async function saveIdentity(folder: string, { peerId, privateKey }: Ident
     private_key: Buffer.from(privateKeyToProtobuf(privateKey)).toString('base64')
   }
   // Four spaces, as in IPFS Cluster.
-  await replaceFile(folderLayout(folder).identity, `${JSON.stringify(json, null, 4)}\n`, { mode: 0o600 })
+  await saveJson(folderLayout(folder).identity, json, '    ')
 }
 
 /**
@@ -69,7 +69,7 @@ async function readKeys(file: string, section?: string): Promise<{ id?: string; 
   let text = ''
   let json: unknown
   try {
-    text = await readTextFile(file)
+    text = plainJson(await readTextFile(file))
     json = JSON.parse(text)
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined

@@ -9,7 +9,7 @@
 import { errorMessage } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { peerAddressFault } from '../config/addresses/peer-address.ts'
-import { readTextFile } from '../config/files/text-file.ts'
+import { lineEndOf, readTextFile } from '../config/files/text-file.ts'
 
 /** The first words of the marker. The daemon finds the marker by them, so that a later version can change the rest. */
 const markerStart = '# Learned by quorate-service'
@@ -68,8 +68,9 @@ export class PeerstoreFile {
   #enqueue(change: (text: string) => readonly string[]): Promise<void> {
     const write = this.#writing.then(async () => {
       const before = await this.#text()
+      const lineEnd = lineEndOf(before ?? '')
       const after = change(before ?? '')
-        .map((line) => `${line}\n`)
+        .map((line) => line + lineEnd)
         .join('')
       if (after !== before) await replaceFile(this.path, after, { mode: 0o644, keepMode: true })
     })
@@ -90,24 +91,26 @@ export class PeerstoreFile {
 }
 
 /**
- * Reads the text of a peerstore file. As in IPFS Cluster, a line that does not begin with a slash is a comment. An address after a dash or a quote is
- * reported, because it was probably copied from a list.
+ * Reads the text of a peerstore file. As in IPFS Cluster, a line that does not begin with a slash is a comment. An address after a bullet, a number or a
+ * quote is reported, because it was probably copied from a list.
  */
 export function parsePeerstore(text: string): PeerstoreContents {
   const addresses = new Set<string>()
   const problems: { line: number; text: string; reason: string }[] = []
   for (const [at, line] of linesOf(text).entries()) {
     const address = addressIn(line)
-    if (!/^(?:- *|["'])?\/(?!\/)/.test(address)) continue
-    const reason = peerAddressFault(address)
+    // `>>` of PowerShell appends UTF-16 to a file of any encoding, and that of other shells UTF-8.
+    const isMixed = address.includes('/\0') || /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
+    if (!isMixed && !/^(?:[-*•–]\s*|\d+[.)]\s*|["'`“„‘])?\/(?!\/)/.test(address)) continue
+    const reason = isMixed ? 'the file mixes encodings. Save it as UTF-8' : peerAddressFault(address)
     if (reason === undefined) addresses.add(address)
-    else problems.push({ line: at + 1, text: address, reason })
+    else problems.push({ line: at + 1, text: address.replaceAll('\0', ''), reason })
   }
   return { addresses: [...addresses], problems }
 }
 
-/** The line without a comment at its end. */
-const addressIn = (line: string): string => line.replace(/\s#.*/, '').trim()
+/** The line without a comment at its end, and without the invisible characters of text from web pages. */
+const addressIn = (line: string): string => line.replace(/\s#.*|\p{Cf}/gu, '').trim()
 
 /** The lines, without the empty one after the last line break. */
 function linesOf(text: string): readonly string[] {

@@ -1,9 +1,9 @@
 /** Reads the TLS certificate of an HTTP endpoint, and notices when it is renewed. Called by `http-listener.ts`. */
 
-import { readFile } from 'node:fs/promises'
 import { createSecureContext } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '@quorate/base'
+import { readTextFile, withLineFeeds } from '../config/files/text-file.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 
@@ -14,9 +14,12 @@ export interface Certificate {
   readonly key: Buffer
 }
 
+/** OpenSSL reads neither UTF-16 nor lines that end with CR. */
+const readPem = async (path: string): Promise<Buffer> => Buffer.from(withLineFeeds(await readTextFile(path)))
+
 /** The errors of OpenSSL do not say which files they are about. */
 export async function readCertificate(certFile: string, keyFile: string): Promise<Certificate> {
-  const files = { cert: await readFile(certFile), key: await readFile(keyFile) }
+  const files = { cert: await readPem(certFile), key: await readPem(keyFile) }
   try {
     createSecureContext(files)
     return { certFile, keyFile, ...files }

@@ -3,7 +3,7 @@
  * of IPFS Cluster, this also reads objects with any layout, and the array that releases before 0.12 wrote. Used by `cli/state-command.ts`.
  */
 
-import { decodeChunks, encodeLine, type Pin, parseJson, pinCodec } from '@quorate/client/api'
+import { decodeWithLineFeeds, encodeLine, isInvalidText, type Pin, parseJson, pinCodec } from '@quorate/client/api'
 import { completePin } from './complete-pin.ts'
 
 /** The maximum size of one object. A pin has a few kilobytes. The limit matters for a file in which an object never ends. */
@@ -47,7 +47,6 @@ export async function* readPins(chunks: AsyncIterable<Uint8Array>, name: string)
 }
 
 const LINE_FEED = 0x0a
-const CARRIAGE_RETURN = 0x0d
 const QUOTE = 0x22
 const COMMA = 0x2c
 const OPEN_LIST = 0x5b
@@ -67,7 +66,7 @@ function endOfLine(text: string, at: number): number | undefined {
   if (text.charCodeAt(at) !== OPEN) return undefined
   const end = text.indexOf('\n', at)
   if (end < 0 || text.charCodeAt(end - 1) !== CLOSE) return undefined
-  return /\}[\s,]*\{|\r/.test(text.slice(at, end)) ? undefined : end
+  return /\}[\s,]*\{/.test(text.slice(at, end)) ? undefined : end
 }
 
 interface ObjectText {
@@ -88,8 +87,17 @@ async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): A
   let inList = false
   let line = 1
   let firstLine = 1
-  let previous = 0
-  for await (const chunk of textOf(chunks, name)) {
+  // Programs write backups in Unicode, so other bytes are more likely damage than another encoding.
+  async function* decoded(): AsyncGenerator<string> {
+    try {
+      yield* decodeWithLineFeeds(chunks)
+    } catch (cause) {
+      if (!isInvalidText(cause)) throw cause
+      const advice = 'If it was saved as Windows-1252 (ANSI), save it as UTF-8'
+      throw new PinFileError(`${name} is not text in UTF-8 or UTF-16 (line ${line}). ${advice}`, { cause })
+    }
+  }
+  for await (const chunk of decoded()) {
     rest += chunk
     const texts: ObjectText[] = []
     let start = 0
@@ -100,12 +108,10 @@ async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): A
       if (end !== undefined) {
         texts.push({ text: rest.slice(at, end), line: line++ })
         at = end
-        previous = LINE_FEED
         continue
       }
       const code = rest.charCodeAt(at)
-      if (code === CARRIAGE_RETURN || (code === LINE_FEED && previous !== CARRIAGE_RETURN)) line++
-      previous = code
+      if (code === LINE_FEED) line++
       if (inString) {
         if (code === BACKSLASH) at++
         else if (code === QUOTE) inString = false
@@ -130,14 +136,4 @@ async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): A
   // The import of the first part of a backup would unpin the rest.
   if (depth > 0) throw new PinFileError(`${name} ends in the middle of a pin (line ${firstLine})`)
   if (inList) throw new PinFileError(`${name} ends in the middle of its array: the closing bracket is missing`)
-}
-
-/** Programs write backups in Unicode, so other bytes are more likely damage than another encoding. */
-async function* textOf(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<string> {
-  try {
-    yield* decodeChunks(chunks)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_ENCODING_INVALID_ENCODED_DATA') throw error
-    throw new PinFileError(`${name} is not text in UTF-8 or UTF-16. Save it as UTF-8`, { cause: error })
-  }
 }

@@ -257,9 +257,12 @@ describe('an invalid configuration', () => {
   it('is not quoted in a syntax error, which names the place', async (context) => {
     const folder = await temporaryFolder(context)
     for (const [text, fault] of [
-      ['{"cluster": {\n"secret": "hunter2", }', 'it is not JSON at line 2, column 22'],
-      ['{"cluster": {\n"secret": "hunter2", "peername": None }', 'it is not JSON at line 2, column 34'],
-      ['{"cluster": {\n"secret": "hunter2"', 'it is not JSON at line 2, column 19'],
+      ['{"cluster": {\n"secret": "hunter2", }', 'it is not JSON at line 2, column 22: a } is missing'],
+      [
+        '{"cluster": {\n"secret": "hunter2", "peername": None }',
+        'it is not JSON at line 2, column 34: this is no text in double quotes, number, true, false or null'
+      ],
+      ['{"cluster": {\n"secret": "hunter2"', 'it is not JSON at line 2, column 19: a } is missing'],
       ['\n', 'it is empty']
     ] as const) {
       const file = join(folder, 'service.json')

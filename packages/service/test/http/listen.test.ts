@@ -17,6 +17,7 @@ import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createClient } from '@quorate/client'
 import { createLibp2p } from 'libp2p'
+import { readCertificate } from '../../src/http/certificate.ts'
 import { ApiServer, peerA } from '../endpoints/rest/api-server.ts'
 
 const run = promisify(execFile)
@@ -64,6 +65,16 @@ describe('an HTTP listener', () => {
     const old = connectTls({ port: server.port, rejectUnauthorized: false, maxVersion: 'TLSv1.1', minVersion: 'TLSv1' })
     await new Promise((resolve) => old.on('error', resolve))
     assert.equal((await createClient({ ...options, verifyCertificate: false }).id()).id, peerA)
+  })
+
+  it('reads a certificate in UTF-16, whose lines end with CR', async (t) => {
+    const files = await makeCertificate('windows')
+    if (files === undefined) return t.skip('there is no openssl to make a certificate')
+    const { cert, key } = await readCertificate(files.sslCertFile, files.sslKeyFile)
+    await writeFile(files.sslCertFile, `\ufeff${cert}`.replaceAll('\n', '\r'), 'utf16le')
+    await writeFile(files.sslKeyFile, `${key}`.replaceAll('\n', '\r\n'), 'utf16le')
+    const read = await readCertificate(files.sslCertFile, files.sslKeyFile)
+    assert.deepEqual([read.cert, read.key], [cert, key])
   })
 
   it('uses a renewed certificate without a restart, and the old one while the new one is invalid', async (t) => {

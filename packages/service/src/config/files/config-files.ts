@@ -7,7 +7,7 @@ import type { JsonObject } from '../field.ts'
 import { isObject } from '../schema.ts'
 import { fileFault } from './file-fault.ts'
 import { HclError, parseHcl } from './hcl.ts'
-import { jsonFault, jsonLines, plainJson, readTextFile, repeatedKeys } from './text-file.ts'
+import { outlineJson, plainJson, readTextFile } from './text-file.ts'
 
 const MAX_FILE_BYTES = 16 * 1024 * 1024
 
@@ -89,15 +89,12 @@ async function readOne(path: string, warnings: string[]): Promise<ConfigFile> {
 /** @throws {ConfigFolderError} `CONFIG_UNREADABLE` if the text is not a JSON object */
 export function parseJsonFile(written: string, where: string, warnings: string[]): ConfigFile {
   const text = plainJson(written)
-  let document: unknown
-  try {
-    document = JSON.parse(text)
-  } catch {
-    throw unreadable(where, jsonFault(text))
-  }
+  const { fault, lines, repeated } = outlineJson(text)
+  if (fault !== undefined) throw unreadable(where, fault)
+  const document: unknown = JSON.parse(text)
   if (!isObject(document)) throw unreadable(where, 'it is not a JSON object')
-  for (const { key, line } of repeatedKeys(text)) warnings.push(twice(where, key, line))
-  return { where, document, lines: jsonLines(text) }
+  for (const { key, line } of repeated) warnings.push(twice(where, JSON.stringify(key), line))
+  return { where, document, lines }
 }
 
 export const notUnicode = (path: string): string =>

@@ -7,6 +7,7 @@
  */
 
 import type { JsonObject, JsonValue } from '../field.ts'
+import { strangeCharacter, withLineFeeds } from './text-file.ts'
 
 /** How many blocks and lists may be inside each other. Consul's deepest settings need fewer than 10. */
 export const MAX_DEPTH = 64
@@ -30,7 +31,7 @@ export interface ParsedHcl {
  * @throws {HclError}
  */
 export function parseHcl(text: string, listBlocks: ReadonlySet<string> = new Set()): ParsedHcl {
-  return new Parser(text.replace(/\r\n?/g, '\n'), listBlocks).parse()
+  return new Parser(withLineFeeds(text), listBlocks).parse()
 }
 
 const BLANK = /\s+|(?:#|\/\/)[^\n]*/y
@@ -231,6 +232,7 @@ class Parser {
 
   #fail(reason: string, at = this.#at): never {
     const lines = this.#text.slice(0, at).split('\n')
-    throw new HclError(`it is not HCL at line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}: ${reason}`)
+    const cause = strangeCharacter(this.#text.slice(at, at + 2)) ?? reason
+    throw new HclError(`it is not HCL at line ${lines.length}, column ${(lines.at(-1) ?? '').length + 1}: ${cause}`)
   }
 }

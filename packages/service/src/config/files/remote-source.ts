@@ -14,9 +14,14 @@ const maxBytes = 1 << 20
 
 /**
  * @param address http or https
+ * @param onGuess called if the text is not Unicode, and is read as Windows-1252
  * @throws {ConfigFolderError} `CONFIG_UNREADABLE`
  */
-export async function fetchSource(address: string, options: { readonly signal?: AbortSignal } = {}): Promise<string> {
+export async function fetchSource(
+  address: string,
+  options: { readonly signal?: AbortSignal } = {},
+  onGuess?: () => void
+): Promise<string> {
   const refuse = (why: string, cause?: unknown) =>
     new ConfigFolderError('CONFIG_UNREADABLE', `cannot fetch the configuration from ${address}: ${why}`, { cause })
   if (!URL.canParse(address) || !/^https?:$/.test(new URL(address).protocol)) {
@@ -37,7 +42,7 @@ export async function fetchSource(address: string, options: { readonly signal?: 
       if (length > maxBytes) throw refuse(`the answer is longer than ${maxBytes} bytes`)
       chunks.push(chunk)
     }
-    return decodeText(Buffer.concat(chunks))
+    return decodeText(Buffer.concat(chunks), onGuess)
   } catch (error) {
     if (error instanceof ConfigFolderError) throw error
     options.signal?.throwIfAborted()

@@ -7,7 +7,7 @@
 
 import type { Logger } from '@quorate/base'
 import { errorMessage, Turns, threadTurns } from '@quorate/base'
-import { ApiError, RouteNotFoundError } from '@quorate/client/api'
+import { ApiError, decodeText, RouteNotFoundError } from '@quorate/client/api'
 import {
   ByteCache,
   cidText,
@@ -233,7 +233,7 @@ class Answer {
     if (file.size > MAX_REDIRECTS_BYTES) throw new Error(`_redirects has more than ${MAX_REDIRECTS_BYTES} bytes`)
     const parts: Uint8Array[] = []
     for await (const part of contentOf(file, { signal: this.#signal })) parts.push(part)
-    return findRedirect(Buffer.concat(parts).toString(), `/${names.join('/')}`)
+    return findRedirect(decodeText(Buffer.concat(parts)), `/${names.join('/')}`)
   }
 
   async #followRule({ status, to }: Redirect): Promise<FastifyReply> {

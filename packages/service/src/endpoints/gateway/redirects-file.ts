@@ -24,7 +24,7 @@ const STATUSES = [200, 301, 302, 303, 307, 308, 404, 410, 451]
  */
 export function findRedirect(text: string, path: string): Redirect | undefined {
   let found: Redirect | undefined
-  for (const [at, line] of text.split(/\r?\n/).entries()) {
+  for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
     const rule = line.trim()
     if (rule === '' || rule.startsWith('#')) continue
     const [from = '', to = '', status = '301', ...more] = rule.split(/\s+/)

@@ -3,10 +3,10 @@
  * version 2. Called by `aws-settings.ts`.
  */
 
-import { readFile } from 'node:fs/promises'
 import * as z from 'zod'
 import { type AwsCredentials, endpointUrl } from '../../config/addresses/join-lookup.ts'
 import type { Environment } from '../../config/environment.ts'
+import { readTextFile } from '../../config/files/text-file.ts'
 import { type AwsContext, type AwsRequest, awsRequest } from './aws-request.ts'
 
 /** The services are on the same machine. Outside AWS, nothing answers at their addresses. */
@@ -67,7 +67,7 @@ async function containerToken(env: Environment): Promise<string | undefined> {
   const file = env.AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE
   if (!file) return env.AWS_CONTAINER_AUTHORIZATION_TOKEN
   try {
-    return (await readFile(file, 'utf8')).trim()
+    return (await readTextFile(file)).trim()
   } catch (error) {
     throw new Error(`cannot read ${file}, which AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE names`, { cause: error })
   }

@@ -1,0 +1,45 @@
+/** Reads one pin from an object of Quorate, IPFS Cluster, Kubo or a pinning service. Called by `json-list.ts`. */
+
+import { pinMembers } from '@quorate/client'
+import { entryOfCells, findColumns, ignoredColumns, plainTitle } from './columns.ts'
+import { type Entry, entryOf, named, type PinFields } from './entry.ts'
+
+/** Keys that show the export of another program. Without one, an unknown key is more likely a misspelled option, which the peer refuses. */
+const FOREIGN_KEY =
+  /^(?:id|requestid|size|filesize|bytes|status|meta|keyvalues|mimetype|date|datepinned|createdat|name)$/
+
+export const isObject = (value: unknown): value is PinFields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+export function entriesOfObject(object: PinFields): readonly Entry[] {
+  if (typeof object.Cid === 'string') return [entryOf(object.Cid, named(object.Name), String(object.Type ?? ''))]
+  if (isObject(object.pin)) {
+    // The origins of a pinning service are hints from the time of the first upload.
+    const { cid, name, meta } = object.pin
+    return [entryOf(String(cid), { ...named(name), ...(isObject(meta) && { metadata: meta }) })]
+  }
+  const { cid: written, ...fields } = object
+  // Before release 1.0, IPFS Cluster printed a CID as a link of IPLD.
+  const cid = isObject(written) ? written['/'] : written
+  const isForeign = (key: string): boolean => !pinMembers.has(key) && FOREIGN_KEY.test(plainTitle(key))
+  if (typeof cid === 'string' && !Object.keys(fields).some(isForeign)) return [entryOf(cid, fields)]
+  return entriesOfExport(cid === undefined ? object : { ...object, cid })
+}
+
+/** Reads the keys as the columns of a table. */
+function entriesOfExport(object: PinFields): readonly Entry[] {
+  const { metadata, meta, keyvalues, ...others } = object
+  // Pinata has the name and the user's values inside `metadata`.
+  const isPinata = 'ipfs_pin_hash' in object && isObject(metadata)
+  const row = isPinata ? { name: metadata.name, ...others } : others
+  const values = [isPinata ? metadata.keyvalues : metadata, meta, keyvalues].find(isObject) ?? {}
+  const columns = findColumns(Object.keys(row))
+  // The peer says what is missing.
+  if (!columns.columns.has('cid')) return [{ pin: object }]
+  const pairs = Object.entries(values).map(([key, value]) => [key, textOf(value)])
+  const more = { ...(pairs.length > 0 && { metadata: Object.fromEntries(pairs) }) }
+  return [entryOfCells(Object.values(row).map(textOf), columns, more), ...ignoredColumns(columns)]
+}
+
+const textOf = (value: unknown): string =>
+  typeof value === 'string' ? value : value === null || value === undefined ? '' : JSON.stringify(value)

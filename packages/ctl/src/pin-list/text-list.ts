@@ -1,0 +1,77 @@
+/**
+ * Reads the lines of a list without a header. Kubo and IPFS Cluster print a line break in a name as it is, and so does CSV within quotes. So a line
+ * whose name may go on is held until the next lines show where it ends. Called by `read-pin-list.ts`.
+ */
+
+import { type Entry, hasCid, inLine, isCid, isComment, type ListEntry } from './entry.ts'
+import { CLUSTER_PIN, KUBO_PIN, readTextLine } from './text-line.ts'
+
+const MAX_HELD_LINES = 20
+/** A quote at the beginning of a cell, without its end. */
+const OPEN_QUOTE = /(?:^|[,;\t])"(?:[^"]|"")*$/
+
+/** Empty lines, comments, and the rules and code marks of Markdown. */
+const isBlank = (text: string): boolean => isComment(text) || /^(?:[-=_*]{3,}|```\w*)?$/.test(text)
+
+const readLine = (text: string): readonly Entry[] => (isBlank(text.trim()) ? [] : readTextLine(text.trim()))
+
+export class TextList {
+  #held: { readonly text: string; readonly line: number }[] = []
+  #kind: 'kubo' | 'cluster' | 'quoted' | undefined
+
+  read(text: string, line: number): readonly ListEntry[] {
+    if (this.#held.length === 0) return this.#begin(text, line)
+    const beginsWithCid = isCid(text.trim().split(/[\s,;|]/, 1)[0]!)
+    const whole = beginsWithCid
+      ? undefined
+      : this.#readWhole([...this.#held.map((held) => held.text), text].join('\n').trim())
+    if (whole !== undefined) {
+      this.#held = []
+      return inLine(whole, line)
+    }
+    if (beginsWithCid || hasCid(text) || this.#held.length >= MAX_HELD_LINES)
+      return [...this.end(), ...this.#begin(text, line)]
+    this.#held.push({ text, line })
+    return []
+  }
+
+  /** The entries of the lines that are held. */
+  end(): readonly ListEntry[] {
+    if (this.#held.length === 0) return []
+    const [first = [], ...below] = this.#held.map(({ text, line }) => inLine(readLine(text), line))
+    const line = this.#held[0]!.line
+    this.#held = []
+    const [rest, [entry]] = [below.flat(), first]
+    const hasName = entry !== undefined && 'pin' in entry && 'name' in entry.pin
+    if (this.#kind === 'quoted' && (hasName || (entry !== undefined && 'error' in entry)))
+      return [{ error: 'the quote is never closed', line }, ...rest]
+    if (!hasName || rest.length === 0) return [...first, ...rest]
+    // The pin keeps the content safe, but half a name would be a wrong one.
+    const { name: _, ...pin } = entry.pin
+    const error = `this line has no CID. It may continue the name in line ${line}, so that pin gets no name. For names with line breaks, make the list with --enc=json`
+    return [{ pin, line }, ...rest.map((other) => ({ error, line: other.line }))]
+  }
+
+  #begin(text: string, line: number): readonly ListEntry[] {
+    const trimmed = text.trim()
+    this.#kind = isBlank(trimmed) ? undefined : openKind(trimmed)
+    if (this.#kind === undefined) return inLine(readLine(trimmed), line)
+    this.#held = [{ text, line }]
+    return []
+  }
+
+  /** @returns undefined unless the lines are one complete pin */
+  #readWhole(text: string): readonly Entry[] | undefined {
+    if (this.#kind === 'cluster' ? !CLUSTER_PIN.test(text) : this.#kind === 'kubo' || OPEN_QUOTE.test(text))
+      return undefined
+    const entries = readTextLine(text)
+    return entries.some((entry) => 'error' in entry) ? undefined : entries
+  }
+}
+
+function openKind(text: string): 'kubo' | 'cluster' | 'quoted' | undefined {
+  const kubo = KUBO_PIN.exec(text)
+  if (kubo !== null) return kubo[3] === undefined || kubo[2] === 'indirect' ? undefined : 'kubo'
+  if (/^\w+ \|(?: |$)/.test(text)) return CLUSTER_PIN.test(text) ? undefined : 'cluster'
+  return OPEN_QUOTE.test(text) && text.split('"').length % 2 === 0 ? 'quoted' : undefined
+}
