@@ -173,6 +173,8 @@ export class Daemon {
           CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '',
           CLUSTER_EMBEDDED_NETWORK: 'private',
           CLUSTER_EMBEDDED_LISTENMULTIADDRESS: `/ip4/${host}/tcp/0`,
+          // The peers share a disk. Without a limit of its own, each would report the free space of that disk.
+          CLUSTER_EMBEDDED_STORAGEMAX: '10GB',
           CLUSTER_MONITORPINGINTERVAL: '2s',
           ...init.env
         }

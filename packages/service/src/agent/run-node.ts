@@ -9,9 +9,10 @@ import { startRole } from './start-role.ts'
 
 /**
  * @param lost - why the existing data must not be used, from the outcome of the previous run in this process
+ * @param onReady - called when the node has logged READY
  * @throws {StartError} when the node cannot start or go on
  */
-export async function runNode(daemon: Daemon, lost: string | undefined): Promise<Outcome> {
+export async function runNode(daemon: Daemon, lost: string | undefined, onReady?: () => void): Promise<Outcome> {
   // 1. Open the network and the listeners.
   await using node = await openNode(daemon)
   return await leaveGossipAfter(daemon, node, async () => {
@@ -25,6 +26,7 @@ export async function runNode(daemon: Daemon, lost: string | undefined): Promise
       supervisor.adopt(running)
       // 4. Become ready.
       await becomeReady(node, running, supervisor.signal)
+      if (!supervisor.signal.aborted) onReady?.()
       await supervisor.untilEnd(running)
     } catch (error) {
       const outcome = role.onError(error, supervisor)

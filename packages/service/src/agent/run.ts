@@ -11,11 +11,13 @@ import { isCutShort } from '../bootstrap/recover.ts'
 import { withFormerNodes } from '../bootstrap/rejoin.ts'
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import { ConfigError } from '../config/errors.ts'
+import { KUBO_VARIABLE } from '../config/kubo-variable.ts'
 import { requireConfig } from '../config/load.ts'
 import { prepareAgentFolder } from '../data-folder/agent-folder.ts'
 import { loadIdentity } from '../data-folder/identity.ts'
 import { saveLastStart } from '../data-folder/last-start.ts'
 import { lockDataFolder } from '../data-folder/markers.ts'
+import { describeIpfsNode } from '../data-folder/new-document.ts'
 import { refuseForeignRaft } from '../data-folder/raft-folder.ts'
 import { StartError } from '../errors.ts'
 import { openApiWarning } from '../http/open-apis.ts'
@@ -29,6 +31,7 @@ import { openDevFolder } from './process/dev-folder.ts'
 import { writePidFile } from './process/pid-file.ts'
 import { readConfig } from './process/read-config.ts'
 import { Hangups, hookSignals } from './process/signals.ts'
+import { notifySystemd } from './process/systemd.ts'
 import { runNode } from './run-node.ts'
 
 /**
@@ -56,10 +59,16 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     for (const warning of options.warnings ?? []) logger('config').warn(warning)
     using dev = options.dev === true ? await openDevFolder() : undefined
     if (dev !== undefined) options = { ...options, folder: dev.path }
+    // A node that keeps no data must not pin and unpin in a Kubo that does.
+    if (dev !== undefined && process.env[KUBO_VARIABLE] !== undefined) {
+      logger('config').warn(`the environment variable ${KUBO_VARIABLE} is ignored: -dev uses the embedded IPFS node`)
+      delete process.env[KUBO_VARIABLE]
+    }
     const secret = dev && { CLUSTER_SECRET: process.env.CLUSTER_SECRET || randomBytes(32).toString('hex') }
-    if (options.createFolder)
-      await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir'])
-    else await requireConfig(options.folder)
+    const isNew =
+      options.createFolder &&
+      (await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir']))
+    if (!options.createFolder) await requireConfig(options.folder)
     lock = await lockDataFolder(options.folder)
     // After the lock, so that a second start does not replace the file of the node that runs.
     await using _pidFile =
@@ -68,6 +77,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
         : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
     const configured = await readConfig(options, stopping.signal)
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
+    for (const line of isNew ? describeIpfsNode(config) : []) logger('config').info(line)
     for (const warning of config.warnings) logger('config').warn(warning)
     const open = openApiWarning(config.api)
     if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)
@@ -88,11 +98,12 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using _reserve = keepReserve(options.folder, log, stopping.signal)
 
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
+    await using systemd = notifySystemd(process.env, () => endpoints.healthProblem(), log)
     const { privateKey } = identity
     const daemon: Daemon = { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups }
     let lost: string | undefined
     for (;;) {
-      const outcome = await runNode(daemon, lost)
+      const outcome = await runNode(daemon, lost, systemd?.ready)
       if ('exitCode' in outcome) return outcome.exitCode
       lost = outcome.lost
     }

@@ -11,8 +11,8 @@ export interface InitArguments {
   readonly peers: readonly string[]
   readonly force: boolean
   readonly randomPorts: boolean
-  /** `embedded`, or the address of Kubo's RPC API. */
-  readonly ipfs: string
+  /** `embedded`, or the address of Kubo's RPC API. Undefined: the environment decides. */
+  readonly ipfs: string | undefined
 }
 
 /** @returns the exit code: 0 if the folder was created, 1 if the user declined or an argument is invalid */
@@ -35,7 +35,9 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
   const options: InitOptions = {
     folder: init.folder,
     env: io.env,
-    ipfs: init.ipfs === 'embedded' ? { kind: 'embedded' } : { kind: 'ipfshttp', nodeMultiaddress: init.ipfs },
+    ...(init.ipfs !== undefined && {
+      ipfs: init.ipfs === 'embedded' ? { kind: 'embedded' } : { kind: 'ipfshttp', nodeMultiaddress: init.ipfs }
+    }),
     peers: init.peers,
     randomPorts: init.randomPorts,
     source: init.sourceUrl,

@@ -144,9 +144,8 @@ function addInit(cli: Cli, { io, exit }: Context): void {
         })
         .option('ipfs', {
           type: 'string',
-          default: 'embedded',
           requiresArg: true,
-          describe: 'embedded, or the multiaddress of the RPC API of a Kubo daemon'
+          describe: 'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
         })
         .option('custom-secret', {
           alias: 's',
@@ -172,7 +171,7 @@ function addInit(cli: Cli, { io, exit }: Context): void {
             peers: list(parsed.peers),
             force: parsed.force,
             randomPorts: parsed.randomports,
-            ipfs: last(parsed.ipfs) ?? 'embedded'
+            ipfs: last(parsed.ipfs)
           },
           io
         )

@@ -3,10 +3,12 @@
  * without underscores, so that `cluster.dial_peer_timeout` is `CLUSTER_DIALPEERTIMEOUT` and `connection_manager.high_water` is
  * `CLUSTER_CONNECTIONMANAGER_HIGHWATER`. Applied each time the configuration is loaded, and by `init`, which writes the current values into the file.
  *
- * An empty variable counts as set. Variables do not add sections that are missing in the file.
+ * An empty variable counts as set. Variables do not add sections that are missing in the file; `kubo-variable.ts` has the one exception.
+ * Each variable without an effect gets a warning.
  */
 
 import { environmentKey, type JsonObject, jsonKey, type Shape } from './field.ts'
+import { similarName } from './parse.ts'
 import { ignoredPlaces, isObject, objectAt, type SectionSpec, sections } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -14,12 +16,30 @@ export type Environment = Readonly<Record<string, string | undefined>>
 /** Variables with the prefix `CLUSTER_` that other code reads: the identity, and the credentials of `quorate-ctl`. */
 const otherVariables: ReadonlySet<string> = new Set(['CLUSTER_ID', 'CLUSTER_PRIVATEKEY', 'CLUSTER_CREDENTIALS'])
 
+/** The parts of IPFS Cluster that Quorate does not have, by the prefix of their variables. */
+const foreignParts: readonly (readonly [prefix: string, reason: string])[] = [
+  [
+    'CLUSTER_CRDT_TRUSTEDPEERS',
+    'Quorate has no crdt mode. The secret and cluster.trusted_peers decide who may join the cluster'
+  ],
+  ['CLUSTER_CRDT_', 'Quorate has no crdt mode'],
+  ['CLUSTER_NUMPIN_', 'Quorate has no informer numpin'],
+  ...ignoredPlaces.flatMap(({ path, prefix }) =>
+    prefix === undefined ? [] : [[prefix, `Quorate has no ${path.join('.')}`] as const]
+  )
+]
+
+/** The value of a variable. A file of variables with Windows line breaks leaves a carriage return at the end of each value. */
+export const textOf = (env: Environment, name: string): string | undefined => env[name]?.replace(/[\r\n]+$/, '')
+
 /** A variable, and the key that it overrides. */
 interface Variable {
   readonly name: string
   /** The key, as a path inside its section. */
   readonly keys: readonly string[]
   readonly fromText: (text: string) => JsonObject[string]
+  /** Whether the key is accepted, but has no effect. */
+  readonly isInert: boolean
 }
 
 /** All variables of a section. */
@@ -32,40 +52,52 @@ function variablesIn(shape: Shape, prefix: string, above: readonly string[]): re
     const key = jsonKey(name, entry)
     const variable = `${prefix}${environmentKey(key)}`
     if (entry.kind === 'group') return variablesIn(entry.members, `${variable}_`, [...above, key])
-    return entry.options.fileOnly === true
-      ? []
-      : [{ name: variable, keys: [...above, key], fromText: (text: string) => entry.fromText(text) }]
+    if (entry.options.fileOnly === true) return []
+    const fromText = (text: string) => entry.fromText(text)
+    return [{ name: variable, keys: [...above, key], fromText, isInert: entry.options.inert === true }]
   })
 }
 
 /**
  * Applies the environment to a document. This changes the document.
  *
- * @returns the variable that overrode each key, and warnings about unknown variables with the prefix `CLUSTER_`
+ * @param optionOf - the option of the command line that has set a variable of `env`, by the name of the variable
+ * @returns the variable or option that overrode each key, and a warning for each one without an effect
  */
 export function applyEnvironment(
   document: JsonObject,
-  env: Environment
+  env: Environment,
+  optionOf: ReadonlyMap<string, string> = new Map()
 ): { readonly variableOf: ReadonlyMap<string, string>; readonly warnings: readonly string[] } {
   const variableOf = new Map<string, string>()
   const known = new Set(otherVariables)
+  const warnings: string[] = []
+  const ignore = (name: string, reason: string): number =>
+    warnings.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   for (const section of Object.values<SectionSpec>(sections)) {
     const target = objectAt(document, section.path)
-    for (const { name, keys, fromText } of variablesOf(section)) {
+    for (const { name, keys, fromText, isInert } of variablesOf(section)) {
       known.add(name)
-      const text = env[name]
-      if (text === undefined || target === undefined) continue
-      // A file of variables with Windows line breaks leaves a carriage return at the end of each value.
-      if (setAt(target, keys, fromText(text.replace(/[\r\n]+$/, ''))))
-        variableOf.set([...section.path, ...keys].join('.'), name)
+      const text = textOf(env, name)
+      if (text === undefined) continue
+      const key = [...section.path, ...keys].join('.')
+      if (isInert) ignore(name, `${key} has no effect in Quorate`)
+      else if (target === undefined) ignore(name, `the section ${section.path.join('.')} is not in use`)
+      if (target !== undefined && setAt(target, keys, fromText(text))) variableOf.set(key, optionOf.get(name) ?? name)
     }
   }
-  const ignoredPrefixes = ['CLUSTER_CRDT_', ...ignoredPlaces.flatMap(({ prefix }) => prefix ?? [])]
-  const warnings = Object.keys(env)
-    .filter((name) => name.startsWith('CLUSTER_') && !known.has(name))
-    .filter((name) => !ignoredPrefixes.some((prefix) => name.startsWith(prefix)))
-    .map((name) => `the environment variable ${name} is not one that Quorate knows, and is ignored`)
+  for (const [name, text] of Object.entries(env)) {
+    if (text === undefined || !/^CLUSTER_/i.test(name) || known.has(name)) continue
+    const [, reason] = foreignParts.find(([prefix]) => name.startsWith(prefix)) ?? []
+    if (reason !== undefined) ignore(name, reason)
+    else warnings.push(unknownVariable(name, known))
+  }
   return { variableOf, warnings: warnings.sort() }
+}
+
+function unknownVariable(name: string, known: Iterable<string>): string {
+  const meant = similarName(name, known)
+  return `the environment variable ${name} is not one that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
 }
 
 /** Sets a value and creates missing parent objects. Returns false if a parent is not an object; `parse.ts` reports that. */

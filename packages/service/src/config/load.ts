@@ -8,7 +8,7 @@
 import { join, resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
 import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul/consul-files.ts'
-import { applyEnvironment, type Environment } from './environment.ts'
+import { applyEnvironment, type Environment, textOf } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem } from './errors.ts'
 import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
 import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './files/config-files.ts'
@@ -16,6 +16,7 @@ import { fileFault } from './files/file-fault.ts'
 import { mergeDocuments } from './files/merge.ts'
 import { fetchSource, refuseFetchedLookups } from './files/remote-source.ts'
 import { readTextFile } from './files/text-file.ts'
+import { chooseKubo, readUsedNode, type UsedNode } from './kubo-variable.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
 import {
   type IpfsConnectorSection,
@@ -107,12 +108,13 @@ export async function loadAndObserve(
     options.onIpfsAddress?.()
   const consul = readConsulKeys(further)
   options.onConsulKeys?.(consul)
+  const usedNode = await readUsedNode(resolve(folder), env)
   const read = (first: ConfigFile): ServiceConfig => {
     const files = [withMovedKeys(first), ...consul.files]
     const { documents, registrations } = takeRegistrations(files)
     const where = files.map((each) => each.where).join(', ')
     try {
-      const config = readDocument(documents.reduce(mergeDocuments), folder, env, where, options)
+      const config = readDocument(documents.reduce(mergeDocuments), folder, env, where, { ...options, usedNode })
       return { ...config, ...registrations, warnings: [...aboutText, ...consul.warnings, ...config.warnings] }
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error
@@ -159,6 +161,8 @@ function withPlace(problem: ConfigProblem, { files, origins }: ConsulFiles): Con
   return { ...problem, path: origins.get(problem.path) ?? problem.path }
 }
 
+type DocumentOptions = Pick<LoadOptions, 'flags' | 'inWideArea'> & { readonly usedNode?: UsedNode }
+
 /**
  * Checks a document and gives it its type.
  *
@@ -171,17 +175,21 @@ export function readDocument(
   folder: string,
   env: Environment,
   where: string,
-  { flags = [], inWideArea = false }: Pick<LoadOptions, 'flags' | 'inWideArea'> = {}
+  { flags = [], inWideArea = false, usedNode = { hasBlocks: false, kubo: undefined } }: DocumentOptions = {}
 ): ServiceConfig {
   const json = structuredClone(document)
   const problems: ConfigProblem[] = checkLayout(json)
   const values = Object.fromEntries(flags.map(({ variable, value }) => [variable, value]))
-  const { variableOf, warnings } = applyEnvironment(json, { ...env, ...values })
+  const choice = chooseKubo(json, resolve(folder), env, usedNode)
   const flagOf = new Map(flags.map(({ variable, name }) => [variable, name]))
+  const { variableOf, warnings } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  const overridden = flags
+    .filter(({ variable, value }) => (textOf(env, variable) ?? value) !== value)
+    .map(({ variable, name }) => `the environment variable ${variable} is ignored: ${name} overrides it`)
   const findings: Findings = {
     problems,
-    warnings: [...unknownPlaces(json), ...warnings],
-    variableOf: new Map([...variableOf].map(([path, variable]) => [path, flagOf.get(variable) ?? variable]))
+    warnings: [...unknownPlaces(json), ...choice.warnings, ...warnings, ...new Set(overridden)],
+    variableOf
   }
   const context = { folder: resolve(folder) }
   const general = objectAt(json, sections.cluster.path)
@@ -218,6 +226,7 @@ export function readDocument(
     consensus: { raft },
     api: { restapi, pinsvcapi, ipfsproxy, gateway, consul, dns },
     ipfsConnector,
+    ...(choice.kubo !== undefined && { replacingKubo: choice.kubo }),
     pinTracker: { stateless: read('stateless', sections.stateless.shape) },
     monitor: { pubsubmon: read('pubsubmon', sections.pubsubmon.shape) },
     // As in IPFS Cluster, peers are not chosen by tags without this section.

@@ -107,9 +107,16 @@ export function show(value: JsonValue): string {
 
 /** The warning about an unknown key, with a suggestion if a known key is similar. */
 export function unknownKey(path: string, key: string, known: Iterable<string>): string {
-  const plain = (text: string) => text.replaceAll(/[_-]/g, '').toLowerCase()
-  const meant = [...known].find((candidate) => distanceAtMost(plain(candidate), plain(key), 2))
+  const meant = similarName(key, known)
   return `${path} is not a key that Quorate knows, and is ignored${meant === undefined ? '' : `; did you mean ${meant}?`}`
+}
+
+/** The known name that differs least from a misspelt one, if it differs in at most two letters. */
+export function similarName(name: string, known: Iterable<string>): string | undefined {
+  const plain = (text: string) => text.replaceAll(/[_-]/g, '').toLowerCase()
+  const names = [...known]
+  const within = (limit: number) => names.find((candidate) => distanceAtMost(plain(candidate), plain(name), limit))
+  return within(0) ?? within(1) ?? within(2)
 }
 
 /** Whether one text becomes the other by at most `limit` insertions, deletions and replacements (Levenshtein), for short texts. */

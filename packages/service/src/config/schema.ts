@@ -65,6 +65,8 @@ export interface ServiceConfig extends Definitions {
     readonly dns: DnsSection | undefined
   }
   readonly ipfsConnector: IpfsConnectorSection
+  /** The address of Kubo, if it replaces the embedded node of the file. Set by `kubo-variable.ts`. */
+  readonly replacingKubo?: string
   /** Set by `bind-address.ts`. It is not a key of the file. */
   readonly advertised?: Advertised
   /** Set by `agent/process/read-config.ts`: Consul's keys in further files, and the refused ones that do not stop this node. */
@@ -252,7 +254,7 @@ export const sections = {
 export type SectionName = keyof typeof sections
 
 /**
- * Sections of IPFS Cluster that Quorate ignores without a warning, together with their environment variables. `consensus.crdt` is an
+ * Sections of IPFS Cluster that Quorate ignores without a warning, and the prefixes of their environment variables. `consensus.crdt` is an
  * error instead: see `load.ts`.
  */
 export const ignoredPlaces: readonly { readonly path: readonly string[]; readonly prefix: string | undefined }[] = [

@@ -4,10 +4,10 @@
  */
 
 import { exists } from '@quorate/base/disk'
-import { defaultDocument } from '../config/document.ts'
 import { applyEnvironment, type Environment } from '../config/environment.ts'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, saveIdentity } from './identity.ts'
+import { newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 
 /**
@@ -21,7 +21,7 @@ export async function prepareAgentFolder(folder: string, env: Environment, name 
   await makePrivateFolder(folder, name)
   const isNew = !(await exists(layout.config))
   if (isNew) {
-    const document = defaultDocument({ kind: 'embedded' })
+    const document = await newDocument(folder, env)
     applyEnvironment(document, env)
     await saveConfig(folder, document)
   }

@@ -11,15 +11,16 @@ import { createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
 import { peerAddressFault, peerIdOf } from '../config/addresses/peer-address.ts'
-import { defaultDocument, type IpfsChoice } from '../config/document.ts'
+import type { IpfsChoice } from '../config/document.ts'
 import { applyEnvironment, type Environment } from '../config/environment.ts'
 import { ConfigError, ConfigFolderError } from '../config/errors.ts'
 import type { JsonObject, JsonValue } from '../config/field.ts'
-import { multiaddrFault } from '../config/field-types.ts'
+import { readUsedNode } from '../config/kubo-variable.ts'
 import { readDocument } from '../config/load.ts'
 import { objectAt } from '../config/schema.ts'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
+import { describeIpfsNode, newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 import { PeerstoreFile } from './peerstore-file.ts'
 
@@ -28,7 +29,7 @@ export interface InitOptions {
   readonly folder: string
   /** The values of the `CLUSTER_*` variables are written into the file. */
   readonly env: Environment
-  /** The IPFS node. @default the embedded one */
+  /** The IPFS node. @default the Kubo of `CLUSTER_IPFSHTTP_NODEMULTIADDRESS`, or else the embedded one */
   readonly ipfs?: IpfsChoice
   /** Addresses of the other first members, each ending in `/p2p/<peer ID>`. @default none */
   readonly peers?: readonly string[]
@@ -62,15 +63,17 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
   try {
     if (present && !(await options.confirmOverwrite(layout.config))) return false
     const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
-    const config = options.source === undefined ? readDocument(document, folder, options.env, layout.config) : undefined
+    const usedNode = await readUsedNode(folder, options.env)
+    const config =
+      options.source === undefined ? readDocument(document, folder, options.env, layout.config, { usedNode }) : undefined
     const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
 
+    // The configuration comes last, because scripts repeat an interrupted `init` only if it is missing.
+    const isNewIdentity = !(await exists(layout.identity))
+    if (isNewIdentity) await saveIdentity(folder, identity)
     await saveConfig(folder, document)
     options.say(`configuration written to ${layout.config}.`)
-    if (!(await exists(layout.identity))) {
-      await saveIdentity(folder, identity)
-      options.say(`new identity written to ${layout.identity}`)
-    }
+    if (isNewIdentity) options.say(`new identity written to ${layout.identity}`)
     const peerstore = new PeerstoreFile(config?.cluster.peerstoreFile ?? resolve(folder, 'peerstore'))
     const count = await peerstore.add(peers)
     options.say(
@@ -78,11 +81,19 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
         ? `new empty peerstore written to ${peerstore.path}.`
         : `peerstore written to ${peerstore.path} with ${count} entries.`
     )
-    for (const warning of config?.warnings ?? []) options.say(`warning: ${warning}`)
+    for (const line of config === undefined ? [] : describeIpfsNode(config)) options.say(line)
+    for (const warning of config?.warnings ?? notWritten(options.env)) options.say(`warning: ${warning}`)
     return true
   } finally {
     lock?.release()
   }
+}
+
+/** For a configuration that only names a source. The identity is written. */
+function notWritten(env: Environment): readonly string[] {
+  const names = Object.keys(env).filter((name) => /^CLUSTER_(?!(?:ID|PRIVATEKEY|CREDENTIALS)$)/.test(name))
+  if (names.length === 0) return []
+  return [`a configuration with a source does not store ${names.sort().join(', ')}. Set them for the daemon`]
 }
 
 function checkPeers(peers: readonly string[]): void {
@@ -94,17 +105,7 @@ function checkPeers(peers: readonly string[]): void {
 }
 
 async function makeDocument(options: InitOptions, peers: readonly string[]): Promise<JsonObject> {
-  const ipfs = options.ipfs ?? { kind: 'embedded' }
-  if (ipfs.kind === 'ipfshttp') {
-    const fault = multiaddrFault(ipfs.nodeMultiaddress)
-    if (fault !== undefined) {
-      const reason = `it must be embedded, or the multiaddress of the RPC API of a Kubo daemon, such as /ip4/127.0.0.1/tcp/5001 (${fault})`
-      throw new ConfigError('the command line', [
-        { path: '--ipfs', value: JSON.stringify(ipfs.nodeMultiaddress), reason }
-      ])
-    }
-  }
-  const document = defaultDocument(ipfs)
+  const document = await newDocument(resolve(options.folder), options.env, options.ipfs)
   if (options.randomPorts === true) await replacePorts(document)
   const cluster = objectAt(document, ['cluster'])!
   cluster.secret = randomBytes(32).toString('hex')

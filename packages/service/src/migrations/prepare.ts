@@ -3,7 +3,8 @@
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { exists } from '@quorate/base/disk'
+import { exists, replaceFile } from '@quorate/base/disk'
+import { kuboAddressFile, readUsedNode } from '../config/kubo-variable.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { writeMarker } from '../data-folder/markers.ts'
 import { folderLayout } from '../data-folder/paths.ts'
@@ -20,6 +21,8 @@ export async function prepareDataFolder(config: ServiceConfig, logger: Logger, s
   // A peer must also start on a full disk. The next start writes the marker then.
   const warn = (error: unknown): void => logger.warn({ error: errorMessage(error) }, 'cannot write formats.json')
   await writeMarker(folder, 'peer').catch(warn)
+  if (config.replacingKubo !== undefined && config.replacingKubo !== (await readUsedNode(folder, {})).kubo)
+    await replaceFile(kuboAddressFile(folder), `${config.replacingKubo}\n`, { mode: 0o600 })
   if (ipfsConnector.kind !== 'embedded') return
   await writeMarker(folder, 'ipfs').catch(warn)
   const { ipfs } = folderLayout(folder)

@@ -352,18 +352,36 @@ describe('the environment', () => {
     ])
   })
 
-  it('does not add sections that are missing in the file, and unknown variables are reported', () => {
+  it('adds no missing section, and each variable without an effect is reported', () => {
     const document = changed([], {})
     delete objectAt(document, ['api'])!.ipfsproxy
-    const config = read(document, {
-      CLUSTER_IPFSPROXY_READTIMEOUT: '1s',
+    const env = {
       CLUSTER_CRDT_CLUSTERNAME: 'x',
-      CLUSTER_PEERNAM: 'x'
-    })
+      CLUSTER_ENABLERELAYHOP: 'true',
+      CLUSTER_ID: peerId,
+      CLUSTER_IPFSHTTP_NODE_MULTIADDRESS: 'x',
+      CLUSTER_IPFSPROXY_READTIMEOUT: '1s',
+      CLUSTER_PEBBLE_FOLDER: 'x',
+      CLUSTER_PEERNAME: 'x',
+      CLUSTER_WHATEVER: 'x',
+      cluster_secret: 'x'
+    }
+    const flags = [{ name: '--node', variable: 'CLUSTER_PEERNAME', value: 'y' }]
+    const config = readDocument(document, '/folder', env, 'service.json', { flags })
     assert.equal(config.api.ipfsproxy, undefined)
-    assert.deepEqual(config.warnings, [
-      'the environment variable CLUSTER_PEERNAM is not one that Quorate knows, and is ignored'
-    ])
+    assert.deepEqual(
+      config.warnings.map((warning) => warning.replace('the environment variable ', '')),
+      [
+        'CLUSTER_CRDT_CLUSTERNAME is ignored: Quorate has no crdt mode',
+        'CLUSTER_ENABLERELAYHOP is ignored: cluster.enable_relay_hop has no effect in Quorate',
+        'CLUSTER_IPFSHTTP_NODE_MULTIADDRESS is not one that Quorate knows, and is ignored; did you mean CLUSTER_IPFSHTTP_NODEMULTIADDRESS?',
+        'CLUSTER_IPFSPROXY_READTIMEOUT is ignored: the section api.ipfsproxy is not in use',
+        'CLUSTER_PEBBLE_FOLDER is ignored: Quorate has no datastore.pebble',
+        'CLUSTER_WHATEVER is not one that Quorate knows, and is ignored',
+        'cluster_secret is not one that Quorate knows, and is ignored; did you mean CLUSTER_SECRET?',
+        'CLUSTER_PEERNAME is ignored: --node overrides it'
+      ]
+    )
   })
 })
 

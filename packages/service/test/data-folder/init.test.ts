@@ -2,11 +2,13 @@ import assert from 'node:assert/strict'
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { spaceOf } from '@quorate/base/disk'
 import { ConfigError } from '../../src/config/errors.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { lockFolder } from '../../src/data-folder/folder-lock.ts'
 import { loadIdentity } from '../../src/data-folder/identity.ts'
 import { type InitOptions, initFolder } from '../../src/data-folder/init.ts'
+import { sizeText } from '../../src/data-folder/new-document.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
 
 const ids = ['12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust', 'QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC']
@@ -52,11 +54,26 @@ describe('init', () => {
       )
     )
     assert.deepEqual(modes.slice(0, 3), [0o700, 0o600, 0o600])
-    assert.deepEqual(said, [
+    assert.deepEqual(said.slice(0, 3), [
       `configuration written to ${folder}/service.json.`,
       `new identity written to ${folder}/identity.json`,
       `new empty peerstore written to ${folder}/peerstore.`
     ])
+  })
+
+  it('takes storage_max from the disk, and says so and that the node is public', async (context) => {
+    const { folder, said, init } = await newRun(context)
+    await init()
+    const { ipfsConnector } = await loadConfig(folder, {})
+    assert.ok(ipfsConnector.kind === 'embedded')
+    assert.ok(Math.abs(ipfsConnector.storageMaxBytes / spaceOf(folder)!.totalBytes - 0.8) < 0.005)
+    assert.ok(said[3]?.startsWith(`storage_max is ${sizeText(ipfsConnector.storageMaxBytes)}: `))
+    assert.match(said[4] ?? '', /is public: it announces what it pins.*CLUSTER_EMBEDDED_NETWORK=private/)
+    assert.deepEqual([0, 999, 999_999, 1_234e6, 8e15].map(sizeText), ['0B', '999B', '1MB', '1.23GB', '8000TB'])
+
+    const other = await newRun(context)
+    await other.init({ env: { CLUSTER_EMBEDDED_STORAGEMAX: '3GB', CLUSTER_EMBEDDED_NETWORK: 'private' } })
+    assert.match(other.said.at(-1) ?? '', /^storage_max is 3GB: /)
   })
 
   it('creates a new secret and identity each time', async (context) => {

@@ -52,6 +52,11 @@ export class Endpoints implements AsyncDisposable {
     return this.#apiAddresses
   }
 
+  /** Why the peer cannot read and write pins now; undefined if it can. */
+  healthProblem(): string | undefined {
+    return this.#progress.healthProblem()
+  }
+
   /**
    * Answers about this node. The first call opens the listeners.
    *
@@ -91,7 +96,7 @@ export class Endpoints implements AsyncDisposable {
     const { agent } = parts
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {
-      const rest = { ...parts, logger: logger('restapi'), healthProblem: () => this.#progress.healthProblem() }
+      const rest = { ...parts, logger: logger('restapi'), healthProblem: () => this.healthProblem() }
       const api = createRestApi({ ...rest, gateway: () => gatewayUrl(config, gatewayAddresses[0]) }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())

@@ -51,7 +51,7 @@ export const embeddedShape = {
   storageMaxBytes: size(
     '10GB',
     'Maximum size of the repository of the node. It is less if the disk has less space, of which 256 MiB stay free for consensus (a quarter of a disk below 1 GiB). Garbage is collected when 90 % of it is in use, and again after each further 1 %. The metric `freespace`, by which pins are allocated, reports how much of it is free.',
-    { key: 'storage_max' }
+    { key: 'storage_max', fallbackText: '`"10GB"`; `init` writes 80 % of the disk' }
   ),
   scrubIntervalMs: duration(
     '24h0m0s',
@@ -62,7 +62,7 @@ export const embeddedShape = {
 } as const
 
 export const ipfshttpShape = {
-  nodeMultiaddress: address('/ip4/127.0.0.1/tcp/5001', 'The RPC API of the Kubo daemon.'),
+  nodeMultiaddress: address('/ip4/127.0.0.1/tcp/5001', 'The RPC API of the Kubo daemon. The variable also chooses Kubo instead of an embedded node that holds no content.'),
   ...limits
 } as const
 
