@@ -1,0 +1,71 @@
+/** The dashboard and the alerts in config/monitoring ask only for what a peer exports. */
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { parse } from 'yaml'
+import { addProcessMetrics, createRegistry } from '../../packages/service/src/telemetry/metrics/registry.ts'
+import { temporaryFolder } from '../../packages/service/test/config/temporary-folder.ts'
+import { observed } from '../../packages/service/test/telemetry/metrics/observed.ts'
+import { run } from '../e2e/support/daemon.ts'
+import { outsideProgram } from '../e2e/support/outside-programs.ts'
+
+const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
+const read = (name: string): string => readFileSync(pathOf(`../../config/monitoring/${name}`), 'utf8')
+
+const alerts: { expr: string; annotations: object }[] = parse(read('alerts.yml')).groups[0].rules
+const panels: { targets: { expr: string; legendFormat?: string }[] }[] = JSON.parse(read('dashboard.json')).panels
+const targets = panels.flatMap((panel) => panel.targets)
+
+const registry = createRegistry(() => observed)
+addProcessMetrics(registry)
+const samples = ['up 1', ...(await registry.metrics()).split('\n')]
+
+/** The metrics and labels of a query that no sample has. @param text - a legend or a message with labels of the result */
+function unknownIn(query: string, text = ''): string[] {
+  const selectors = [...query.matchAll(/\b(up|(?:quorate|ipfscluster|process|nodejs)_\w+)\b(?:\{(.*?)\})?/g)]
+  if (selectors.length === 0) return [query]
+  const samplesOf = (name = ''): string[] => samples.filter((line) => line.split(/[ {]/)[0] === name)
+  const missing = selectors.filter(([, name, matchers = '']) => {
+    const own = matchers.split(',').filter((matcher) => !/^(?:job=|$)/.test(matcher))
+    return !samplesOf(name).some((line) => own.every((matcher) => line.includes(matcher)))
+  })
+  const labels = [...`${query} ${text}`.matchAll(/\b(?:by|on) \((.*?)\)|\$labels\.(\w+)|\{\{(\w+)\}\}/g)]
+    .flatMap(([, list, one, legend]) => list?.split(', ') ?? [one ?? legend ?? ''])
+    .filter((label) => label !== 'job' && label !== 'instance')
+  const used = selectors.flatMap(([, name]) => samplesOf(name)).join()
+  return [...missing.map(([selector]) => selector), ...labels.filter((label) => !used.includes(`${label}="`))]
+}
+
+describe('the dashboard and the alerts', () => {
+  it('use only metrics and labels that a peer exports', () => {
+    const unknown = [
+      ...alerts.flatMap(({ expr, annotations }) => unknownIn(expr, JSON.stringify(annotations))),
+      ...targets.flatMap(({ expr, legendFormat }) => unknownIn(expr, legendFormat))
+    ]
+    assert.deepEqual(unknown, [])
+    assert.deepEqual(unknownIn('sum by (a) (quorate_raft_role{role="b"} + quorate_peer)', '{{c}}'), [
+      'quorate_raft_role{role="b"}',
+      'quorate_peer',
+      'a',
+      'c'
+    ])
+  })
+
+  const promtool = outsideProgram('promtool')
+  it('are valid queries, and each alert fires only on its fault', { skip: promtool.skip }, async (context) => {
+    const file = join(await temporaryFolder(context), 'queries.yml')
+    const rules = targets.map(({ expr }, at) => ({ record: `panel${at}`, expr: expr.replaceAll('$__rate_interval', '5m') }))
+    await writeFile(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))
+    for (const words of [
+      ['check', 'rules', file],
+      ['test', 'rules', pathOf('alerts.test.yml')]
+    ]) {
+      const { code, stdout, stderr } = await run(promtool.command, words)
+      assert.equal(code, 0, stdout + stderr)
+    }
+  })
+})

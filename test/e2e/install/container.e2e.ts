@@ -1,0 +1,82 @@
+/** The entry point, the health check and the compose file of config/container. */
+
+import assert from 'node:assert/strict'
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { parse } from 'yaml'
+import { ipfsClusterDocument } from '../../../packages/service/test/config/ipfs-cluster-folder.ts'
+import {
+  CONTAINER_FILES,
+  checkCopies,
+  createContainers,
+  ENTRY_POINT,
+  restartWithOtherAddresses,
+  start
+} from '../support/containers.ts'
+import { secret } from '../support/daemon.ts'
+import { Bed, skipWithoutHosts } from '../support/hosts.ts'
+
+interface ComposeService {
+  readonly hostname: string
+  readonly command: readonly string[]
+  readonly environment: Readonly<Record<string, string>>
+  readonly healthcheck: { readonly test: readonly string[] }
+}
+
+describe('the container', { skip: skipWithoutHosts }, () => {
+  it('initialises only a volume without a peer, and only for `daemon`', async (t) => {
+    const { host } = (await createContainers(await Bed.of(t), [{ hostname: 'one', args: [], env: {} }]))[0]!
+    const volume = host.file('volume')
+    assert.match(await host.run(`${ENTRY_POINT} version`), /^\d+\./)
+    assert.deepEqual(await readdir(volume), [])
+
+    const refusal = async (): Promise<string> => {
+      const { code, stderr } = await host.attempt(`${ENTRY_POINT} daemon`)
+      assert.equal(code, 1)
+      return stderr
+    }
+    await host.run('chmod 500 volume')
+    assert.match(await refusal(), /user 1000 cannot write to/)
+    await host.run('chmod 700 volume')
+
+    await mkdir(join(volume, 'pebble'))
+    assert.match(await refusal(), /has the data of a peer \(pebble\), but no service.json/)
+    const crdt = JSON.stringify({ ...ipfsClusterDocument(), consensus: { crdt: {} } })
+    await writeFile(join(volume, 'service.json'), crdt)
+    assert.match(await refusal(), /crdt/)
+    assert.equal(await readFile(join(volume, 'service.json'), 'utf8'), crdt)
+
+    for (const name of ['service.json', 'pebble']) await rm(join(volume, name), { recursive: true })
+    await mkdir(join(volume, 'lost+found'))
+    const env = { IPFS_CLUSTER_CONSENSUS: 'crdt', CLUSTER_IPFSHTTP_NODEMULTIADDRESS: '/dns4/one/tcp/5001' }
+    const { log } = await host.start(`${ENTRY_POINT} daemon`, { env }).ready()
+    assert.match(log, /IPFS_CLUSTER_CONSENSUS=crdt is ignored/)
+    assert.match(log, /the IPFS node is the Kubo at \/dns4\/one\/tcp\/5001/)
+    assert.match(log, /READY \*\*, but its IPFS node does not answer/)
+  })
+
+  it('forms the cluster of the compose file, also after all addresses have changed', async (t) => {
+    const given: Record<string, string> = { CLUSTER_SECRET: secret(), CLUSTER_EMBEDDED_NETWORK: 'private' }
+    const text = await readFile(join(CONTAINER_FILES, 'compose.yaml'), 'utf8')
+    const filled = text.replace(/\$\{(\w+)[^}]*\}/g, (_, name: string) => `'${given[name]}'`)
+    const services = Object.values<ComposeService>(parse(filled, { merge: true }).services)
+    const bed = await Bed.of(t)
+    const peers = await createContainers(
+      bed,
+      services.map(({ hostname, command, environment }) => ({ hostname, args: command, env: environment }))
+    )
+    const first = peers[0]!
+    const isReady = services[0]!.healthcheck.test.slice(1).join(' ')
+
+    assert.equal((await first.host.attempt('health-check.mjs')).code, 1)
+    await start(first).logged('waiting for 2 more servers')
+    await first.host.run('health-check.mjs')
+    await assert.rejects(first.host.run(isReady), /status 503[\s\S]*waiting for 2 more servers/)
+    await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
+
+    await restartWithOtherAddresses(bed, peers)
+    await checkCopies(peers, 'quorate-ctl --host /dns4/peer0/tcp/9094')
+    await first.host.run(isReady)
+  })
+})
