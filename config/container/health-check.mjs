@@ -7,10 +7,12 @@
 import { isIPv6 } from 'node:net'
 
 const { QUORATE_HEALTH_URL, CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS = '', CLUSTER_RESTAPI_SSLCERTFILE } = process.env
-const [, listen = '127.0.0.1', port = '9094'] = /\/([^/]+)\/tcp\/(\d+)/.exec(CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS) ?? []
+const [, listen = '127.0.0.1', port = '9094'] =
+  /\/([^/]+)\/tcp\/(\d+)/.exec(CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS) ?? []
 const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[listen] ?? listen
 const base =
-  QUORATE_HEALTH_URL || `${CLUSTER_RESTAPI_SSLCERTFILE ? 'https' : 'http'}://${isIPv6(host) ? `[${host}]` : host}:${port}`
+  QUORATE_HEALTH_URL ||
+  `${CLUSTER_RESTAPI_SSLCERTFILE ? 'https' : 'http'}://${isIPv6(host) ? `[${host}]` : host}:${port}`
 const url = `${base.replace(/\/$/, '')}${process.argv[2] === 'ready' ? '/health/ready' : '/health'}`
 
 const fail = (reason) => {

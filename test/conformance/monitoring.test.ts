@@ -58,7 +58,10 @@ describe('the dashboard and the alerts', () => {
   const promtool = outsideProgram('promtool')
   it('are valid queries, and each alert fires only on its fault', { skip: promtool.skip }, async (context) => {
     const file = join(await temporaryFolder(context), 'queries.yml')
-    const rules = targets.map(({ expr }, at) => ({ record: `panel${at}`, expr: expr.replaceAll('$__rate_interval', '5m') }))
+    const rules = targets.map(({ expr }, at) => ({
+      record: `panel${at}`,
+      expr: expr.replaceAll('$__rate_interval', '5m')
+    }))
     await writeFile(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))
     for (const words of [
       ['check', 'rules', file],

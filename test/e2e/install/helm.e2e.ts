@@ -88,7 +88,8 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
       return (await client.host.http(`http://${names![0]}:${containerPort}${path}`)).status
     }
     const probe = ({ httpGet }: Probe): Promise<number> => statusAt(httpGet.port, httpGet.path)
-    const probes = () => Promise.all([container.startupProbe, container.livenessProbe, container.readinessProbe].map(probe))
+    const probes = () =>
+      Promise.all([container.startupProbe, container.livenessProbe, container.readinessProbe].map(probe))
 
     start(client)
     await start(first).logged('waiting for 2 more servers')
@@ -138,7 +139,10 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
 
     for (const manifest of (await render()) as (Manifest & { apiVersion: string })[]) {
       const group = manifest.apiVersion === 'v1' ? '/api/v1' : `/apis/${manifest.apiVersion}`
-      await create(`${group}/namespaces/store/${manifest.kind.toLowerCase()}s?dryRun=All&fieldValidation=Strict`, manifest)
+      await create(
+        `${group}/namespaces/store/${manifest.kind.toLowerCase()}s?dryRun=All&fieldValidation=Strict`,
+        manifest
+      )
     }
 
     const env = {

@@ -145,7 +145,8 @@ function addInit(cli: Cli, { io, exit }: Context): void {
         .option('ipfs', {
           type: 'string',
           requiresArg: true,
-          describe: 'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
+          describe:
+            'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
         })
         .option('custom-secret', {
           alias: 's',

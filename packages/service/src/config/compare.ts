@@ -3,7 +3,14 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceConfig } from './schema.ts'
 
-const notSettings: ReadonlySet<string> = new Set(['folder', 'source', 'warnings', 'advertised', 'consulKeys', 'replacingKubo'])
+const notSettings: ReadonlySet<string> = new Set([
+  'folder',
+  'source',
+  'warnings',
+  'advertised',
+  'consulKeys',
+  'replacingKubo'
+])
 
 /** The keys with different values, as they are written in `service.json`, such as `cluster.retry_join`. */
 export function changedKeys(before: ServiceConfig, after: ServiceConfig): readonly string[] {

@@ -65,7 +65,9 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
     const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
     const usedNode = await readUsedNode(folder, options.env)
     const config =
-      options.source === undefined ? readDocument(document, folder, options.env, layout.config, { usedNode }) : undefined
+      options.source === undefined
+        ? readDocument(document, folder, options.env, layout.config, { usedNode })
+        : undefined
     const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
 
     // The configuration comes last, because scripts repeat an interrupted `init` only if it is missing.

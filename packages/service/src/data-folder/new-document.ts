@@ -3,9 +3,9 @@
 import { spaceOf } from '@quorate/base/disk'
 import { defaultDocument, type IpfsChoice } from '../config/document.ts'
 import type { Environment } from '../config/environment.ts'
+import { ConfigError } from '../config/errors.ts'
 import type { JsonObject } from '../config/field.ts'
 import { multiaddrFault } from '../config/field-types.ts'
-import { ConfigError } from '../config/errors.ts'
 import { KUBO_VARIABLE, kuboOf, readUsedNode } from '../config/kubo-variable.ts'
 import { objectAt, type ServiceConfig, sections } from '../config/schema.ts'
 

@@ -62,7 +62,10 @@ export const embeddedShape = {
 } as const
 
 export const ipfshttpShape = {
-  nodeMultiaddress: address('/ip4/127.0.0.1/tcp/5001', 'The RPC API of the Kubo daemon. The variable also chooses Kubo instead of an embedded node that holds no content.'),
+  nodeMultiaddress: address(
+    '/ip4/127.0.0.1/tcp/5001',
+    'The RPC API of the Kubo daemon. The variable also chooses Kubo instead of an embedded node that holds no content.'
+  ),
   ...limits
 } as const
 
