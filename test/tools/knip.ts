@@ -18,6 +18,7 @@ export default {
     '.': {
       entry: [
         tests,
+        'config/container/health-check.mjs',
         'test/tools/import-rules.mjs',
         'test/attacks/support/forge-metric.ts',
         'test/conformance/surface/record.ts',

@@ -16,6 +16,7 @@ import {
 } from '../support/containers.ts'
 import { secret } from '../support/daemon.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
+import { tier } from '../support/tier.ts'
 
 interface ComposeService {
   readonly hostname: string
@@ -56,7 +57,7 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     assert.match(log, /READY \*\*, but its IPFS node does not answer/)
   })
 
-  it('forms the cluster of the compose file, also after all addresses have changed', async (t) => {
+  it('forms the cluster of the compose file', async (t) => {
     const given: Record<string, string> = { CLUSTER_SECRET: secret(), CLUSTER_EMBEDDED_NETWORK: 'private' }
     const text = await readFile(join(CONTAINER_FILES, 'compose.yaml'), 'utf8')
     const filled = text.replace(/\$\{(\w+)[^}]*\}/g, (_, name: string) => `'${given[name]}'`)
@@ -75,7 +76,8 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     await assert.rejects(first.host.run(isReady), /status 503[\s\S]*waiting for 2 more servers/)
     await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
 
-    await restartWithOtherAddresses(bed, peers)
+    // The test of the Helm chart does this in every tier.
+    if (tier === 'release') await restartWithOtherAddresses(bed, peers)
     await checkCopies(peers, 'quorate-ctl --host /dns4/peer0/tcp/9094')
     await first.host.run(isReady)
   })

@@ -86,6 +86,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/layouts/lan.e2e.ts': ['quick'],
   'test/e2e/million-pins.e2e.ts': ['release'],
+  'test/e2e/install/container.e2e.ts': ['long', 'release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
