@@ -102,6 +102,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Health.report': { metric: 'ping' },
     'Ipfs.repoGc': null,
     'Ipfs.repoStat': null,
+    'Migration.exchange': { peers: [], hasJoined: false },
+    'Migration.unite': { pins: [] },
     'Ipfs.pinSizes': { cids: [cid] }
   }
 }

@@ -62,7 +62,7 @@ describe('a folder of IPFS Cluster in raft mode whose Kubo daemon is not there',
     other.start()
     assert.equal(await other.exited(), 1)
     assert.match(other.log, /it is that of ipfs-cluster-service/)
-    assert.match(other.log, /quorate-service state export/)
+    assert.match(other.log, /quorate-service migrate/)
     assert.equal(await readFile(join(other.folder, 'raft', 'raft.db'), 'utf8'), 'a log of another kind')
     assert.notEqual(other.id, daemon.id)
   })

@@ -4,6 +4,7 @@
 const folders = [
   'cli', // the command line of quorate-service
   'agent', // starts, runs and stops a process
+  'move-in', // takes over from IPFS Cluster and other sources of pins
   'endpoints', // REST API, Pinning Service API, IPFS proxy, gateway, dashboard, metrics
   'discovery', // the catalog of services, Consul's API, DNS
   'datacenters', // links to other datacenters, and mirrors

@@ -47,6 +47,8 @@ export interface PeerOperationsInit {
   readonly id: PeerIdString
   /** Whether a leader has confirmed that this peer is not a member any more. @default never */
   readonly isRemoved?: (() => boolean) | undefined
+  /** Why no pin may be moved at the moment. @default never */
+  readonly pausedFor?: (() => string | undefined) | undefined
 }
 
 export class PeerOperations implements PeersApi {
@@ -133,6 +135,7 @@ export class PeerOperations implements PeersApi {
 
   async *drain(peer: PeerIdString, options: AbortOptions = {}): AsyncIterable<DrainProgress> {
     this.#parts.refuseFollower()
+    this.#refuseWhilePaused(`move the pins of ${nameOfPeer(peer)}`)
     const { members, servers, pins } = this.#parts
     await servers.drain(peer, true, options)
     const isDown = !(await this.#answers(peer, options))
@@ -149,6 +152,11 @@ export class PeerOperations implements PeersApi {
     )
   }
 
+  #refuseWhilePaused(what: string): void {
+    const reason = this.#init.pausedFor?.()
+    if (reason !== undefined) throw new ApiError('bad-request', `cannot ${what}: ${reason}`)
+  }
+
   async undrain(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
     this.#parts.refuseFollower()
     await this.#parts.servers.drain(peer, false, options)
@@ -156,6 +164,7 @@ export class PeerOperations implements PeersApi {
 
   async *rebalance(options: AbortOptions = {}): AsyncIterable<RebalanceProgress> {
     this.#parts.refuseFollower()
+    this.#refuseWhilePaused('rebalance')
     const { members, pins, holders, mover } = this.#parts
     if (typeof mover === 'function') {
       yield* mover(options)

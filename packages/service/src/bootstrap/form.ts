@@ -8,6 +8,7 @@ import {
   randomClusterId,
   writeGroup
 } from '../data-folder/group-file.ts'
+import { isMigrated } from '../data-folder/migration-file.ts'
 import type { PeerstoreFile } from '../data-folder/peerstore-file.ts'
 import { StartError } from '../errors.ts'
 import { moveStrayData } from './back-up-data.ts'
@@ -50,15 +51,16 @@ async function refuseMistypedPeers(peerstore: PeerstoreFile): Promise<void> {
   )
 }
 
-export const agree = (
+export const agree = async (
   voters: readonly string[],
   hasData: boolean,
   { config, network, peerstorePeers, logger, stop }: BootstrapContext
 ) =>
-  agreeOnPeerset(network, {
+  await agreeOnPeerset(network, {
     voters,
     peerstorePeers,
     hasData,
+    isMigrated: await isMigrated(config.folder),
     timeoutMs: config.consensus.raft.waitForLeaderTimeoutMs,
     logger: logger('cluster'),
     signal: stop

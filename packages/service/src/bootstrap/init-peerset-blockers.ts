@@ -56,6 +56,8 @@ export function judge(answer: Answer, { voters, hasData }: Candidate): Verdict {
   if (answer.member && answer.tookPart && !hasData) return { type: 'returns', clusterId: answer.clusterId }
   if (isSame && answer.member) return { type: 'agrees' }
   const members = answer.peers.map(({ id }) => id)
+  // A client of the cluster never calls the asking peer a member, but lists the servers.
+  if (isSame && !answer.confirmed && voters.every((id) => members.includes(id))) return { type: 'agrees' }
   return answer.confirmed
     ? { type: 'running', clusterId: answer.clusterId, counted: answer.member, voters: members }
     : { type: 'differs', started: true, voters: members }

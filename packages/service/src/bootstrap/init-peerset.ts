@@ -42,6 +42,11 @@ export interface InitPeersetInit extends Candidate {
   readonly peerstorePeers: readonly string[]
   /** How long to wait for a majority of `init_peerset`. */
   readonly timeoutMs: number
+  /**
+   * The list is that of `migrate`. The servers wait for each other without a limit, because they are switched over one after the other. A single
+   * server does not wait for the peers in its peerstore, because they are its clients. @default false
+   */
+  readonly isMigrated?: boolean
   readonly logger: Logger
   readonly signal: AbortSignal
 }
@@ -97,13 +102,13 @@ export async function agreeOnPeerset(
       if (verdicts.size === others.size || nowMs - startedMs > GRACE_MS) {
         const blocker = findBlocker(verdicts, voters, agreeing)
         if (blocker !== undefined) return await giveWay(network, blocker, voters)
-        if (!isAlone && hasMajority(voters, agreeing)) {
+        if ((!isAlone || init.isMigrated) && hasMajority(voters, agreeing)) {
           for (const line of differences(verdicts, voters))
             init.logger.warn(`${line} The cluster starts without that peer until its list is the same`)
           return { type: 'agreed' }
         }
       }
-      if (!isAlone && nowMs - startedMs > init.timeoutMs) {
+      if (!isAlone && !init.isMigrated && nowMs - startedMs > init.timeoutMs) {
         throw new StartError(
           [
             `no majority of init_peerset answered within ${Math.round(init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout):`,

@@ -34,8 +34,8 @@ import { takeRegistrations } from './services/registrations.ts'
 export const configFileName = 'service.json'
 
 const crdtAdvice =
-  'Quorate supports only raft and cannot read the state of a crdt peer. Export its pins with `ipfs-cluster-service state export`,  ' +
-  'create a new folder with `quorate-service init`, and import the pins there with `quorate-service state import`'
+  'this is the folder of an IPFS Cluster peer in crdt mode. To take it over with its ID, its pins and its Kubo, run `quorate-service migrate` with the same ' +
+  'folder while that peer is running. It shows its plan first'
 
 /**
  * Called by commands before they write into a folder, because its name may be mistyped.

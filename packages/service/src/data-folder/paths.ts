@@ -2,6 +2,7 @@
  * The paths of the files of a peer. The command line finds the configuration folder here, and the daemon its contents.
  */
 
+import { existsSync } from 'node:fs'
 import { access, constants, mkdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -9,15 +10,27 @@ import type { Environment } from '../config/environment.ts'
 import { ConfigFolderError } from '../config/errors.ts'
 import { fileFault } from '../config/files/file-fault.ts'
 
+/** The configuration folder, absolute. If the named folder is that of an IPFS Cluster peer that was migrated in place, it is the new folder in it. */
+export function configFolder(option: string | undefined, env: Environment): string {
+  const named = namedFolder(option, env)
+  const inner = migratedFolderIn(named)
+  return [inner, named].every((folder) => existsSync(folderLayout(folder).config)) ? inner : named
+}
+
+/** Where `migrate` puts the new peer if Quorate is given the folder of IPFS Cluster, as in a container with one volume. */
+export const migratedFolderIn = (oldFolder: string): string => join(oldFolder, 'quorate')
+
+export const homeFolder = (env: Environment): string => env.HOME || homedir()
+
 /**
- * The configuration folder, absolute: `--config`, else `$QUORATE_PATH`, else `$IPFS_CLUSTER_PATH`, else `~/.quorate`.
+ * The folder that the user names, absolute: `--config`, else `$QUORATE_PATH`, else `$IPFS_CLUSTER_PATH`, else `~/.quorate`.
  *
  * @param option what `--config` said
  */
-export function configFolder(option: string | undefined, env: Environment): string {
+export function namedFolder(option: string | undefined, env: Environment): string {
   // An empty variable counts as not set. Otherwise it would mean the current folder.
   const chosen = [option, env.QUORATE_PATH, env.IPFS_CLUSTER_PATH].find((path) => path !== undefined && path !== '')
-  return resolve(chosen ?? join(env.HOME === undefined || env.HOME === '' ? homedir() : env.HOME, '.quorate'))
+  return resolve(chosen ?? join(homeFolder(env), '.quorate'))
 }
 
 /** The absolute paths in the configuration folder, except those that the configuration can change (`raft/`, `peerstore`). */

@@ -22,17 +22,15 @@ export async function isIpfsClusterRaft(dataFolder: string): Promise<boolean> {
 /**
  * Rejects a folder with the data of IPFS Cluster. Quorate cannot read its log, and must not treat the folder as empty.
  *
- * @throws {ConfigFolderError} `FOREIGN_RAFT_DATA`, with instructions to import the pins
+ * @throws {ConfigFolderError} `FOREIGN_RAFT_DATA`, with the advice to migrate
  */
 export async function refuseForeignRaft(dataFolder: string): Promise<void> {
   if (!(await isIpfsClusterRaft(dataFolder))) return
   throw new ConfigFolderError(
     'FOREIGN_RAFT_DATA',
     `cannot use the consensus data in ${dataFolder}: it is that of ipfs-cluster-service, whose log Quorate does not read. ` +
-      'To take the pins over, stop ipfs-cluster-service on all peers, and on one of them run `quorate-service state export -f pins.json`, ' +
-      '`quorate-service state cleanup`, `quorate-service state import pins.json` and `quorate-service daemon --bootstrap-single`. ' +
-      'On the others, run `quorate-service state cleanup` and `quorate-service daemon --bootstrap <address of the first>`. ' +
-      'If init_peerset names all peers, start them without these options instead. Configuration, identity and peerstore can stay as they are'
+      'To take it over with its ID, its pins and its Kubo, run `quorate-service migrate` with the same folder while ipfs-cluster-service is running. ' +
+      'It shows its plan first'
   )
 }
 

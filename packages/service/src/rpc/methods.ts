@@ -9,6 +9,7 @@
 import { rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
+import { progressSchema } from '../data-folder/migration-file.ts'
 import {
   cid,
   count,
@@ -280,6 +281,23 @@ export const rpcMethods = {
   tokens: {
     create: unary('Tokens.create', 'member', z.object({ record: tokenRecord }), nothing),
     revoke: unary('Tokens.revoke', 'member', z.object({ id: z.string().max(64) }), nothing)
+  },
+  /** A migration from IPFS Cluster (`move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
+  migration: {
+    /** Tells a server which peers the caller waits for, and whether its own pins are in the pinset. */
+    exchange: unary(
+      'Migration.exchange',
+      'member',
+      z.object({ peers: progressSchema.shape.peers, hasJoined: z.boolean() }),
+      progressSchema
+    ),
+    /** Leader only: unites a part of the caller's old pinset with that of the cluster. */
+    unite: unary(
+      'Migration.unite',
+      'member',
+      z.object({ pins: z.array(pinRecord).max(512) }),
+      z.object({ added: count, replaced: count })
+    )
   },
   consensus: {
     /** `Cluster.join`, forwarded to the leader for `peer`. */

@@ -64,7 +64,7 @@ export async function stagePins(folder: string, pins: AsyncIterable<readonly Pin
 
 const STARTED_AT = 'started-at'
 
-async function openPins(folder: string): Promise<StateStore> {
+export async function openPins(folder: string): Promise<StateStore> {
   const store = await StateStore.open(join(folder, 'pins'), 'pins')
   if (store === undefined)
     throw new Error(`Cannot read the pins in ${folder}: the database is damaged. Run \`state import\` again`)

@@ -20,6 +20,15 @@ describe('the answer of a peer to one that is about to start a cluster', () => {
       cluster({ clusterId: ours, member: true }),
       { type: 'agrees' }
     ],
+    [
+      'agrees when it is a client of the cluster of the same list',
+      cluster({
+        clusterId: ours,
+        confirmed: false,
+        peers: ['b', 'c', 'me'].map((id) => ({ id, peername: '', addresses: [] }))
+      }),
+      { type: 'agrees' }
+    ],
     ['is a refusal when it has another cluster, which runs', cluster(), running],
     [
       'also when that counts this peer in, which never took part',

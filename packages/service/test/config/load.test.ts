@@ -202,7 +202,7 @@ describe('an invalid configuration', () => {
     const document = ipfsClusterDocument()
     document.consensus = { crdt: {} }
     assert.deepEqual(problemsOf(document), ['consensus.crdt'])
-    assert.throws(() => read(document), /ipfs-cluster-service state export/)
+    assert.throws(() => read(document), /run `quorate-service migrate`/)
   })
 
   it('may lack the consensus, the IPFS node or the informers, or have two IPFS nodes', () => {

@@ -60,9 +60,7 @@ describe('the raft folder of IPFS Cluster', () => {
     await fill(raft, 'a')
     await refuseForeignRaft(raft)
     await writeFile(join(raft, 'raft.db'), 'bolt')
-    // The peerstore of IPFS Cluster names the other peers, so without the option the first peer would wait for them.
-    const steps = /state export.*state cleanup.*state import.*daemon --bootstrap-single/
-    await assert.rejects(refuseForeignRaft(raft), { code: 'FOREIGN_RAFT_DATA', message: steps })
+    await assert.rejects(refuseForeignRaft(raft), { code: 'FOREIGN_RAFT_DATA', message: /quorate-service migrate/ })
     assert.deepEqual((await readdir(raft)).sort(), ['log', 'raft.db'])
   })
 

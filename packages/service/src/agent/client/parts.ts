@@ -20,6 +20,7 @@ import type { ServiceConfig } from '../../config/schema.ts'
 import { WriteSession } from '../../consensus/write-session.ts'
 import type { Pool, ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
+import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
 import type { Network } from '../../network/network.ts'
 import type { ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
@@ -72,6 +73,15 @@ export async function openClientParts(
       rpc.call(server, rpcMethods.health.report, metric === undefined ? {} : { metric }, { signal })
     )
   const services = new FollowedServices(report, logger('services'))
+  const leader = (): PeerIdString | undefined => seen.leader
+  const migration = await openMigration({
+    folder: config.folder,
+    rpc,
+    members,
+    leader,
+    pinset: undefined,
+    logger: logger('migration')
+  })
   let wasRemoved = false
   let hasStarted = false
   let tokens: ReadonlyMap<string, StoredToken> | undefined
@@ -104,7 +114,8 @@ export async function openClientParts(
       monitor: createMetricStore({ members: () => members.ids() }),
       report,
       missingCopiesCount: () => undefined,
-      leader: () => seen.leader,
+      leader,
+      pausedFor: () => migration?.pausedFor(),
       followPins: createFollowPins({ rpc, link }),
       mover: (options) => managed.rebalance(options)
     },
@@ -138,8 +149,9 @@ export async function openClientParts(
       parts.defer(() => follower.stop())
       parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
     },
-    async start() {
+    async start(peer) {
       hasStarted = true
+      if (migration !== undefined) parts.use(peer.workers.run(migration))
       await services.start()
       parts.defer(() => services.stop())
     },

@@ -7,6 +7,7 @@ import type { JoinedServer } from '../../bootstrap/server.ts'
 import { ownRaftState } from '../../consensus/leadership.ts'
 import { removeClientFile } from '../../data-folder/client-file.ts'
 import { type Group, writeMembership } from '../../data-folder/group-file.ts'
+import { isMigrated } from '../../data-folder/migration-file.ts'
 import { Mirrors } from '../../datacenters/mirrors/mirrors.ts'
 import { roleOfDatacenter } from '../../datacenters/policy.ts'
 import { RemoteIpfsNodes } from '../../datacenters/remote-ipfs-nodes.ts'
@@ -15,6 +16,7 @@ import { Alerts } from '../../monitor/alerts.ts'
 import { createLostWritesInformer } from '../../monitor/informers/lost-writes.ts'
 import { SERVICES_METRIC } from '../../monitor/informers/services.ts'
 import { createMetricStore, type MetricStore } from '../../monitor/metric-store.ts'
+import { type Migration, openMigration } from '../../move-in/ipfs-cluster/migration.ts'
 import type { Network } from '../../network/network.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
 import { Repair } from '../../pins/placement/repair.ts'
@@ -50,6 +52,8 @@ export async function openServerParts(
     },
     config.allocator.balanced.allocateBy
   )
+  let migration: Migration | undefined
+  const pausedFor = (): string | undefined => migration?.pausedFor()
   let isRemoved = false
   const onEnd = (end: RoleEnd): void => {
     isRemoved ||= end.type === 'removed'
@@ -66,16 +70,31 @@ export async function openServerParts(
       bootstrap: joined.bootstrap,
       knownPeers: joined.knownPeers,
       peerstorePeers: node.peerstorePeers.filter((id) => id !== network.id && network.trust.limitOf(id) === undefined),
-      readyTimeoutMs: joined.forming ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
+      readyTimeoutMs:
+        joined.forming && !(await isMigrated(config.folder)) ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
       signal: control.signal,
       onEnd,
+      pausedFor,
       allocate: (request) => candidates.allocate(request)
     })
   )
   members = server.members
 
-  const repair = createRepair(node, server, candidates, isAlive)
+  const repair = createRepair(node, server, candidates, isAlive, pausedFor)
   const leader = (): PeerIdString | undefined => server.consensus.leader()
+  migration = await openMigration({
+    folder: config.folder,
+    rpc: network.rpc,
+    members,
+    leader,
+    pinset: {
+      get: (cid) => server.ownPins.get(cid),
+      caughtUp: (options) => server.consensus.readBarrier(options),
+      commit: (pins, untilMs, options) =>
+        server.consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
+    },
+    logger: logger('migration')
+  })
   const alerts = new Alerts({
     id: network.id,
     members,
@@ -104,7 +123,7 @@ export async function openServerParts(
     known: ipfs.swarm
   })
   // The background workers of a server. `quorate-ctl workers` lists them.
-  const workers: readonly BackgroundWorker[] = [repair, server.expiry, mirrors]
+  const workers: readonly BackgroundWorker[] = [repair, server.expiry, mirrors, ...(migration ? [migration] : [])]
   return {
     sources: {
       clusterId: group.clusterId,
@@ -115,6 +134,7 @@ export async function openServerParts(
       holdsPins: true,
       pinset: server.pinset,
       isRemoved: () => isRemoved,
+      pausedFor,
       informers: [
         remoteNodes.informer(),
         mirrors.informer(),
@@ -179,7 +199,8 @@ function createRepair(
   { config, logger }: OpenNode,
   { members, pins, raft, consensus }: ReplicatedState,
   candidates: Candidates,
-  isAlive: (peer: PeerIdString) => boolean
+  isAlive: (peer: PeerIdString) => boolean,
+  pausedFor: () => string | undefined
 ): Repair {
   return new Repair(
     {
@@ -197,6 +218,7 @@ function createRepair(
           wantedMin: pin.replicationFactorMin
         }),
       reallocate: (cid, from, to, options) => consensus.reallocate(cid, from, to, options),
+      pausedFor,
       logger: logger('repair')
     },
     repinGraceMs(config)

@@ -51,6 +51,8 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly agent: HttpAgent
   /** Chooses the peers of a pin that does not go everywhere. */
   readonly allocate: AllocatePin
+  /** Why no pin may expire at the moment. */
+  readonly pausedFor: () => string | undefined
 }
 
 export interface ReplicatedState extends AsyncDisposable {
@@ -137,6 +139,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
       pinset: state,
       follow: (listener) => changes.follow(listener),
       commonTime: (options) => servers.commonTime(options),
+      pausedFor: init.pausedFor,
       logger: logger('cluster')
     },
     config.cluster.stateSyncIntervalMs

@@ -69,6 +69,8 @@ export interface PeerSources {
   readonly servers: Servers
   /** See `ClusterPeerInit`. */
   readonly isRemoved?: () => boolean
+  /** Why no copy may be moved or removed at the moment. @default never */
+  readonly pausedFor?: () => string | undefined
   readonly pins: Pins
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
@@ -117,8 +119,9 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     isCaughtUp = true
   }
   const folders = folderLayout(config.folder)
-  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | undefined> =>
-    reasonToKeep(
+  const keepsCopy = async (cid: CidString, signal: AbortSignal): Promise<string | undefined> =>
+    sources.pausedFor?.() ??
+    (await reasonToKeep(
       {
         id,
         holdsPins,
@@ -129,7 +132,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       },
       cid,
       signal
-    )
+    ))
   connector.embedded?.setOwner({
     missingPins: createWantedPins({
       id,
@@ -219,6 +222,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       peername,
       version,
       isRemoved: sources.isRemoved,
+      pausedFor: sources.pausedFor,
       followerMode: config.cluster.followerMode,
       onlyStores: () => storingOf(id) !== undefined,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,

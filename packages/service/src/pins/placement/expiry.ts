@@ -26,6 +26,8 @@ export interface ExpiryComponents {
    * undone once the content is deleted.
    */
   readonly commonTime: (options: AbortOptions) => Promise<number>
+  /** Why no pin may be removed at the moment. @default never */
+  readonly pausedFor?: () => string | undefined
   readonly logger: Logger
   /** Milliseconds since the Unix epoch. @default Date.now */
   readonly now?: () => number
@@ -70,7 +72,9 @@ export class Expiry implements BackgroundWorker {
   status(): WorkerStatus {
     const status = this.#activity.status()
     const isLeader = this.#parts.raft.status().role === 'leader'
-    return isLeader ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+    if (!isLeader) return { ...status, state: 'standby', detail: 'the leader does this' }
+    const pause = this.#parts.pausedFor?.()
+    return pause === undefined ? status : { ...status, state: 'off', detail: pause }
   }
 
   async stop(): Promise<void> {
@@ -83,7 +87,7 @@ export class Expiry implements BackgroundWorker {
   #sweep(): void {
     if (this.#stopping.signal.aborted || this.#sweeping !== undefined || this.#parts.raft.status().role !== 'leader')
       return
-    if (this.#earliestMs > (this.#parts.now ?? Date.now)()) return
+    if (this.#earliestMs > (this.#parts.now ?? Date.now)() || this.#parts.pausedFor?.() !== undefined) return
     this.#sweeping = this.#unpinExpired()
       .catch((error: unknown) => {
         this.#earliestMs = 0

@@ -42,6 +42,8 @@ export interface RepairComponents {
     to: readonly PeerIdString[],
     options: AbortOptions
   ) => Promise<boolean>
+  /** Why no pin may be moved at the moment. @default never */
+  readonly pausedFor?: () => string | undefined
   readonly logger: Logger
   /** Milliseconds of a monotonic clock. @default performance.now */
   readonly now?: () => number
@@ -142,9 +144,13 @@ export class Repair implements BackgroundWorker {
       const lost = this.#lost()
       this.#lostPeers = lost
       this.#members = new Set(members.ids())
+      const pause = this.#parts.pausedFor?.()
       if (!isLeader()) {
         settled = undefined
         this.#activity.wait('standby', 'the leader does this')
+      } else if (pause !== undefined) {
+        settled = undefined
+        this.#activity.wait('off', pause)
       } else {
         const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
         const changed = this.#changed

@@ -12,6 +12,7 @@ class Leader {
   nowMs = 1_000
   /** How far the clock of the leader is ahead of the others. */
   aheadMs = 0
+  pause: string | undefined
   reads = 0
   ticks = 0
   readonly unpinned: string[] = []
@@ -42,6 +43,7 @@ class Leader {
       },
       follow: (listener) => this.#changes.follow(listener),
       commonTime: async () => this.nowMs,
+      pausedFor: () => this.pause,
       logger: silent,
       now: () => this.nowMs + this.aheadMs
     },
@@ -62,6 +64,18 @@ class Leader {
 }
 
 describe('expired pins', () => {
+  it('stay during a migration, because a peer that has not joined may have a newer pin', async () => {
+    const leader = new Leader()
+    leader.pause = 'a peer is missing'
+    leader.pin(1, { expireAtMs: 500 })
+    leader.expiry.start()
+    await until(() => leader.ticks > 10)
+    assert.deepEqual(leader.unpinned, [])
+    leader.pause = undefined
+    await until(() => leader.unpinned.length === 1)
+    await leader.expiry.stop()
+  })
+
   it('are unpinned, and the pinset is read only when a pin can have expired', async () => {
     const leader = new Leader()
     leader.pin(1, { expireAtMs: 5_000 })

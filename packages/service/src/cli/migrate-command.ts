@@ -1,0 +1,198 @@
+/** `quorate-service migrate` from IPFS Cluster, with `status` and `finish`. Called by `migrate-syntax.ts`. `move-in/ipfs-cluster/` does the work. */
+
+import { open } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { errorMessage } from '@quorate/base'
+import { exists, replaceFile } from '@quorate/base/disk'
+import type { QuorateClient } from '@quorate/client'
+import type { Pin } from '@quorate/client/api'
+import {
+  awaitedPeers,
+  labelOf,
+  type MigrationRecord,
+  migrationLayout,
+  readMigration
+} from '../data-folder/migration-file.ts'
+import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../data-folder/paths.ts'
+import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from '../move-in/ipfs-cluster/new-folder.ts'
+import { type OldFolder, peerIds, readOldFolder } from '../move-in/ipfs-cluster/old-folder.ts'
+import { comparePinsets, connectToOldPeer, listPeers, listPins, PinSurvey } from '../move-in/ipfs-cluster/old-peer.ts'
+import { describeNextSteps, describePlan, type Plan } from '../move-in/ipfs-cluster/plan-text.ts'
+import { chooseRoles } from '../move-in/ipfs-cluster/roles.ts'
+import { readPins } from '../state/pin-json.ts'
+import { type CommandIo, Questions } from './io.ts'
+
+export interface MigrateArguments {
+  /** The folder of Quorate as the user names it. It may be that of IPFS Cluster. */
+  readonly folder: string
+  readonly from: string | undefined
+  readonly servers: readonly string[]
+  readonly clients: readonly string[]
+  readonly isFollower: boolean
+  /** Undefined: ask the running peer. */
+  readonly pinsFile: string | undefined
+  readonly allowEmpty: boolean
+  readonly skipComparison: boolean
+  readonly dryRun: boolean
+  readonly yes: boolean
+}
+
+type ReadPins = () => AsyncIterable<readonly Pin[]>
+
+/** @returns the exit code: 1 if the user declined */
+export async function runMigrate(args: MigrateArguments, io: CommandIo): Promise<number> {
+  const { from, to } = await findFolders(args, io)
+  await refuseUsedFolder(to)
+  if (await hasStarted(to)) {
+    io.err(`The peer in ${to} is migrated and has been started, so nothing is changed.\n`)
+    return await runMigrateStatus(to, io)
+  }
+  const old = await readOldFolder(from, io.env)
+  const client = args.isFollower || args.pinsFile !== undefined ? undefined : await connect(old)
+  const pins = pinSource(args, client)
+  const plan = await makePlan(args, old, to, { client, pins }, io)
+  io.out(`${describePlan(plan)}\n`)
+  if (args.dryRun) {
+    io.err('This was a dry run. Nothing was changed.\n')
+    return 0
+  }
+  if (!args.yes && !(await confirm(`This writes ${to}.`, io))) return 1
+  // Read again, because the operator may have taken long to answer.
+  const count = await writeFolder(plan.target, old, plan.roles, pins?.())
+  const start = `quorate-service${configFolder(undefined, io.env) === to ? '' : ` --config ${to}`} daemon`
+  const saved =
+    pins === undefined
+      ? ''
+      : `, with the ${count} pins that the peer has now. Later pins and unpins in IPFS Cluster are not taken over, unless you repeat this command before Quorate starts`
+  io.out(`${to} is written${saved}.\n${describeNextSteps(plan.roles, start)}`)
+  return 0
+}
+
+/** If the folder of Quorate is that of IPFS Cluster, the new peer gets a folder in it. */
+async function findFolders(
+  { folder, from }: MigrateArguments,
+  { env }: CommandIo
+): Promise<{ from: string; to: string }> {
+  const isOld = (await exists(folderLayout(folder).config)) && !(await exists(migrationLayout(folder).root))
+  const usual = env.IPFS_CLUSTER_PATH || join(homeFolder(env), '.ipfs-cluster')
+  const old = resolve(from ?? (isOld ? folder : usual))
+  return { from: old, to: old === folder ? migratedFolderIn(old) : folder }
+}
+
+async function connect(old: OldFolder): Promise<QuorateClient> {
+  try {
+    return await connectToOldPeer(old)
+  } catch (cause) {
+    throw new Error(
+      `cannot ask the IPFS Cluster peer of ${old.path} for its pins: ${errorMessage(cause)}.\n` +
+        'Start it, and give this command the same CLUSTER_* variables. For a peer that cannot run, add --pins with the file of ' +
+        '`ipfs-cluster-service state export`, and --servers. For a follower, add --follower',
+      { cause }
+    )
+  }
+}
+
+/** Undefined for a follower. */
+function pinSource(
+  { isFollower, pinsFile, allowEmpty }: MigrateArguments,
+  client: QuorateClient | undefined
+): ReadPins | undefined {
+  if (client !== undefined) {
+    return async function* () {
+      let isEmpty = true
+      for await (const pins of listPins(client)) {
+        isEmpty = false
+        yield pins
+      }
+      if (isEmpty && !allowEmpty)
+        throw new Error(
+          'IPFS Cluster lists no pins, as it also does while it starts. Wait until it is READY, or add --allow-empty'
+        )
+    }
+  }
+  if (isFollower || pinsFile === undefined) return undefined
+  return async function* () {
+    await using file = await open(pinsFile)
+    yield* readPins(file.createReadStream({ highWaterMark: 256 * 1024 }), pinsFile)
+  }
+}
+
+async function makePlan(
+  args: MigrateArguments,
+  old: OldFolder,
+  to: string,
+  { client, pins }: { readonly client: QuorateClient | undefined; readonly pins: ReadPins | undefined },
+  io: CommandIo
+): Promise<Plan> {
+  const self = old.identity.peerId.toString()
+  const [servers, clients] = [peerIds(args.servers, '--servers'), peerIds(args.clients, '--clients')]
+  const listed = client && (await listPeers(client))
+  const survey = new PinSurvey()
+  for await (const some of pins?.() ?? []) for (const pin of some) survey.add(pin)
+  const { peername } = old.config.cluster
+  const holders = [...survey.holders.keys()]
+  const { trusted } = old
+  const roles = chooseRoles({ self, peername, trusted, listed, holders, servers, clients, isFollower: args.isFollower })
+  const target = planFolder(to, old, roles, listed ?? [], io.env)
+
+  let differences: Plan['differences'] = client === undefined ? 'the peer was not asked' : '--skip-comparison is set'
+  if (client !== undefined && !args.skipComparison) {
+    const others = (listed ?? []).filter(({ id, error }) => id !== self && error === '').map(({ id }) => id)
+    // The result of the migration does not depend on the comparison.
+    differences = others.length === 0 ? new Map() : await comparePinsets(client, self, others).catch(errorMessage)
+  }
+  return { old, target, roles, listed, survey, differences }
+}
+
+async function confirm(question: string, io: CommandIo): Promise<boolean> {
+  const questions = new Questions(io)
+  try {
+    if (await questions.confirm(question)) return true
+    io.err('Nothing was changed.\n')
+    return false
+  } finally {
+    questions.close()
+  }
+}
+
+async function requireMigration(folder: string): Promise<MigrationRecord> {
+  const record = await readMigration(folder)
+  if (record === undefined) throw new Error(`the peer in ${folder} was not migrated from IPFS Cluster`)
+  return record
+}
+
+/** Reads what the daemon has last written, so the peer may be running or stopped. */
+export async function runMigrateStatus(folder: string, io: CommandIo): Promise<number> {
+  const record = await requireMigration(folder)
+  if (record.peers.length === 0) {
+    io.out('This peer only stores. Run this command on a server.\n')
+    return 0
+  }
+  for (const peer of record.peers)
+    io.out(`${record.joined.includes(peer.id) ? 'joined ' : 'awaited'}  ${peer.role.padEnd(8)}  ${labelOf(peer)}\n`)
+  const count = awaitedPeers(record).length
+  io.out(
+    record.isFinished
+      ? `The migration is finished${count === 0 ? ', and all peers have joined' : '. The awaited peers can still join, and add their pins'}.\n`
+      : 'No copy is moved or removed until all have joined. To go on without them, run `quorate-service migrate finish` on a server.\n'
+  )
+  return 0
+}
+
+/** @returns the exit code: 1 if the user declined */
+export async function runMigrateFinish(folder: string, yes: boolean, io: CommandIo): Promise<number> {
+  const record = await requireMigration(folder)
+  if (record.isFinished) return await runMigrateStatus(folder, io)
+  if (!record.peers.some(({ id, role }) => id === record.id && role === 'server'))
+    throw new Error('this peer is no server: run `quorate-service migrate finish` on a server')
+  if (!record.joined.includes(record.id))
+    throw new Error(
+      'this server has not joined yet: start it with `quorate-service daemon`, and wait until it has added its pins'
+    )
+  const awaited = awaitedPeers(record).map(labelOf).join(', ')
+  const what = `The cluster stops waiting for ${awaited}. Pins that only they know are missing until they join, and their copies may be replaced.`
+  if (!yes && !(await confirm(what, io))) return 1
+  await replaceFile(migrationLayout(folder).finish, '', { mode: 0o644 })
+  io.out('The migration ends within seconds if this server is running, and otherwise when it starts.\n')
+  return 0
+}

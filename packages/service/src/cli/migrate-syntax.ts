@@ -1,0 +1,58 @@
+/** The commands and options of `quorate-service migrate`. Called by `main.ts`. */
+
+import type { Argv } from 'yargs'
+import { configFolder, namedFolder } from '../data-folder/paths.ts'
+import type { CommandIo } from './io.ts'
+import { last, list } from './values.ts'
+
+export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: number) => void): Argv {
+  const load = () => import('./migrate-command.ts')
+  const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
+  const flag = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
+  return migrate
+    .command(
+      ['ipfs-cluster', '$0'],
+      'take over the ID, the pins and the Kubo of the IPFS Cluster peer that runs on this machine',
+      (command) =>
+        command
+          .option('from', text('the folder of IPFS Cluster [default: $IPFS_CLUSTER_PATH or ~/.ipfs-cluster]'))
+          .option('servers', text('comma list of the IDs of the peers that become servers; the same on all machines'))
+          .option('clients', text('comma list of the IDs of further trusted peers'))
+          .option('follower', flag('the other peers do not trust this one: it will only store'))
+          .option('pins', text('for a stopped peer: the file of `ipfs-cluster-service state export`'))
+          .option('allow-empty', flag('accept a peer that lists no pins'))
+          .option(
+            'skip-comparison',
+            flag('do not compare the pinsets of the peers, which is slow for millions of pins')
+          )
+          .option('dry-run', flag('only show the plan'))
+          .option('yes', { ...flag('do not ask'), alias: 'y' }),
+      async (parsed) => {
+        const options = {
+          folder: namedFolder(last(parsed.config), io.env),
+          from: last(parsed.from),
+          servers: list(parsed.servers),
+          clients: list(parsed.clients),
+          isFollower: parsed.follower,
+          pinsFile: last(parsed.pins),
+          allowEmpty: parsed['allow-empty'],
+          skipComparison: parsed['skip-comparison'],
+          dryRun: parsed['dry-run'],
+          yes: parsed.yes || parsed.force === true
+        }
+        exit(await (await load()).runMigrate(options, io))
+      }
+    )
+    .command('status', 'list the peers of IPFS Cluster that have not joined yet', {}, async (parsed) => {
+      exit(await (await load()).runMigrateStatus(configFolder(last(parsed.config), io.env), io))
+    })
+    .command(
+      'finish',
+      'stop waiting for those peers, and turn repair on',
+      (command) => command.option('yes', { ...flag('do not ask'), alias: 'y' }),
+      async (parsed) => {
+        const folder = configFolder(last(parsed.config), io.env)
+        exit(await (await load()).runMigrateFinish(folder, parsed.yes || parsed.force === true, io))
+      }
+    )
+}

@@ -1,0 +1,173 @@
+/**
+ * Writes the folder of the Quorate peer that takes over from an IPFS Cluster peer. `service.json` is written last, so a daemon never starts in a folder
+ * whose migration was interrupted, and the command can be repeated.
+ */
+
+import { mkdir, rename, rm } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { exists, syncFolder } from '@quorate/base/disk'
+import type { PeerInfo, Pin } from '@quorate/client/api'
+import { peerAddressFault, peerIdOf } from '../../config/addresses/peer-address.ts'
+import type { Environment } from '../../config/environment.ts'
+import type { JsonObject } from '../../config/field.ts'
+import { readDocument } from '../../config/load.ts'
+import { objectAt } from '../../config/schema.ts'
+import { saveConfig } from '../../data-folder/config-file.ts'
+import { readGroup } from '../../data-folder/group-file.ts'
+import { saveIdentity } from '../../data-folder/identity.ts'
+import { lockDataFolder } from '../../data-folder/markers.ts'
+import { migrationLayout, writeMigration } from '../../data-folder/migration-file.ts'
+import { folderLayout, makePrivateFolder } from '../../data-folder/paths.ts'
+import { PeerstoreFile } from '../../data-folder/peerstore-file.ts'
+import { stagePins } from '../../state/imported-pins.ts'
+import type { OldFolder } from './old-folder.ts'
+import type { Roles } from './roles.ts'
+
+export interface NewFolder {
+  readonly path: string
+  readonly document: JsonObject
+  /** The lines of the peerstore. */
+  readonly addresses: readonly string[]
+  /** What the operator should know about the configuration. */
+  readonly notes: readonly string[]
+}
+
+const TCP_OR_DNSADDR = /^\/(?:dnsaddr\/|[^/]+\/[^/]+\/tcp\/\d+\/p2p\/[^/]+$)/
+
+/** Variables that would undo what the migration writes. */
+const OUTDATED_VARIABLES = [
+  'CLUSTER_RAFT_INITPEERSET',
+  'CLUSTER_RAFT_DATAFOLDER',
+  'CLUSTER_PEERSTOREFILE',
+  'CLUSTER_LEAVEONSHUTDOWN'
+]
+
+/** Changes nothing. @throws {Error} if the new peer could not start, or could not find its cluster */
+export function planFolder(
+  path: string,
+  old: OldFolder,
+  roles: Roles,
+  listed: readonly Pick<PeerInfo, 'addresses'>[],
+  env: Environment
+): NewFolder {
+  const self = old.identity.peerId.toString()
+  const idsOf = (role: string): string[] => roles.peers.filter((peer) => peer.role === role).map(({ id }) => id)
+  const trustsAll = roles.trusted.includes('*')
+  const isTrusted = (address: string): boolean => trustsAll || roles.trusted.includes(peerIdOf(address) ?? '')
+  const current = listed.flatMap((peer) => peer.addresses).filter((address) => TCP_OR_DNSADDR.test(address))
+  const addresses = [...new Set([...old.addresses, ...current])].filter(
+    (address) =>
+      peerAddressFault(address) === undefined &&
+      peerIdOf(address) !== self &&
+      (isTrusted(address) || address.startsWith('/dnsaddr/'))
+  )
+  // IPFS Cluster also stores addresses of QUIC and of relays.
+  const reachable = [...old.config.cluster.peerAddresses, ...addresses].filter((address) =>
+    TCP_OR_DNSADDR.test(address)
+  )
+
+  const document = structuredClone(old.document)
+  const cluster = objectAt(document, ['cluster'])!
+  const raft = objectAt(document, ['consensus', 'raft'])!
+  const notes: string[] = []
+  for (const key of ['datastore', 'state']) delete document[key]
+  for (const key of ['id', 'private_key', 'peerstore_file']) delete cluster[key]
+  delete raft.data_folder
+  raft.init_peerset = roles.own === 'server' ? idsOf('server') : []
+  if (!trustsAll) cluster.trusted_peers = [...roles.trusted]
+  if (!trustsAll && roles.own !== 'follower') cluster.invite_only = true
+  if (!trustsAll && roles.own === 'server')
+    Object.assign(cluster, { storing_peers: idsOf('follower'), count_storing_peers: true })
+  if (roles.own !== 'server') {
+    const targets = roles.own === 'client' ? idsOf('server') : roles.trusted
+    const ways = reachable.filter(
+      (address) => targets.includes(peerIdOf(address) ?? '') || peerIdOf(address) === undefined
+    )
+    if (ways.length === 0)
+      throw new Error(
+        `no address of a peer to join is known. Add one of ${targets.join(', ')} to ${old.config.cluster.peerstoreFile}`
+      )
+    Object.assign(
+      cluster,
+      roles.own === 'client' ? { role: 'client', retry_join: ways, retry_interval: '5s' } : { role: 'storing' }
+    )
+  }
+  const { peername } = old.config.cluster
+  if (roles.own === 'client' && roles.peers.some(({ id, name }) => id !== self && name === peername)) {
+    cluster.peername = `${peername}-${self.slice(-6)}`
+    notes.push(
+      `another peer is also called ${peername}, and a client needs a name of its own: it becomes ${cluster.peername}`
+    )
+  }
+  if (old.config.cluster.leaveOnShutdown) {
+    cluster.leave_on_shutdown = false
+    notes.push('cluster.leave_on_shutdown is turned off, because each stop would move the content of this peer away')
+    if (old.consensus === 'raft')
+      notes.push(
+        'with leave_on_shutdown, IPFS Cluster gives up its own data when it stops. Turn it off there first, to keep the way back'
+      )
+  }
+  if (old.config.cluster.pinOnlyOnTrustedPeers || old.config.cluster.pinOnlyOnUntrustedPeers)
+    notes.push(
+      'pin_only_on_trusted_peers and pin_only_on_untrusted_peers have no effect: new pins may be allocated to any member'
+    )
+  if (old.source !== undefined) notes.push(`the configuration of ${old.source} is copied, and is not fetched again`)
+  for (const api of ['restapi', 'pinsvcapi']) {
+    const section = objectAt(document, ['api', api]) ?? {}
+    for (const key of ['ssl_cert_file', 'ssl_key_file'])
+      if (typeof section[key] === 'string' && section[key] !== '') section[key] = resolve(old.path, section[key])
+  }
+  const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
+  if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
+  const { warnings } = readDocument(document, path, {}, folderLayout(path).config)
+  return { path, document, addresses, notes: [...notes, ...warnings] }
+}
+
+/** Whether a daemon has formed or joined a cluster with this folder. */
+export async function hasStarted(path: string): Promise<boolean> {
+  const files = await Promise.all(['membership.json', 'client.json'].map((name) => exists(resolve(path, name))))
+  return files.includes(true) || (await readGroup(resolve(path, 'raft'))) !== undefined
+}
+
+/** @throws {Error} if the folder belongs to another peer */
+export async function refuseUsedFolder(path: string): Promise<void> {
+  const { config, identity } = folderLayout(path)
+  if (await exists(migrationLayout(path).root)) return
+  for (const file of [config, identity]) {
+    if (await exists(file))
+      throw new Error(
+        `cannot migrate into ${path}: ${file} exists already. Move the folder away, or name another one with --config`
+      )
+  }
+}
+
+/** Replaces an earlier result only once all pins are read. @returns the number of pins */
+export async function writeFolder(
+  { path, document, addresses }: NewFolder,
+  { identity }: OldFolder,
+  { peers, trusted }: Roles,
+  pins: AsyncIterable<readonly Pin[]> | undefined
+): Promise<number> {
+  const layout = migrationLayout(path)
+  await makePrivateFolder(path)
+  const lock = await lockDataFolder(path)
+  try {
+    if (await hasStarted(path)) throw new Error(`the peer in ${path} has been started meanwhile. Nothing was changed`)
+    await mkdir(layout.root, { recursive: true, mode: 0o700 })
+    const read = `${layout.pins}.new`
+    const count = pins === undefined ? 0 : await stagePins(read, pins, Date.now())
+    await rm(folderLayout(path).config, { force: true })
+    await syncFolder(path)
+    const peerstore = resolve(path, 'peerstore')
+    for (const old of [layout.pins, layout.finish, peerstore]) await rm(old, { recursive: true, force: true })
+    if (pins !== undefined) await rename(read, layout.pins)
+    const id = identity.peerId.toString()
+    await writeMigration(path, { id, trusted: [...trusted], peers: [...peers], joined: [], isFinished: false })
+    await saveIdentity(path, identity)
+    await new PeerstoreFile(peerstore).add(addresses)
+    await saveConfig(path, document)
+    return count
+  } finally {
+    lock.release()
+  }
+}
