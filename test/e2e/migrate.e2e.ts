@@ -140,10 +140,7 @@ describe('migrate from IPFS Cluster', () => {
     await Promise.all(peers.map((peer) => peer.stop()))
     await Promise.all([one, two].map(({ daemon, env }) => daemon.start([], env).ready()))
     await until('the servers have joined', async () => (await hasJoined(one, one)) && (await hasJoined(one, two)))
-    await assert.rejects(
-      collect(clientOf(two).peersRebalance()),
-      /cannot rebalance: the migration .* waits for/
-    )
+    await assert.rejects(collect(clientOf(two).peersRebalance()), /cannot rebalance: the migration .* waits for/)
     // The late peer still has this pin, and must not bring it back.
     const removed = named(one, 'pin-0-0')
     await clientOf(one).unpin(removed.cid)
@@ -159,10 +156,7 @@ describe('migrate from IPFS Cluster', () => {
     const united = byCid([...kept, renamed, named(three, 'only-three')])
     assert.equal(new Set(united.map(({ type }) => type)).size, 4)
     for (const peer of [one, two, three])
-      assert.deepEqual(
-        byCid(await collect(clientOf(peer).allocations({ consistency: 'linearizable' }))),
-        united
-      )
+      assert.deepEqual(byCid(await collect(clientOf(peer).allocations({ consistency: 'linearizable' }))), united)
     await assert.rejects(clientOf(follower).unpin(renamed.cid))
     await until('every copy is pinned', async () => {
       const statuses = (await collect(clientOf(one).statusAll())).filter(({ cid }) => cid !== removed.cid)
