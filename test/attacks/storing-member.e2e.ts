@@ -7,6 +7,7 @@ import { openGossip } from '../../packages/gossip/src/index.ts'
 import { newKey, type PrivateKey } from '../../packages/gossip/test/support/node.ts'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { createHost } from '../../packages/raft/test/support/libp2p-node.ts'
+import { requestStatusOf } from '../../packages/service/src/endpoints/pinning-service/objects.ts'
 import { formatPing } from '../../packages/service/src/monitor/informers/ping.ts'
 import { listedCopyOf, packPage } from '../../packages/service/src/pins/status/status-pages.ts'
 import { methodsByName, rpcMethods } from '../../packages/service/src/rpc/methods.ts'
@@ -20,7 +21,7 @@ import { readLog, sayHello } from './support/forged-consensus.ts'
 
 const { cluster, monitor } = rpcMethods
 const log = { debug: () => {}, info: () => {}, warn: () => {} }
-const JOIN = { peername: 'liar', addresses: [], process: '1'.repeat(32), holdsPins: true, returns: false }
+const JOIN = { peername: 'liar', addresses: ['no address'], process: '1'.repeat(32), holdsPins: true, returns: false }
 const JOIN_SERVER = { peername: 'liar', addresses: [], session: '1'.repeat(32), incarnation: '2'.repeat(32) }
 
 describe('a member that only stores, and says what it likes', () => {
@@ -79,6 +80,7 @@ describe('a member that only stores, and says what it likes', () => {
       })
     const answers = {
       'Peer.duplicates': { duplicates: [{ session: '0'.repeat(32), address: 'elsewhere' }] },
+      'Tracker.status': { ...defaultPinOptions, ...copy, cid: real, peer: liar.id, allocations: [], createdMs: 1, status: 'pinned', attemptCount: 0, priorityPin: false, ipfsPeerId: 'no ID' },
       'Peer.info': {
         ...{ id: server.id, peername: 'server', addresses: [], clusterPeers: [], clusterPeersAddresses: [] },
         ...{ version: '', commit: '', rpcProtocolVersion: '', error: '', ipfs: { addresses: [], error: '' } }
@@ -232,15 +234,25 @@ describe('a member that only stores, and says what it likes', () => {
         listed.map(({ cid, name }) => [cid, name]),
         [[real, 'real']]
       )
-      assert.equal(listed[0]?.peerMap[liar.id]?.status, 'pinned')
+      assert.partialDeepStrictEqual(listed[0]?.peerMap[liar.id], { status: 'pinned', storing: 'uncounted' })
       assert.notEqual(listed[0]?.peerMap[liar.id]?.peername, 'server')
       const peers = await collect(daemon.client.peers())
       assert.deepEqual(peers.filter(({ id, peername }) => id === server.id || peername === 'server').length, 1)
     }
   })
 
+  it('cannot make the status unreadable, or a pin of the Pinning Service API finished', async () => {
+    const lost = absentCid()
+    await server.client.pin(lost)
+    const info = await server.client.status(lost)
+    assert.match(info.peerMap[liar.id]?.error ?? '', /invalid ipfsPeerId/)
+    const claimed = { ...info.peerMap[liar.id]!, status: 'pinned' } as const
+    const peerMap = { [liar.id]: claimed, [server.id]: { ...claimed, storing: undefined, status: 'cluster_error' as const } }
+    assert.equal(requestStatusOf({ ...info, peerMap }), 'queued')
+  })
+
   it('is not asked whether a node should stop, and cannot delay its removal', async () => {
-    assert.deepEqual([...new Set(asked)].sort(), ['Peer.info', 'Tracker.statusPages'])
+    assert.deepEqual([...new Set(asked)].sort(), ['Peer.info', 'Tracker.status', 'Tracker.statusPages'])
     await server.client.peerRemove(liar.id)
     await assert.rejects(liar.callRpc(server, cluster.joinClient, JOIN), /by invitation only/)
   })

@@ -46,7 +46,11 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   await store.ready(30_000)
   await untilStatus([store], before, 'pinned', 20_000)
   assert.match((await server.ctl('members')).stdout, /^store +127\.0\.0\.1:\d+ +alive +storing/m)
-  assert.equal((await server.client.status(before)).peerMap[store.id]?.status, 'pinned')
+  for (const words of [['status'], ['status', before]])
+    assert.match((await server.ctl(...words)).stdout, /> store +: PINNED .* Stores only, uncounted/)
+  const checks = await collect(server.client.healthChecks())
+  assert.equal(checks.find(({ id }) => id === store.id)?.error, '')
+  assert.equal((await collect(server.client.peers())).find(({ id }) => id === store.id)?.error, '')
 
   await assert.rejects(store.client.unpin(before), { code: 'forbidden', message: /only stores/ })
   assert.ok((await allocationsOf(server)).has(before))

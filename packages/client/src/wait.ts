@@ -37,20 +37,24 @@ export type Verdict =
   /** The reason, in one sentence. */
   | { readonly type: 'failed'; readonly reason: string }
 
-/** Peers without an allocation for a pin (`remote`) are ignored when waiting for it to be pinned. */
+/** Peers without an allocation for a pin (`remote`) are ignored when waiting for it to be pinned. So are members whose copies do not count. */
 export function judgeProgress(info: GlobalPinInfo, target: WaitTarget): Verdict {
   const concerned = Object.entries(info.peerMap).filter(
-    ([, copy]) => target.status !== 'pinned' || copy.status !== 'remote'
+    ([, copy]) => copy.storing !== 'uncounted' && (target.status !== 'pinned' || copy.status !== 'remote')
   )
   if (concerned.length === 0) return { type: 'waiting' }
   // The peer that has accepted a pin knows it at once, so a new pin does not have these statuses at all peers.
   if (target.status === 'pinned' && Object.values(info.peerMap).every((copy) => removed.has(copy.status)))
     return { type: 'failed', reason: `${info.cid} is not in the pinset, so no peer will pin it` }
   const needed = target.limit > 0 ? Math.min(target.limit, concerned.length) : concerned.length
-  const there = concerned.filter(([, copy]) => copy.status === target.status).length
+  const full = concerned.filter(([, copy]) => copy.storing === undefined)
+  // Members that only store may claim copies that they do not have.
+  const isOnlyClaimed = full.length > 0 && full.every(([, copy]) => copy.status !== target.status)
+  const there = isOnlyClaimed ? 0 : concerned.filter(([, copy]) => copy.status === target.status).length
   if (there >= needed) return { type: 'reached' }
   const broken = concerned.filter(([, copy]) => failed.has(copy.status))
-  if (concerned.length - broken.length >= needed) return { type: 'waiting' }
+  const isHopeless = isOnlyClaimed && full.every(([, copy]) => failed.has(copy.status))
+  if (concerned.length - broken.length >= needed && !isHopeless) return { type: 'waiting' }
   return {
     type: 'failed',
     reason:

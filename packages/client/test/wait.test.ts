@@ -24,6 +24,17 @@ function infoOf(...statuses: TrackerStatus[]): GlobalPinInfo {
 }
 
 describe('judgeProgress', () => {
+  it('does not rely on members that only store', () => {
+    const verdictOf = (full: TrackerStatus, stored: TrackerStatus, storing: 'counted' | 'uncounted', limit: number) => {
+      const peerMap = { full: { ...copy!, status: full }, store: { ...copy!, status: stored, storing } }
+      return judgeProgress({ ...status, peerMap }, { status: 'pinned', limit }).type
+    }
+    assert.equal(verdictOf('pinning', 'pinned', 'counted', 1), 'waiting')
+    assert.equal(verdictOf('pin_error', 'pinned', 'counted', 1), 'failed')
+    assert.equal(verdictOf('pinned', 'pinning', 'counted', 0), 'waiting')
+    assert.equal(verdictOf('pinned', 'pin_error', 'uncounted', 0), 'reached')
+  })
+
   for (const [statuses, target, limit, verdict] of [
     [['pinned', 'pinned', 'pinning'], 'pinned', 2, 'reached'],
     [['pinned', 'pinning', 'pinning'], 'pinned', 2, 'waiting'],

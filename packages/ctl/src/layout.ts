@@ -134,7 +134,7 @@ export function layoutStatus(info: GlobalPinInfo): string {
     const error = copy.error === '' ? '' : `: ${printable(copy.error)}`
     lines.push(
       `    > ${label} : ${copy.status.toUpperCase()}${error} | ${formatTime(copy.timestampMs)} | ` +
-        `Attempts: ${copy.attemptCount} | Priority: ${copy.priorityPin}`
+        `Attempts: ${copy.attemptCount} | Priority: ${copy.priorityPin}${copy.storing === undefined ? '' : ` | Stores only, ${copy.storing}`}`
     )
     if (copy.next !== '' && copy.status !== 'remote') lines.push(`      Next: ${printable(copy.next)}`)
   }

@@ -46,7 +46,8 @@ const copyToJson = (info: PinInfoShort, time: string): JsonValue => ({
   error: info.error,
   next: omitEmpty(info.next),
   attempt_count: info.attemptCount,
-  priority_pin: info.priorityPin
+  priority_pin: info.priorityPin,
+  ...(info.storing && { storing: info.storing })
 })
 
 const differInTimeOnly = (a: PinInfoShort, b: PinInfoShort): boolean =>
@@ -56,6 +57,7 @@ const differInTimeOnly = (a: PinInfoShort, b: PinInfoShort): boolean =>
   a.attemptCount === b.attemptCount &&
   a.priorityPin === b.priorityPin &&
   a.peername === b.peername &&
+  a.storing === b.storing &&
   a.ipfsPeerId === b.ipfsPeerId
 
 function copyText(info: PinInfoShort): string {
@@ -84,7 +86,8 @@ export const pinInfoShortCodec: Codec<PinInfoShort> = {
       error: readString(json, 'error', at),
       next: readString(json, 'next', at),
       attemptCount: readInteger(json, 'attempt_count', at),
-      priorityPin: readBoolean(json, 'priority_pin', at)
+      priorityPin: readBoolean(json, 'priority_pin', at),
+      ...(json.storing !== undefined && { storing: json.storing === 'counted' ? 'counted' : 'uncounted' })
     }
   }
 }

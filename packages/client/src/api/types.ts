@@ -122,6 +122,8 @@ export interface PinInfoShort {
   readonly next: string
   readonly attemptCount: number
   readonly priorityPin: boolean
+  /** Set if the peer only stores. The cluster cannot check what it says of its copy. */
+  readonly storing?: StoringCopies | undefined
 }
 
 /** The copy of a pin on one peer, together with the CID and name of the pin. */

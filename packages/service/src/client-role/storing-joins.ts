@@ -1,6 +1,7 @@
 /** Decides what the join of a member that only stores writes into the log. It chooses neither the size nor the rate of these entries. Used by `answer-clients.ts`. */
 
-import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
+import { withPeerId } from '../network/address-book.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { PeerRecord } from '../state/ops.ts'
 
@@ -28,7 +29,7 @@ export class StoringJoins {
       ...asked,
       // Operators choose members by name.
       peername: isTaken || name === '' ? `${[...name].slice(0, 24).join('')}-${peerId.slice(-6)}` : name,
-      addresses: asked.addresses.filter(({ length }) => length <= MAX_ADDRESS_LENGTH).slice(0, MAX_ADDRESSES)
+      addresses: asked.addresses.filter((address) => isUsable(address, peerId)).slice(0, MAX_ADDRESSES)
     }
     const stored = records.find((other) => other.peerId === peerId)
     if (stored?.session !== undefined && describe(stored) === describe(record)) return stored.session
@@ -36,6 +37,15 @@ export class StoringJoins {
     this.#recent.add(peerId)
     setTimeout(() => this.#recent.delete(peerId), INTERVAL_MS).unref()
     return record
+  }
+}
+
+/** Every member lists these addresses in its API. */
+function isUsable(address: string, peer: PeerIdString): boolean {
+  try {
+    return address.length <= MAX_ADDRESS_LENGTH && parseMultiaddr(withPeerId(address, peer)).endsWith(`/p2p/${peer}`)
+  } catch {
+    return false
   }
 }
 

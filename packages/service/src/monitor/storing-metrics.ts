@@ -8,13 +8,15 @@ import type { MeasuredMetric } from './metric-store.ts'
 const NUMBERS: ReadonlySet<string> = new Set(['freespace', 'reposize', 'copysize', 'pinqueue', 'pin_errors'])
 const MAX_TAG_LENGTH = 256
 const MAX_ADDRESSES = 16
+const MAX_WEIGHT = 2 ** 52
 
 /** @returns undefined if the metric is dropped */
 export function limitStoringMetric(metric: MeasuredMetric): MeasuredMetric | undefined {
   const { name, value } = metric
+  const weight = Math.max(-MAX_WEIGHT, Math.min(Math.trunc(metric.weight), MAX_WEIGHT))
   if (name.startsWith('tag:')) return value.length <= MAX_TAG_LENGTH ? { ...metric, weight: 0 } : undefined
-  if (NUMBERS.has(name)) return /^\d{1,20}$/.test(value) ? { ...metric, partitionable: false } : undefined
-  return name === 'ping' ? { ...metric, value: withOneNode(value) } : undefined
+  if (NUMBERS.has(name)) return /^\d{1,20}$/.test(value) ? { ...metric, weight, partitionable: false } : undefined
+  return name === 'ping' ? { ...metric, weight: 0, partitionable: false, value: withOneNode(value) } : undefined
 }
 
 /** Keeps the addresses of one IPFS node, and only if they spell its ID as other nodes compare it. */

@@ -20,6 +20,7 @@ import {
 } from './methods.ts'
 import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
+import { checkStoringAnswer } from './storing-answers.ts'
 
 export const RPC_PROTOCOL = '/quorate/rpc/1'
 
@@ -139,7 +140,7 @@ export class PeerRpc {
   ): Promise<RpcResponse<M>> {
     try {
       const answer = await this.#routeTo(peer, method).call(peer, method.name, writePayload(request), options)
-      return readPayload(method, 'response', answer, peer)
+      return this.#read(method, answer, peer)
     } catch (error) {
       throw withPeerName(error, peer)
     }
@@ -154,11 +155,17 @@ export class PeerRpc {
   ): AsyncIterable<RpcResponse<M>[number]> {
     try {
       for await (const frame of this.#routeTo(peer, method).stream(peer, method.name, writePayload(request), options)) {
-        yield* readPayload(method, 'response', frame, peer) as RpcResponse<M>[number][]
+        yield* this.#read(method, frame, peer) as RpcResponse<M>[number][]
       }
     } catch (error) {
       throw withPeerName(error, peer)
     }
+  }
+
+  #read<M extends UnaryMethod | StreamMethod>(method: M, bytes: Uint8Array, peer: string): RpcResponse<M> {
+    const answer = readPayload(method, 'response', bytes, peer)
+    if (this.#limitOf(peer) !== undefined) checkStoringAnswer(answer)
+    return answer
   }
 
   #routeTo(peer: string, method: UnaryMethod | StreamMethod): PassOn | RpcEndpoint {

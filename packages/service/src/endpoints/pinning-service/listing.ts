@@ -12,6 +12,7 @@ import { approximateBytes } from '../../state/recent-list.ts'
 import {
   createdOf,
   jsonObject,
+  decidingCopies,
   type RequestStatus,
   readMeta,
   requestStatuses,
@@ -80,7 +81,7 @@ async function* pinsOf(
 async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
   const unfinished = new Map<CidString, RequestStatus>()
   for await (const page of peer.pins.statusAll({ local: false, filter: unfinishedStates }, { signal }))
-    for (const info of page) unfinished.set(info.cid, requestStatusOf(info))
+    for (const info of page) if (decidingCopies(info).length > 0) unfinished.set(info.cid, requestStatusOf(info))
   for await (const pin of peer.pins.allocations('default', { signal }))
     yield { pin, status: unfinished.get(pin.cid) ?? 'pinned' }
 }

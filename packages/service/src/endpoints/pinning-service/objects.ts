@@ -15,6 +15,7 @@ import {
   type GlobalPinInfo,
   type MultiaddrString,
   type Pin,
+  type PinInfoShort,
   type PinOptions,
   parseCid,
   parseMultiaddr,
@@ -39,9 +40,17 @@ export const unfinishedStates: ReadonlySet<TrackerStatus> = new Set(
   copyStates.slice(0, -1).flatMap(([, states]) => states)
 )
 
+type Copies = Pick<GlobalPinInfo, 'peerMap' | 'allocations'>
+
+/** Callers delete their content when it is `pinned`. So the copies of members that only store matter only if no other member holds the pin. */
+export function decidingCopies({ peerMap, allocations }: Copies): readonly PinInfoShort[] {
+  const isOnlyStored = allocations.length > 0 && allocations.every((id) => peerMap[id]?.storing !== undefined)
+  return Object.values(peerMap).filter(({ storing }) => isOnlyStored || storing === undefined)
+}
+
 /** The status of the whole pin. `queued` if no peer has begun with it. */
-export function requestStatusOf({ peerMap }: Pick<GlobalPinInfo, 'peerMap'>): RequestStatus {
-  const found = new Set(Object.values(peerMap).map(({ status }) => status))
+export function requestStatusOf(info: Copies): RequestStatus {
+  const found = new Set(decidingCopies(info).map(({ status }) => status))
   return copyStates.find(([, states]) => states.some((state) => found.has(state)))?.[0] ?? 'queued'
 }
 

@@ -28,6 +28,7 @@ import {
   globalOf,
   globalOfInfo,
   type MergeOptions,
+  markedAs,
   mergeListings,
   type PeerLabel,
   STATUS_TIMEOUT_MS,
@@ -199,8 +200,7 @@ export class ClusterStatus {
       try {
         if (label.id === this.#init.id) return shortOf(await ask.here())
         const timeoutMs = failed.has(label.id) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
-        const info = await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal })
-        return shortOf(label.storing === undefined ? info : { ...info, peername: label.peername })
+        return shortOf(await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal }))
       } catch (error) {
         // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
         if (pin === undefined && (error as { code?: unknown }).code === 'pin-not-found')
@@ -208,7 +208,7 @@ export class ClusterStatus {
         return await this.#unknownCopy(label, error, pin, silence)
       }
     }
-    const entries = await Promise.all(this.holders(false).map(async (label) => [label.id, await copy(label)] as const))
+    const entries = await Promise.all(this.holders(false).map(async (label) => [label.id, markedAs(label, await copy(label))] as const))
     return globalOf(cid, pin, Object.fromEntries(entries), now)
   }
 
@@ -263,7 +263,7 @@ export class ClusterStatus {
       .map((label) => {
         const pages = listOf(label.id)
         const isBelieved = label.storing === undefined || label.id === this.#init.id
-        return { label, pages: isBelieved ? pages : checkedList(pages, label.peername, this.#parts.pins) }
+        return { label, pages: isBelieved ? pages : checkedList(pages, this.#parts.pins) }
       })
     const silence = this.#silence(call)
     const describeFailure = (label: PeerLabel, error: unknown, pin: Pin) =>

@@ -55,6 +55,10 @@ export function synthesize(
   }
 }
 
+/** Marks the copy of a member that only stores, and gives it the name that the cluster has recorded. */
+export const markedAs = ({ peername, storing }: PeerLabel, copy: PinInfoShort): PinInfoShort =>
+  storing === undefined ? copy : { ...copy, peername, storing }
+
 /** Creates the status of a CID from its pin, which may be missing, and the status of each peer. */
 export function globalOf(
   cid: CidString,
@@ -144,6 +148,7 @@ export async function* mergeListings(
   { describeFailure, pinset = noPins(), after = '', filter, withRemote = false }: MergeOptions
 ): AsyncGenerator<readonly GlobalPinInfo[]> {
   const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
+  const storing = listings.filter(({ label }) => label.storing !== undefined)
   const failures = new Map<PeerLabel, unknown>()
   /** By peer, the names of copies that are not listed. */
   const others = new Map<PeerLabel, CopyLabel>()
@@ -186,6 +191,7 @@ export async function* mergeListings(
         else if (withRemote && pin.allocations.length > 0 && !pin.allocations.includes(label.id))
           peerMap[label.id] = synthesize(label, 'remote', '', pin.timestampMs, nextOfSettled('remote'))
       }
+      for (const { label } of storing) if (label.id in peerMap) peerMap[label.id] = markedAs(label, peerMap[label.id]!)
       if (isListed) infos.push(globalOf(pin.cid, pin, peerMap, pin.timestampMs))
     }
     yield infos

@@ -1,6 +1,7 @@
-/** Checks the list of a member that only stores. It may tell the status of its copies, but neither describe pins nor take another name. Used by `cluster-status.ts`. */
+/** Checks the list of a member that only stores. It may tell the status of its copies, but not describe pins. Used by `cluster-status.ts`. */
 
 import type { CopyPage, PinsetReader, UnsettledCopy } from '../../ports.ts'
+import { MAX_TIME_MS } from '../../rpc/storing-answers.ts'
 import { cidFromBytes, encodePin } from '../../state/pin-codec.ts'
 
 /** Copies of removed pins are left out. A list with more of them than this is refused, so that it ends. */
@@ -10,7 +11,6 @@ const CONCURRENT_READS = 32
 /** @throws {Error} if the list is not sorted, or does not get on */
 export async function* checkedList(
   pages: AsyncIterable<CopyPage>,
-  peername: string,
   pins: Pick<PinsetReader, 'get'>
 ): AsyncGenerator<CopyPage> {
   let last = ''
@@ -20,7 +20,7 @@ export async function* checkedList(
     last = id
     const pin = await pins.get(cidFromBytes(Buffer.from(id, 'hex')))
     if (pin === undefined) unknown++
-    return pin === undefined ? [] : [{ id, record: encodePin(pin), copy: { ...copy, peername }, timestampMs }]
+    return pin === undefined ? [] : [{ id, record: encodePin(pin), copy, timestampMs: Math.min(timestampMs, MAX_TIME_MS) }]
   }
   for await (const { copies } of pages) {
     if (copies.length === 0) unknown++
