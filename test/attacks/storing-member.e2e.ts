@@ -80,7 +80,18 @@ describe('a member that only stores, and says what it likes', () => {
       })
     const answers = {
       'Peer.duplicates': { duplicates: [{ session: '0'.repeat(32), address: 'elsewhere' }] },
-      'Tracker.status': { ...defaultPinOptions, ...copy, cid: real, peer: liar.id, allocations: [], createdMs: 1, status: 'pinned', attemptCount: 0, priorityPin: false, ipfsPeerId: 'no ID' },
+      'Tracker.status': {
+        ...defaultPinOptions,
+        ...copy,
+        cid: real,
+        peer: liar.id,
+        allocations: [],
+        createdMs: 1,
+        status: 'pinned',
+        attemptCount: 0,
+        priorityPin: false,
+        ipfsPeerId: 'no ID'
+      },
       'Peer.info': {
         ...{ id: server.id, peername: 'server', addresses: [], clusterPeers: [], clusterPeersAddresses: [] },
         ...{ version: '', commit: '', rpcProtocolVersion: '', error: '', ipfs: { addresses: [], error: '' } }
@@ -247,7 +258,10 @@ describe('a member that only stores, and says what it likes', () => {
     const info = await server.client.status(lost)
     assert.match(info.peerMap[liar.id]?.error ?? '', /invalid ipfsPeerId/)
     const claimed = { ...info.peerMap[liar.id]!, status: 'pinned' } as const
-    const peerMap = { [liar.id]: claimed, [server.id]: { ...claimed, storing: undefined, status: 'cluster_error' as const } }
+    const peerMap = {
+      [liar.id]: claimed,
+      [server.id]: { ...claimed, storing: undefined, status: 'cluster_error' as const }
+    }
     assert.equal(requestStatusOf({ ...info, peerMap }), 'queued')
   })
 

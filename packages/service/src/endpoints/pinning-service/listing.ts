@@ -11,8 +11,8 @@ import type { ClusterPeer } from '../../ports.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 import {
   createdOf,
-  jsonObject,
   decidingCopies,
+  jsonObject,
   type RequestStatus,
   readMeta,
   requestStatuses,

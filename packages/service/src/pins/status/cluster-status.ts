@@ -208,7 +208,9 @@ export class ClusterStatus {
         return await this.#unknownCopy(label, error, pin, silence)
       }
     }
-    const entries = await Promise.all(this.holders(false).map(async (label) => [label.id, markedAs(label, await copy(label))] as const))
+    const entries = await Promise.all(
+      this.holders(false).map(async (label) => [label.id, markedAs(label, await copy(label))] as const)
+    )
     return globalOf(cid, pin, Object.fromEntries(entries), now)
   }
 

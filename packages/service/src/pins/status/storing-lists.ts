@@ -20,7 +20,9 @@ export async function* checkedList(
     last = id
     const pin = await pins.get(cidFromBytes(Buffer.from(id, 'hex')))
     if (pin === undefined) unknown++
-    return pin === undefined ? [] : [{ id, record: encodePin(pin), copy, timestampMs: Math.min(timestampMs, MAX_TIME_MS) }]
+    return pin === undefined
+      ? []
+      : [{ id, record: encodePin(pin), copy, timestampMs: Math.min(timestampMs, MAX_TIME_MS) }]
   }
   for await (const { copies } of pages) {
     if (copies.length === 0) unknown++
