@@ -41,7 +41,7 @@ it('shares calls between pins, and does not wait for a missing block', { skip: w
   test.after(() => kubo.remove())
   const { api } = await kubo.start()
   const connector = createKuboConnector({ nodeMultiaddress: api, logger: quiet })
-  const rpc = new KuboRpc(parseEndpoint(api), new Breaker(api, quiet))
+  const rpc = new KuboRpc(parseEndpoint(api), new Breaker(api), { authorization: undefined, setting: '' })
   test.after(() => connector.stop())
   test.after(() => rpc.close())
   const shared = new SharedPins(rpc, 0)

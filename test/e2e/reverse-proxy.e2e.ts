@@ -1,7 +1,6 @@
 /** A peer behind nginx, with the configurations of docs/secure/reverse-proxy.md. Only ports and files are replaced. */
 
 import assert from 'node:assert/strict'
-import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -13,16 +12,15 @@ import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { findChromium, openBrowser, openPage } from './support/browser.ts'
 import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
-import { outsideProgram } from './support/outside-programs.ts'
+import { startNginx, withoutNginx } from './support/nginx.ts'
 
-const [nginx, openssl] = [outsideProgram('nginx'), outsideProgram('openssl')]
 const chromium = findChromium()
 const page = await readFile(new URL('../../docs/secure/reverse-proxy.md', import.meta.url), 'utf8')
 const example = (language: string): string => new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(page)![1]!
 
-describe('a peer behind nginx', { skip: nginx.skip || openssl.skip }, () => {
+describe('a peer behind nginx', { skip: withoutNginx }, () => {
   let peer: Daemon
-  let proxy: ChildProcess | undefined
+  let stopProxy: (() => Promise<void>) | undefined
   let [token, base] = ['', '']
   const file = (name: string): string => join(peer.folder, name)
   const ctl = (...words: string[]) =>
@@ -34,20 +32,12 @@ describe('a peer behind nginx', { skip: nginx.skip || openssl.skip }, () => {
     return { status: answer.statusCode, headers: answer.headers, body: await buffer(answer) }
   }
 
-  async function startNginx(port: number): Promise<void> {
-    const certificate = ['-keyout', file('key.pem'), '-out', file('cert.pem'), '-subj', '/CN=example.org']
-    await run(openssl.command, ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...certificate])
+  async function startProxy(port: number): Promise<void> {
     const server = example('nginx')
       .replace('listen 443', `listen 127.0.0.1:${port}`)
       .replace(':9094', `:${peer.apiPort}`)
       .replaceAll('/etc/ssl/example.org', peer.folder)
-    const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
-    await writeFile(
-      file('nginx.conf'),
-      `daemon off; master_process off; pid nginx.pid; events {} http { access_log off; ${folders.join(' ')} ${server} }`
-    )
-    const words = ['-p', peer.folder, '-c', file('nginx.conf'), '-e', file('nginx.log')]
-    proxy = spawn(nginx.command[0]!, words, { stdio: ['ignore', 'ignore', 'inherit'] })
+    stopProxy = await startNginx(peer.folder, server)
     await until('nginx answers', async () => (await ask('/health')).status === 204)
   }
 
@@ -62,10 +52,10 @@ describe('a peer behind nginx', { skip: nginx.skip || openssl.skip }, () => {
     await peer.start().ready()
     const port = await freePort()
     base = `https://127.0.0.1:${port}/quorate`
-    await startNginx(port)
+    await startProxy(port)
   })
   after(async () => {
-    if (proxy?.kill('SIGKILL')) await once(proxy, 'exit')
+    await stopProxy?.()
     await peer.remove()
   })
 

@@ -31,6 +31,9 @@ export class IpfsTimeoutError extends IpfsUnavailableError {
   override readonly name = 'IpfsTimeoutError'
 }
 
+/** Kubo does not accept the credentials. It keeps the name of its parent, because pins must wait for the operator instead of failing. */
+export class IpfsDeniedError extends IpfsUnavailableError {}
+
 /** The error of a call that was aborted by the caller's signal: the reason of the signal. */
 export function abortReason(signal: AbortSignal): unknown {
   return signal.reason ?? new DOMException('This operation was aborted', 'AbortError')

@@ -42,13 +42,17 @@ export class Kubo {
     this.folder = folder
   }
 
-  /** Creates the repository. Most commands work without `start`. The caller must call `remove`. */
-  static async init(): Promise<Kubo> {
+  /**
+   * Creates the repository. Most commands work without `start`. The caller must call `remove`.
+   *
+   * @param config - further sections of its configuration
+   */
+  static async init(config: object = {}): Promise<Kubo> {
     const kubo = new Kubo(await mkdtemp(join(tmpdir(), 'quorate-e2e-kubo-')))
     try {
       await kubo.ipfs('init', '--profile=test')
       const file = join(kubo.folder, 'config')
-      await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...ISOLATION }))
+      await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...config, ...ISOLATION }))
       return kubo
     } catch (error) {
       await kubo.remove()

@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { IpfsUnavailableError } from '../errors.ts'
+import { IpfsDeniedError, IpfsUnavailableError } from '../errors.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 5000
@@ -14,11 +14,13 @@ const CODES_OF_ONE_CALL: ReadonlySet<string> = new Set(['ECONNRESET', 'EPIPE'])
 
 export class Breaker {
   readonly #address: string
-  readonly #logger: Logger
+  readonly #logger: Logger | undefined
+  /** The commands whose refusal is in the log. */
+  readonly #denied = new Set<string>()
   /** Undefined while the daemon answers. */
   #down: { pauseMs: number; untilMs: number; readonly reason: string } | undefined
 
-  constructor(address: string, logger: Logger) {
+  constructor(address: string, logger?: Logger) {
     this.#address = address
     this.#logger = logger
   }
@@ -37,7 +39,15 @@ export class Breaker {
   reached(): void {
     if (this.#down === undefined) return
     this.#down = undefined
-    this.#logger.info({ address: this.#address }, 'Kubo answers again')
+    this.#logger?.info({ address: this.#address }, 'Kubo answers again')
+  }
+
+  /** Returns the error for a response with status 401 or 403. There is no pause, because other commands may be allowed. */
+  denied(command: string, reason: string): IpfsDeniedError {
+    const error = new IpfsDeniedError(`Kubo at ${this.#address} denies access to ${command}: ${reason}`)
+    if (!this.#denied.has(command)) this.#logger?.error({ error: error.message }, 'Kubo denies access')
+    this.#denied.add(command)
+    return error
   }
 
   /** Must be called after a call without a response. Returns the error to throw. */
@@ -45,7 +55,7 @@ export class Breaker {
     const { code } = error
     const reason = messageOf(error)
     if (code !== undefined && !CODES_OF_ONE_CALL.has(code)) {
-      if (this.#down === undefined) this.#logger.warn({ address: this.#address, error: reason }, 'cannot reach Kubo')
+      if (this.#down === undefined) this.#logger?.warn({ address: this.#address, error: reason }, 'cannot reach Kubo')
       const pauseMs = this.#down === undefined ? FIRST_PAUSE_MS : Math.min(this.#down.pauseMs * 2, LONGEST_PAUSE_MS)
       this.#down = { pauseMs, untilMs: performance.now() + pauseMs, reason }
     }

@@ -12,6 +12,7 @@ import type { IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat }
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
+import { authorizationOf } from './auth-secret.ts'
 import { Breaker } from './breaker.ts'
 import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
@@ -36,6 +37,8 @@ const pinModes = ['recursive', 'direct'] as const
 export interface KuboConnectorInit {
   /** The address of the RPC API, e.g. `/ip4/127.0.0.1/tcp/5001`. */
   readonly nodeMultiaddress: MultiaddrString
+  /** An `AuthSecret` of Kubo's `API.Authorizations`. @default none */
+  readonly nodeAuthSecret?: string
   readonly logger: Logger
   /** A call fails if nothing is received for this time. 0: never. @default 300000 */
   readonly ipfsRequestTimeoutMs?: number
@@ -80,7 +83,10 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.#init = init
     this.#logger = init.logger
     const endpoint = parseEndpoint(init.nodeMultiaddress)
-    this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger))
+    this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger), {
+      authorization: authorizationOf(init.nodeAuthSecret ?? ''),
+      setting: 'ipfs_connector.ipfshttp.node_auth_secret'
+    })
     this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
     this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
     this.#shared = new SharedPins(this.#rpc, this.#requestTimeoutMs)

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
+import { IpfsDeniedError, IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
 import { LineParser, readParts, refusalOf } from './answers.ts'
 import type { Breaker } from './breaker.ts'
 import type { Endpoint } from './endpoint.ts'
@@ -26,6 +26,13 @@ const PART_HEADER = Buffer.from(
   `--${BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file"\r\nContent-Type: application/octet-stream\r\n\r\n`
 )
 const PART_END = Buffer.from(`\r\n--${BOUNDARY}--\r\n`)
+
+export interface KuboCredentials {
+  /** The value of the header `Authorization`. Undefined for none. */
+  readonly authorization: string | undefined
+  /** Where the user sets the secret, for error messages. */
+  readonly setting: string
+}
 
 export interface KuboCall {
   readonly args?: readonly string[] | undefined
@@ -52,14 +59,16 @@ interface RunningCall extends Disposable {
 export class KuboRpc {
   readonly #endpoint: Endpoint
   readonly #breaker: Breaker
+  readonly #credentials: KuboCredentials
   readonly #agent: Agent
   /** The calls and their commands, including those that wait for a connection. */
   readonly #running = new Map<RunningCall, string>()
   #isClosed = false
 
-  constructor(endpoint: Endpoint, breaker: Breaker) {
+  constructor(endpoint: Endpoint, breaker: Breaker, credentials: KuboCredentials) {
     this.#endpoint = endpoint
     this.#breaker = breaker
+    this.#credentials = credentials
     const options = { keepAlive: true, maxSockets: MAX_SOCKETS }
     this.#agent = endpoint.secure ? new HttpsAgent(options) : new Agent(options)
   }
@@ -96,7 +105,7 @@ export class KuboRpc {
     }
     try {
       const response = await running.answered
-      if (response.statusCode !== 200) throw new IpfsRequestError(await refusalOf(response, command))
+      if (response.statusCode !== 200) throw await this.#refusal(command, response)
       await readParts(response, onPart)
     } catch (error) {
       throw this.#failure(command, running, error)
@@ -121,7 +130,7 @@ export class KuboRpc {
     using running = this.#begin(command, call)
     try {
       const response = await running.answered
-      if (response.statusCode !== 200) throw new IpfsRequestError(await refusalOf(response, command))
+      if (response.statusCode !== 200) throw await this.#refusal(command, response)
       for await (const part of response) yield part as Uint8Array
     } catch (error) {
       throw this.#failure(command, running, error)
@@ -129,10 +138,23 @@ export class KuboRpc {
     throwIfIncomplete(running)
   }
 
+  /** The error for a response whose status is not 200. */
+  async #refusal(command: string, response: IncomingMessage): Promise<Error> {
+    const { statusCode } = response
+    if (statusCode !== 401 && statusCode !== 403) return new IpfsRequestError(await refusalOf(response, command))
+    // The text of the response is left out, because a proxy may quote the credentials.
+    const { authorization, setting } = this.#credentials
+    const advice =
+      authorization === undefined
+        ? `Put an AuthSecret of its API.Authorizations into ${setting}`
+        : `Check that ${setting} is an AuthSecret of its API.Authorizations, and that its AllowedPaths include /api/v0/${command}`
+    return this.#breaker.denied(command, `status ${statusCode}. ${advice}`)
+  }
+
   /** Returns the error for the caller. */
   #failure(command: string, { ended, response }: RunningCall, error: unknown): unknown {
     if (ended !== undefined) return ended.reason
-    if (error instanceof IpfsRequestError) return error
+    if (error instanceof IpfsRequestError || error instanceof IpfsDeniedError) return error
     const cause = error as Error
     if (response === undefined) return this.#breaker.unreachable(command, cause)
     return new IpfsUnavailableError(`Kubo broke off its answer to ${command}: ${cause.message}`, { cause })
@@ -145,11 +167,12 @@ export class KuboRpc {
     if (this.#isClosed) throw stopError(command)
     const query = new URLSearchParams(params)
     for (const arg of args) query.append('arg', arg)
+    const { authorization } = this.#credentials
     const outgoing = (this.#endpoint.secure ? httpsRequest : request)({
       ...this.#endpoint,
       method: 'POST',
       path: `/api/v0/${command}?${query}`,
-      headers: file === undefined ? undefined : FILE_HEADERS,
+      headers: { ...(file && FILE_HEADERS), ...(authorization && { authorization }) },
       agent: this.#agent
     })
     const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>()

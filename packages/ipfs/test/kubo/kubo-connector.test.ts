@@ -61,6 +61,19 @@ describe('createKuboConnector', () => {
     await connector.stop()
   })
 
+  it('sends its credentials, and waits instead of failing if they are refused', async () => {
+    const nodeMultiaddress = await daemon({ 'repo/stat': { status: 403, body: 'no access for hidden' } })
+    const sent: unknown[] = []
+    server!.on('request', ({ headers }) => sent.push(headers.authorization))
+    for (const nodeAuthSecret of ['', 'hidden', 'bearer:hidden:1', 'basic:a:b:c', 'basic:YTpi']) {
+      const connector = createKuboConnector({ nodeMultiaddress, nodeAuthSecret, logger: quiet })
+      const message = /^(?!.*hidden).*denies access to repo\/stat: status 403.*node_auth_secret/
+      await assert.rejects(connector.repoStat(), { name: 'IpfsUnavailableError', message })
+      await connector.stop()
+    }
+    assert.deepEqual(sent, [undefined, 'Bearer hidden', 'Bearer hidden:1', 'Basic YTpiOmM=', 'Basic YTpi'])
+  })
+
   it('reports the progress of a pin, and an error that comes after it in the trailer', async () => {
     const nodeMultiaddress = await daemon({
       'pin/ls': notPinned,

@@ -13,6 +13,7 @@ import { packageVersion } from '../version.ts'
 import { agentOptions, daemonOptions } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import type { CommandIo } from './io.ts'
+import { migrateSourceCommands } from './migrate-source-syntax.ts'
 import { migrateCommands } from './migrate-syntax.ts'
 import { copies, last, list, UsageError } from './values.ts'
 
@@ -78,8 +79,8 @@ function commands(parser: Argv, context: Context): Argv {
   addDaemon(cli, context)
   addRecover(cli, context)
   return cli
-    .command('migrate', 'take over from a peer of IPFS Cluster. It shows its plan first', (migrate) =>
-      migrateCommands(migrate, io, exit)
+    .command('migrate', 'take over from IPFS Cluster, Kubo or a pinning service. It shows its plan first', (migrate) =>
+      migrateSourceCommands(migrateCommands(migrate, io, exit), io, exit)
     )
     .command('state', 'write the pins of this peer to a file, or replace them', (state) =>
       stateCommands(state, io, exit)

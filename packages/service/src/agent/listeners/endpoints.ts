@@ -139,8 +139,16 @@ async function openForIpfsClients(
   if (ipfsproxy !== undefined && ipfsproxy.listenMultiaddress.length > 0) {
     const { createIpfsProxy } = await import('../../endpoints/ipfs-proxy/ipfs-proxy.ts')
     const logger = init.logger('ipfsproxy')
-    const hasKubo = init.config.ipfsConnector.kind === 'ipfshttp'
-    await serveOptional(createIpfsProxy({ ...current, logger, hasKubo }, ipfsproxy), 'api.ipfsproxy', logger, parts)
+    const node = init.config.ipfsConnector
+    const hasKubo = node.kind === 'ipfshttp'
+    // The secret must not go to another address.
+    const kuboSecret = hasKubo && node.nodeMultiaddress === ipfsproxy.nodeMultiaddress ? node.nodeAuthSecret : ''
+    await serveOptional(
+      createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy),
+      'api.ipfsproxy',
+      logger,
+      parts
+    )
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []
   const { createGateway } = await import('../../endpoints/gateway/gateway.ts')

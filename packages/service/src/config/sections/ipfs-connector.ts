@@ -3,8 +3,10 @@
  * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
  */
 
+import { AUTH_SECRET_FORMS, authorizationOf } from '@quorate/ipfs'
+import * as z from 'zod'
 import type { Values } from '../field.ts'
-import { address, addresses, boolean, choice, duration, integer, size } from '../field-types.ts'
+import { address, addresses, boolean, choice, duration, integer, size, text } from '../field-types.ts'
 import { orDuration } from './deprecated.ts'
 
 /** The keys that both sections have. */
@@ -64,8 +66,16 @@ export const embeddedShape = {
 export const ipfshttpShape = {
   nodeMultiaddress: address(
     '/ip4/127.0.0.1/tcp/5001',
-    'The RPC API of the Kubo daemon. The variable also chooses Kubo instead of an embedded node that holds no content.'
+    'The RPC API of the Kubo daemon. With `/https` at the end, it is called over HTTPS. The variable also chooses Kubo instead of an embedded node that holds no content.'
   ),
+  nodeAuthSecret: {
+    ...text('', "The credentials for the RPC API: an `AuthSecret` of Kubo's `API.Authorizations`.", {
+      omit: true,
+      secret: true
+    }),
+    schema: z.string().refine((secret) => secret === '' || authorizationOf(secret) !== undefined),
+    allowed: AUTH_SECRET_FORMS
+  },
   ...limits
 } as const
 

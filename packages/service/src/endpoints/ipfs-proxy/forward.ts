@@ -10,7 +10,7 @@ import {
 import { request as httpsRequest } from 'node:https'
 import { pipeline } from 'node:stream/promises'
 import { errorMessage } from '@quorate/base'
-import { type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
+import { authorizationOf, type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
 import { senderOf, whileAdmitted } from '../../http/authenticate.ts'
 
 /** These belong to one connection, so they are not passed on (RFC 9110, section 7.6.1). */
@@ -21,11 +21,23 @@ const HEADERS_TIMEOUT_MS = 2_000
 const passedOn = (headers: NodeJS.Dict<string | string[]>): NodeJS.Dict<string | string[]> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !OWN_HEADERS.includes(name)))
 
+export interface ForwardedSecret {
+  /** An `AuthSecret` of Kubo. Empty for none. */
+  readonly secret: string
+  /** Whether a request is sent on with it. */
+  readonly isFor: (request: IncomingMessage) => boolean
+}
+
 export class KuboForwarder {
   readonly #endpoint: Endpoint
   readonly #address: string
+  readonly #credentials: { readonly authorization?: string }
+  readonly #getsCredentials: ForwardedSecret['isFor']
 
-  constructor(address: string, isHttps: boolean) {
+  constructor(address: string, isHttps: boolean, { secret, isFor }: ForwardedSecret) {
+    const authorization = authorizationOf(secret)
+    this.#credentials = authorization === undefined ? {} : { authorization }
+    this.#getsCredentials = isFor
     const endpoint = parseEndpoint(address)
     this.#endpoint = { ...endpoint, secure: endpoint.secure || isHttps }
     this.#address = address
@@ -34,7 +46,13 @@ export class KuboForwarder {
   /** The headers with which Kubo answers an empty request. @throws {Error} if it does not answer in time */
   async headersAt(path: string): Promise<IncomingHttpHeaders> {
     const { secure, ...target } = this.#endpoint
-    const options: RequestOptions = { ...target, method: 'POST', path, signal: AbortSignal.timeout(HEADERS_TIMEOUT_MS) }
+    const options: RequestOptions = {
+      ...target,
+      method: 'POST',
+      path,
+      headers: this.#credentials,
+      signal: AbortSignal.timeout(HEADERS_TIMEOUT_MS)
+    }
     return await new Promise((resolve, reject) => {
       const sent = (secure ? httpsRequest : httpRequest)(options, (answer) => resolve(answer.resume().headers))
       sent.on('error', reject).end()
@@ -47,6 +65,7 @@ export class KuboForwarder {
     const { host: _host, ...headers } = passedOn(request.headers)
     // An access token is a secret of the cluster, and Kubo has its own credentials.
     if (senderOf(request)?.name !== '') delete headers.authorization
+    if (this.#getsCredentials(request)) Object.assign(headers, this.#credentials)
     const options: RequestOptions = { ...target, method: request.method, path: request.url, headers, signal }
     return await new Promise((resolve, reject) => {
       const sent = (secure ? httpsRequest : httpRequest)(options, resolve)

@@ -12,6 +12,7 @@ import { errorMessage } from '@quorate/base'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
+import { senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
@@ -34,10 +35,13 @@ export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly notReady: () => string | undefined
   /** Whether Kubo answers the commands that are not for the cluster. */
   readonly hasKubo: boolean
+  /** An `AuthSecret` of that Kubo. @default none */
+  readonly kuboSecret?: string
 }
 
 export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
-  const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps) : undefined
+  const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
+  const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
   const ofNode = forwarder === undefined ? nodeCommands(parts) : kuboCommands(parts.peer, forwarder)
   const commands = { ...ofNode, ...clusterCommands(parts) }
@@ -45,7 +49,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
-    roleFor: roleFor,
+    roleFor: ({ raw }: FastifyRequest) => roleOf(commandOf(raw)),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) =>
       register(app, context, commands, { forwarder, extracted }, parts)
@@ -58,10 +62,23 @@ const READING =
   /^(?:id|version|resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
 
-function roleFor({ raw }: FastifyRequest): AccessRole {
-  const path = pathOf(raw)
-  const command = path.startsWith(PREFIX) ? path.slice(PREFIX.length).replace(/\/$/, '') : ''
-  return READING.test(command) ? 'read' : PINNING.test(command) ? 'pin' : 'admin'
+function commandOf(request: IncomingMessage): string {
+  const path = pathOf(request)
+  return path.startsWith(PREFIX) ? path.slice(PREFIX.length).replace(/\/$/, '') : ''
+}
+
+const roleOf = (command: string): AccessRole =>
+  READING.test(command) ? 'read' : PINNING.test(command) ? 'pin' : 'admin'
+
+/**
+ * Kubo's secret is added only for callers with an access token, and only to commands that read or pin. Others, such as `config/show`, would reveal
+ * it. Every caller may ask for the version, because `ipfs` does that before each command.
+ */
+function getsKuboSecret(request: IncomingMessage): boolean {
+  const command = commandOf(request)
+  // A proxy in front of Kubo may resolve `pin/ls/../..` to another command.
+  const isContent = /^[a-z/]+$/.test(command) && roleOf(command) !== 'admin'
+  return command === 'version' || (isContent && senderOf(request)?.tokenId !== undefined)
 }
 
 /** The proxy has no settings for passwords and certificates, as in IPFS Cluster. */

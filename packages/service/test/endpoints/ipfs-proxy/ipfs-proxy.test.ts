@@ -39,9 +39,18 @@ async function serve(
   connector: IpfsConnector,
   hasKubo: boolean,
   settings = {},
-  tokens?: AccessTokens
+  tokens?: AccessTokens,
+  kuboSecret = ''
 ) {
-  const parts = { peer, connector, hasKubo, logger: silent, notReady: () => undefined, ...(tokens && { tokens }) }
+  const parts = {
+    peer,
+    connector,
+    hasKubo,
+    kuboSecret,
+    logger: silent,
+    notReady: () => undefined,
+    ...(tokens && { tokens })
+  }
   const proxy = createIpfsProxy(parts, proxySection(settings))
   await proxy.start()
   running.push(proxy)
@@ -61,6 +70,15 @@ async function serve(
     }
   }
   return Object.assign(call, { url })
+}
+
+function tokensInMemory(): ClusterTokens {
+  const records = new Map<string, StoredToken>()
+  return new ClusterTokens({
+    records: () => records,
+    create: async (record) => void records.set(record.id, record),
+    revoke: async (id) => void records.delete(id)
+  })
 }
 
 const upload = (name: string, content: string): RequestInit => {
@@ -332,12 +350,7 @@ describe('the IPFS proxy in front of Kubo', () => {
     await once(kubo, 'listening')
     after(() => kubo.close())
     const { port } = kubo.address() as AddressInfo
-    const records = new Map<string, StoredToken>()
-    const tokens = new ClusterTokens({
-      records: () => records,
-      create: async (record) => void records.set(record.id, record),
-      revoke: async (id) => void records.delete(id)
-    })
+    const tokens = tokensInMemory()
     const settings = { node_multiaddress: `/ip4/127.0.0.1/tcp/${port}` }
     const { url } = await serve(fakePeer({}), {} as IpfsConnector, true, settings, tokens)
     const { id, token } = await tokens.create({ name: '', role: 'admin', expireAtMs: undefined })
@@ -347,6 +360,27 @@ describe('the IPFS proxy in front of Kubo', () => {
     await tokens.revoke(id)
     revoked.resolve()
     await assert.rejects(reader.read())
+  })
+
+  it("adds Kubo's secret only for callers with a token, and only to commands that read or pin", async () => {
+    const kubo = createServer((request, response) => response.end(request.headers.authorization ?? 'none'))
+    await once(kubo.listen(0, '127.0.0.1'), 'listening')
+    after(() => kubo.close())
+    const tokens = tokensInMemory()
+    const settings = { node_multiaddress: `/ip4/127.0.0.1/tcp/${(kubo.address() as AddressInfo).port}` }
+    const call = await serve(fakePeer({}), {} as IpfsConnector, true, settings, tokens, 'bearer:of-kubo')
+    const admin = `Bearer ${(await tokens.create({ name: '', role: 'admin', expireAtMs: undefined })).token}`
+    for (const [command, sent, received] of [
+      ['cat', admin, 'Bearer of-kubo'],
+      ['config/show', admin, 'none'],
+      ['pin/ls/x/..%2f..%2f..%2fconfig', admin, 'none'],
+      ['cat', '', 'none'],
+      ['cat', 'Bearer own', 'Bearer own'],
+      ['version', '', 'Bearer of-kubo']
+    ] as const) {
+      const { text } = await call(command, { headers: sent === '' ? {} : { Authorization: sent } })
+      assert.equal(text, received, `${command} with "${sent}"`)
+    }
   })
 
   it('pins in the cluster what Kubo stores and is asked to pin', async () => {

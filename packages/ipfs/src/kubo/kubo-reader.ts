@@ -1,0 +1,54 @@
+/** Reads the pins of a Kubo daemon and their content, for `quorate-service migrate kubo`. No call changes the daemon, or makes it fetch a block. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../types.ts'
+import { Breaker } from './breaker.ts'
+import { archiveOf, uploadTime } from './car-batch.ts'
+import { parseEndpoint } from './endpoint.ts'
+import { type KuboCall, type KuboCredentials, KuboRpc } from './rpc.ts'
+
+const IDLE_TIMEOUT_MS = 5 * 60_000
+
+/** All methods throw the errors of `KuboRpc.stream`. The owner must call `close`. */
+export class KuboReader {
+  readonly #rpc: KuboRpc
+
+  /** @throws {Error} if the address is invalid */
+  constructor(address: MultiaddrString, credentials: KuboCredentials) {
+    this.#rpc = new KuboRpc(parseEndpoint(address), new Breaker(address), credentials)
+  }
+
+  close(): void {
+    this.#rpc.close()
+  }
+
+  /** Kubo answers this for all valid credentials, whatever their `AllowedPaths` are. */
+  async version(options: AbortOptions): Promise<string> {
+    return String((await this.#rpc.object('version', limited(options))).Version)
+  }
+
+  async id(options: AbortOptions): Promise<PeerIdString> {
+    return String((await this.#rpc.object('id', limited(options))).ID)
+  }
+
+  /** The recursive and the direct pins, except those that protect the uploads of a peer. Kubo has names since version 0.26. */
+  async *pins(options: AbortOptions): AsyncGenerator<PinRoot & { readonly name: string }> {
+    for (const mode of ['recursive', 'direct'] as const) {
+      const params = { type: mode, stream: 'true', names: 'true' }
+      for await (const line of this.#rpc.lines('pin/ls', { ...limited(options), params })) {
+        const { Cid: cid, Name: name } = (line ?? {}) as { Cid?: CidString; Name?: string }
+        if (cid && uploadTime(cid) === undefined) yield { cid, mode, name: name ?? '' }
+      }
+    }
+  }
+
+  /** The blocks that a pin keeps, as a CAR archive. */
+  async *archive({ cid, mode }: PinRoot, options: AbortOptions): AsyncGenerator<Uint8Array> {
+    const call = { ...limited(options), args: [cid], params: { offline: 'true' } }
+    if (mode === 'recursive') return yield* this.#rpc.stream('dag/export', call)
+    const bytes = Buffer.concat(await Array.fromAsync(this.#rpc.stream('block/get', call)))
+    yield archiveOf([{ cid, bytes }])
+  }
+}
+
+const limited = ({ signal }: AbortOptions): KuboCall => ({ signal, idleTimeoutMs: IDLE_TIMEOUT_MS })

@@ -1,0 +1,107 @@
+/**
+ * `quorate-service migrate kubo` and `migrate pinning-service`. The exit code is 0 if the cluster has all pins with their content, 2 if it lacks some,
+ * and 1 if the command has stopped early.
+ */
+
+import { errorMessage } from '@quorate/base'
+import { exists } from '@quorate/base/disk'
+import { ApiError, type ClientOptions, createClient, parseDuration } from '@quorate/client'
+import { readTextFile } from '../config/files/text-file.ts'
+import { loadConfig } from '../config/load.ts'
+import { configFolder, folderLayout } from '../data-folder/paths.ts'
+import { copyPins } from '../move-in/copy-pins.ts'
+import { kuboSource } from '../move-in/kubo.ts'
+import type { PinSource } from '../move-in/pin-source.ts'
+import { pinningServiceSource } from '../move-in/pinning-service.ts'
+import { type CommandIo, Questions } from './io.ts'
+import { last, UsageError } from './values.ts'
+
+type Parsed = Readonly<Record<string, unknown>>
+
+const EXIT_CODES = { done: 0, declined: 1, incomplete: 2 } as const
+
+export async function runMigrateKubo(parsed: Parsed, io: CommandIo): Promise<number> {
+  const secret = await readSecret(parsed, 'api-auth-file', io.env.KUBO_API_AUTH)
+  using source = kuboSource(String(parsed.address), secret)
+  return await migrate(source, parsed, io)
+}
+
+export async function runMigratePinningService(parsed: Parsed, io: CommandIo): Promise<number> {
+  using source = pinningServiceSource({
+    url: String(parsed.url),
+    token: (await readSecret(parsed, 'token-file', io.env.PINNING_SERVICE_TOKEN)).replace(/^Bearer\s+/i, ''),
+    gateway: last(parsed.gateway),
+    say: (message) => io.err(`${message}\n`)
+  })
+  return await migrate(source, parsed, io)
+}
+
+/** A secret is no argument, because other users can read the arguments of a process. */
+async function readSecret(parsed: Parsed, option: string, variable = ''): Promise<string> {
+  const file = last(parsed[option])
+  if (file === undefined) return variable.trim()
+  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+    // The path is not shown, because it may be the secret itself.
+    throw new UsageError(`cannot read the file of --${option}: ${error.code ?? 'it is not a text'}`)
+  })
+  if (text.trim() === '') throw new UsageError(`cannot use --${option} ${file}: the file is empty`)
+  return text.trim()
+}
+
+async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promise<number> {
+  const waitMs = readWait(last(parsed.wait)!)
+  const token = io.env.QUORATE_TOKEN?.trim()
+  const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim()
+  const address = await clusterAddress(parsed, io, Boolean(token || basicAuth))
+  const client = createClient({ ...address, ...(token && { token }), ...(basicAuth && { basicAuth }) })
+  const questions = new Questions(io)
+  try {
+    const outcome = await copyPins(source, client, {
+      dryRun: parsed['dry-run'] === true,
+      waitMs,
+      confirm: async () =>
+        parsed.yes === true || parsed.force === true || (await questions.confirm('The source keeps its pins.')),
+      print: async (line) => {
+        io.out(`${line}\n`)
+        await io.drained?.()
+      },
+      showProgress: (line) => io.err(`${line}\n`)
+    })
+    if (outcome === 'declined') io.err('Nothing was changed. With --yes, the command does not ask.\n')
+    return EXIT_CODES[outcome]
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error
+    const isDenied = error.code === 'unauthorized' || error.code === 'role-missing'
+    const advice = isDenied ? '. Put an access token with the role pin into QUORATE_TOKEN' : ''
+    throw new Error(`the cluster refuses: ${error.message}${advice}`, { cause: error })
+  } finally {
+    questions.close()
+  }
+}
+
+function readWait(text: string): number {
+  try {
+    return parseDuration(text)
+  } catch (error) {
+    throw new UsageError(`cannot use --wait ${text}: ${errorMessage(error)}`)
+  }
+}
+
+const ON_THIS_MACHINE = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/
+
+/** @param hasSecret - as in `quorate-ctl`, credentials go to another machine over HTTPS, unless its URL says otherwise */
+async function clusterAddress(parsed: Parsed, { env }: CommandIo, hasSecret: boolean): Promise<ClientOptions> {
+  const hosts = (last(parsed.host) || env.QUORATE_HOST)?.split(',').map((host) => host.trim())
+  if (hosts !== undefined && hosts[0] !== '') {
+    if (!hosts[0]!.startsWith('/')) return { baseUrl: hosts }
+    return { multiaddr: hosts, https: hasSecret && !hosts.every((host) => ON_THIS_MACHINE.test(host)) }
+  }
+  const folder = configFolder(last(parsed.config), env)
+  const restapi = (await exists(folderLayout(folder).config)) ? (await loadConfig(folder, env)).api.restapi : undefined
+  const listen = restapi?.httpListenMultiaddress[0]
+  if (listen === undefined)
+    throw new UsageError(`${folder} has no configuration with a REST API. Name a running peer with --host`)
+  const multiaddr = listen.replace('/ip4/0.0.0.0/', '/ip4/127.0.0.1/').replace('/ip6/::/', '/ip6/::1/')
+  // The peer is on this machine, and its certificate has its public name.
+  return { multiaddr, https: restapi?.sslCertFile !== undefined, verifyCertificate: false }
+}

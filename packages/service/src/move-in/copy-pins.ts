@@ -1,0 +1,227 @@
+/**
+ * Takes the pins of a source into the running cluster, for `migrate kubo` and `migrate pinning-service`: it lists them, shows the plan, copies, and
+ * waits for the content.
+ *
+ * It keeps no record of its work. The cluster tells what is left to do for each pin, so a run can be killed at any time and repeated. All lists are on
+ * disk. The source is listed once and before any copy, because Kubo cannot pin while it lists.
+ */
+
+import { setMaxListeners } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage } from '@quorate/base'
+import type { QuorateClient } from '@quorate/client'
+import type { PinSource, SourcePin } from './pin-source.ts'
+import { Spool } from './spool.ts'
+import { TargetCluster } from './target-cluster.ts'
+
+const CONCURRENT_PINS = 16
+const PROGRESS_INTERVAL_MS = 2000
+const FIRST_PAUSE_MS = 100
+const LONGEST_PAUSE_MS = 5000
+
+export interface CopyPinsInit {
+  readonly dryRun: boolean
+  /** The wait for content ends when no further pin has become complete for this time. */
+  readonly waitMs: number
+  /** Called after the plan, if there is work. */
+  readonly confirm: () => Promise<boolean>
+  /** Receives the lines of the plan and of the result. */
+  readonly print: (line: string) => Promise<void>
+  readonly showProgress: (line: string) => void
+}
+
+/** `incomplete`: some pins have failed, lack their content, or could not be listed. */
+export type CopyOutcome = 'done' | 'declined' | 'incomplete'
+
+/** @throws if the source or the cluster cannot be used at all */
+export async function copyPins(source: PinSource, client: QuorateClient, init: CopyPinsInit): Promise<CopyOutcome> {
+  using run = new CopyRun(source, client, init)
+  return await run.run()
+}
+
+type Named = Pick<SourcePin, 'cid' | 'name' | 'mode'>
+
+class CopyRun implements Disposable {
+  readonly #source: PinSource
+  readonly #cluster: TargetCluster
+  readonly #init: CopyPinsInit
+  readonly #ended = new AbortController()
+  readonly #call = { signal: this.#ended.signal }
+  /** The pins that the plan has found incomplete. */
+  readonly #work = new Spool<SourcePin>()
+  /** A line for each pin that has failed or lacks its content. */
+  readonly #problems = new Spool<string>()
+  readonly #gaps: string[] = []
+  /** Describes the current step. Undefined between steps. */
+  #progress: (() => string) | undefined
+  readonly #timer = setInterval(() => this.#progress && this.#init.showProgress(this.#progress()), PROGRESS_INTERVAL_MS)
+
+  constructor(source: PinSource, client: QuorateClient, init: CopyPinsInit) {
+    this.#source = source
+    setMaxListeners(0, this.#call.signal)
+    this.#cluster = new TargetCluster(client, this.#call.signal)
+    this.#init = init
+  }
+
+  [Symbol.dispose](): void {
+    this.#ended.abort()
+    clearInterval(this.#timer)
+    this.#work[Symbol.dispose]()
+    this.#problems[Symbol.dispose]()
+  }
+
+  async run(): Promise<CopyOutcome> {
+    const { dryRun, confirm, print } = this.#init
+    const owner = await this.#cluster.memberWith(await this.#source.ipfsId?.(this.#call))
+    const total = await this.#plan(owner?.peername)
+    if (!dryRun && this.#work.length > 0) {
+      if (!(await confirm())) return 'declined'
+      using waiting = new Spool<Named>()
+      await this.#copy(owner?.id, waiting)
+      await this.#awaitContent(waiting)
+    }
+    const { length } = this.#problems
+    if (length > 0) await print(`Pins that ${dryRun ? 'cannot be taken' : 'have failed or still lack their content'}:`)
+    for (const line of this.#problems) await print(`  ${line}`)
+    for (const gap of this.#gaps) await print(`The list is incomplete: ${gap}.`)
+    const isComplete = length + this.#gaps.length === 0
+    if (dryRun) await print('Nothing was changed.')
+    else if (isComplete) await print(`Done: the cluster has all ${total} pins, with their content.`)
+    else
+      await print(
+        `Not done: the cluster has ${total - length} of ${total} listed pins with their content. Keep the source, and run this again.`
+      )
+    return isComplete ? 'done' : 'incomplete'
+  }
+
+  /** @param owner - the name of the member whose IPFS node the source is. @returns the number of pins of the source */
+  async #plan(owner: string | undefined): Promise<number> {
+    const source = this.#source
+    using all = new Spool<SourcePin>()
+    this.#progress = () => `listing: ${all.length} pins`
+    for await (const pin of source.pins({ ...this.#call, onGap: (reason) => this.#gaps.push(reason) })) all.push(pin)
+    const counts = { absent: 0, lacking: 0, complete: 0 }
+    await this.#forEach('comparing', all, async (pin) => {
+      const holding = await this.#cluster.holding(pin)
+      if (holding.kind === 'conflict') return this.#report(pin, holding.reason)
+      counts[holding.kind]++
+      if (holding.kind !== 'complete') this.#work.push(pin)
+    })
+    const row = (count: number, text: string): string => `${String(count).padStart(9)} ${text}`
+    const copies = source.archive !== undefined && owner === undefined
+    const lines = [
+      `Plan for the ${all.length} pins of ${source.title}`,
+      row(counts.absent, `are new, and will be pinned${copies ? ' after their content is copied' : ''}`),
+      row(counts.lacking, 'are pinned in the cluster and lack copies; their options stay'),
+      row(counts.complete, 'are complete in the cluster, and stay as they are'),
+      ...(this.#problems.length === 0 ? [] : [row(this.#problems.length, 'cannot be taken')]),
+      ...this.#gaps
+        .map((gap) => `The list is incomplete: ${gap}.`)
+        .filter(() => !this.#init.dryRun && this.#work.length > 0),
+      ...(owner === undefined
+        ? []
+        : [`This is the IPFS node of the member ${owner}, which keeps a copy of each new pin.`]),
+      ...source.notes()
+    ]
+    for (const line of lines) await this.#init.print(line)
+    return all.length
+  }
+
+  /**
+   * @param owner - the member whose IPFS node the source is. It must hold the pins, or it could remove content of which there is no other copy yet
+   * @param waiting - receives the pins that may still lack copies
+   */
+  async #copy(owner: string | undefined, waiting: Spool<Named>): Promise<void> {
+    const archive = owner === undefined ? this.#source.archive : undefined
+    let copiedBytes = 0
+    const onBytes = (bytes: number): void => {
+      copiedBytes += bytes
+    }
+    /** A service may list a CID several times. The first has to be pinned before the next looks for it. */
+    const busy = new Map<string, Promise<unknown>>()
+    const copy = async (pin: SourcePin): Promise<void> => {
+      // The plan may be hours old.
+      const holding = await this.#cluster.holding(pin)
+      if (holding.kind === 'complete') return
+      if (holding.kind === 'conflict') return this.#report(pin, holding.reason)
+      const isNew = holding.kind === 'absent'
+      // Peers get further copies from each other.
+      if (archive !== undefined && (isNew || holding.copies === 0)) {
+        if (await this.#cluster.copy(pin, archive, { isNew, onBytes })) return
+      } else if (isNew) await this.#cluster.pin(pin, owner)
+      waiting.push({ cid: pin.cid, name: pin.name, mode: pin.mode })
+    }
+    const inTurn = async (pin: SourcePin): Promise<void> => {
+      while (busy.has(pin.cid)) await busy.get(pin.cid)?.catch(() => undefined)
+      const copying = copy(pin).finally(() => busy.delete(pin.cid))
+      busy.set(pin.cid, copying)
+      await copying
+    }
+    const size = (): string => (archive === undefined ? '' : `, ${(copiedBytes / 2 ** 20).toFixed(1)} MiB`)
+    await this.#forEach(archive === undefined ? 'pinning' : 'copying', this.#work, inTurn, size)
+  }
+
+  async #awaitContent(first: Spool<Named>): Promise<void> {
+    let waiting = first
+    let progressAtMs = performance.now()
+    try {
+      for (let pauseMs = FIRST_PAUSE_MS; waiting.length > 0; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+        const isLast = performance.now() - progressAtMs >= this.#init.waitMs
+        const current = waiting
+        // The caller owns the first list.
+        using _owned = current === first ? undefined : current
+        const rest = new Spool<Named>()
+        waiting = rest
+        await this.#forEach('checking', current, async (pin) => {
+          const holding = await this.#cluster.holding(pin)
+          if (holding.kind === 'complete') progressAtMs = performance.now()
+          else if (holding.kind === 'lacking' && !isLast) rest.push(pin)
+          else this.#report(pin, holding.kind === 'absent' ? 'it was unpinned meanwhile' : holding.reason)
+        })
+        this.#progress = () => `waiting for the content of ${rest.length} pins`
+        if (rest.length > 0)
+          await delay(Math.max(0, Math.min(pauseMs, progressAtMs + this.#init.waitMs - performance.now())))
+      }
+    } finally {
+      this.#progress = undefined
+      if (waiting !== first) waiting[Symbol.dispose]()
+    }
+  }
+
+  /** Works on several pins at a time, and reports those that fail. @throws the first error that concerns all pins */
+  async #forEach<Pin extends Named>(
+    doing: string,
+    pins: Spool<Pin>,
+    work: (pin: Pin) => Promise<void>,
+    detail = (): string => ''
+  ): Promise<void> {
+    let done = 0
+    this.#progress = () => `${doing}: ${done} of ${pins.length} pins${detail()}`
+    const { signal } = this.#call
+    const shared = pins[Symbol.iterator]()
+    const worker = async (): Promise<void> => {
+      for (const pin of shared) {
+        try {
+          await work(pin)
+        } catch (error) {
+          signal.throwIfAborted()
+          await this.#source.checkAfter?.(error, this.#call)
+          await this.#cluster.checkAfter(error)
+          this.#report(pin, errorMessage(error))
+        }
+        done++
+      }
+    }
+    await Promise.all(
+      Array.from({ length: CONCURRENT_PINS }, () => worker().catch((error) => this.#ended.abort(error)))
+    )
+    this.#progress = undefined
+    signal.throwIfAborted()
+  }
+
+  #report({ cid, name }: Named, reason: string): void {
+    const line = `${cid}${name && ` ${JSON.stringify(name.slice(0, 200))}`}: ${reason}`
+    // The source has written the CID and the name, and must not control the terminal.
+    this.#problems.push(line.replace(/\p{Cc}+/gu, ' ').slice(0, 2000))
+  }
+}

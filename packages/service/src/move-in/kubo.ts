@@ -1,0 +1,58 @@
+/** A Kubo daemon as the source of `quorate-service migrate kubo`. Pins and blocks come through its RPC API, so the cluster need not reach the daemon. */
+
+import { isIP } from 'node:net'
+import { errorMessage } from '@quorate/base'
+import { AUTH_SECRET_FORMS, authorizationOf, IpfsDeniedError, IpfsRequestError } from '@quorate/ipfs'
+import { KuboReader } from '@quorate/ipfs/kubo-reader'
+import { type PinSource, parseSourceUrl, SourceError } from './pin-source.ts'
+
+const SETTING = 'KUBO_API_AUTH or --api-auth-file'
+
+/**
+ * @param address - of the RPC API: a multiaddress or a URL
+ * @param secret - an `AuthSecret` of Kubo. Empty for none
+ * @throws {SourceError} if one of them is invalid
+ */
+export function kuboSource(address: string, secret: string): PinSource {
+  const authorization = authorizationOf(secret)
+  if (secret !== '' && authorization === undefined)
+    throw new SourceError(`cannot use the secret in ${SETTING}: it must be ${AUTH_SECRET_FORMS}`)
+  const multiaddr = address.startsWith('/') ? address : multiaddrOf(address)
+  let kubo: KuboReader
+  try {
+    kubo = new KuboReader(multiaddr, { authorization, setting: SETTING })
+  } catch (cause) {
+    const advice = 'Give an address such as /ip4/127.0.0.1/tcp/5001'
+    throw new SourceError(`cannot use ${address}: ${errorMessage(cause)}. ${advice}`, { cause })
+  }
+  return {
+    title: `Kubo at ${address}`,
+    async *pins(options) {
+      for await (const pin of kubo.pins(options)) yield { ...pin, metadata: {}, origins: [] }
+    },
+    archive: (pin, options) => kubo.archive(pin, options),
+    ipfsId: (options) =>
+      kubo.id(options).catch((error: unknown) => {
+        if (error instanceof IpfsDeniedError || error instanceof IpfsRequestError) return undefined
+        throw error
+      }),
+    checkAfter: async (error, options) => {
+      if (error instanceof IpfsDeniedError) throw error
+      await kubo.version(options)
+    },
+    notes: () => [
+      'Files that are only in MFS (`ipfs files`) have no pin, and are not taken. To take them, first run: ipfs pin add --name=mfs "$(ipfs files stat --hash /)"',
+      'IPNS keys and remote pins are not taken either.'
+    ],
+    [Symbol.dispose]: () => kubo.close()
+  }
+}
+
+function multiaddrOf(text: string): string {
+  const { protocol, hostname, port, pathname } = parseSourceUrl(text, `Put the credentials into ${SETTING}`)
+  if (!/^(?:\/api\/v0)?\/?$/.test(pathname))
+    throw new SourceError(`cannot use ${text}: the RPC API must be at /api/v0, not below ${pathname}`)
+  const host = hostname.replace(/^\[|\]$/g, '')
+  const family = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`
+  return `/${family}/${host}/tcp/${protocol === 'https:' ? `${port || 443}/https` : port || 80}`
+}

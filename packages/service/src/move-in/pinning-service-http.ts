@@ -1,0 +1,110 @@
+/** The requests to a pinning service and to a gateway. They wait and try again while the other side is busy, and keep the token at its host. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import { SourceError } from './pin-source.ts'
+
+const MAX_REDIRECTS = 5
+const FIRST_PAUSE_MS = 500
+const LONGEST_PAUSE_MS = 60_000
+/** How often a request is repeated after status 429, and after a failure of the server or the connection. */
+const RETRIES = { limited: 20, failed: 4 }
+/** A service that asks for a longer pause has probably no quota left for today. */
+const LONGEST_RETRY_AFTER_MS = 3_600_000
+const MAX_ERROR_BYTES = 64 * 1024
+
+/** The other side has answered with this status. */
+export class StatusError extends SourceError {
+  readonly status: number
+
+  constructor(message: string, status: number) {
+    super(message)
+    this.status = status
+  }
+}
+
+export interface GetInit extends AbortOptions {
+  readonly accept: string
+  /** Empty for none. With a token, only redirects within the origin are followed. */
+  readonly token: string
+  /** Is told about each pause. */
+  readonly say: (message: string) => void
+}
+
+/** @returns a response with a status of success. @throws {SourceError} */
+export async function get(url: URL, init: GetInit): Promise<Response> {
+  const { token, signal, say } = init
+  for (let retries = 0; ; retries++) {
+    const response = await follow(url, init)
+    if (response instanceof Response && response.ok) return response
+    const failure = response instanceof Response ? await statusError(url, response, token) : response
+    const status = failure instanceof StatusError ? failure.status : 503
+    if (retries >= (status === 429 ? RETRIES.limited : status >= 500 ? RETRIES.failed : 0)) throw failure
+    const askedMs = response instanceof Response ? retryAfterMs(response) : 0
+    const pauseMs = Math.max(askedMs, Math.min(FIRST_PAUSE_MS * 2 ** retries, LONGEST_PAUSE_MS))
+    const seconds = Math.ceil(pauseMs / 1000)
+    if (pauseMs > LONGEST_RETRY_AFTER_MS) throw new SourceError(`${failure.message}. It asks to wait for ${seconds} s`)
+    say(`${failure.message}. Trying again in ${seconds} s`)
+    await delay(pauseMs, undefined, signal && { signal })
+  }
+}
+
+/** @returns an error if there is no response. @throws {SourceError} for a redirect that is not followed */
+async function follow(first: URL, { accept, token, signal }: GetInit): Promise<Response | SourceError> {
+  const headers = { accept, ...(token !== '' && { authorization: `Bearer ${token}` }) }
+  for (let url = first, redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+    let response: Response
+    try {
+      response = await fetch(url, { headers, redirect: 'manual', signal: signal ?? null })
+    } catch (error) {
+      signal?.throwIfAborted()
+      const { message, code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException
+      return new SourceError(`cannot reach ${url.origin}: ${message || code}`, { cause: error })
+    }
+    const location = response.status >= 300 && response.status < 400 ? response.headers.get('location') : null
+    const next = location === null ? null : URL.parse(location, url.href)
+    if (next === null) return response
+    await response.body?.cancel()
+    if (token !== '' && next.origin !== first.origin) {
+      throw new SourceError(
+        `${first.origin} redirects to ${shown(next.origin + next.pathname, token)}, and the token is not sent there. If you trust that address, use it instead`
+      )
+    }
+    url = next
+  }
+  throw new SourceError(`${first.origin} redirects more than ${MAX_REDIRECTS} times`)
+}
+
+function retryAfterMs({ headers }: Response): number {
+  const text = headers.get('retry-after') ?? ''
+  return (/^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now()) || 0
+}
+
+async function statusError(url: URL, response: Response, token: string): Promise<StatusError> {
+  const text = shown(await readText(response, MAX_ERROR_BYTES).catch(() => ''), token)
+  const message = `${url.origin}${url.pathname} answers with status ${response.status}${text && `: ${text}`}`
+  return new StatusError(message, response.status)
+}
+
+/** A text of the other side for a message: one short line without the token. */
+export const shown = (text: string, token: string): string =>
+  (token === '' ? text : text.replaceAll(token, '(token)'))
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, 300)
+
+/** @throws {SourceError} if the body is longer, or breaks off */
+export async function readText({ body, url }: Response, maxBytes: number): Promise<string> {
+  const parts: Uint8Array[] = []
+  let bytes = 0
+  try {
+    for await (const part of body ?? []) {
+      bytes += part.length
+      if (bytes > maxBytes) throw new Error(`it has more than ${maxBytes} bytes`)
+      parts.push(part)
+    }
+  } catch (cause) {
+    throw new SourceError(`cannot read the answer of ${new URL(url).origin}: ${errorMessage(cause)}`, { cause })
+  }
+  return new TextDecoder().decode(Buffer.concat(parts))
+}
