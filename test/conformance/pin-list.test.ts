@@ -36,7 +36,7 @@ describe('a list of pins', () => {
       `[1] example.org/ipfs/${a}.\n---\n(2) \u200e${b}.ipfs.example.org`,
       `CID\n${a}\n${b}`,
       `CIDs\n#;Hash;Size\n1;="${a}";2\n;;\n2;${b};3`,
-      `[\n{"cid": {"/": "${a}"},},\n{"Hash": "${b}", "Size": 1}, // new\n]`,
+      `[\n{"cid": {"/": "${a}"},},\n{"Hash": "${b}", "Size": 1, "files": []}, // new\n]`,
       `["${a}",\n"${b}"]`,
       JSON.stringify([{ cid: a }, { cid: b }], undefined, 2)
     ]) {

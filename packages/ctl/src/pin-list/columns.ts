@@ -47,7 +47,7 @@ export function entryOfCells(cells: readonly string[], { titles, columns }: Colu
   if (cid === undefined) return { error: `the column ${JSON.stringify(titles[columns.get('cid')!])} is empty` }
   const fields = Object.entries(others).map(([field, cell]) => [
     field,
-    field.startsWith('replication') && /^-?\d+$/.test(cell) ? Number(cell) : cell
+    field.startsWith('replication') && /^-?\d+(?:\.0+)?$/.test(cell) ? Number(cell) : cell
   ])
   // In the tables of pinning services, "type" is the type of the file.
   const isMode =

@@ -17,7 +17,7 @@ export type Entry =
 export type ListEntry = Entry & { readonly line: number }
 
 export const inLine = (entries: readonly Entry[], line: number): ListEntry[] =>
-  entries.map((entry) => ({ ...entry, line }))
+  entries.map((entry) => ('pin' in entry ? { pin: entry.pin, line } : { ...entry, line }))
 
 /** `CID`, `/ipfs/CID`, `ipfs://CID`, and the addresses of path and subdomain gateways. The second group is a path below the CID. */
 const ADDRESSES = [

@@ -12,7 +12,8 @@ const TOKEN = /\s*(?:("[^"\\]*(?:\\.[^"\\]*)*")|([{}[\],:]|[^\s,{}[\]]+))/sy
 /** The keys under which an answer has its pins, and those of the objects that may be around them. */
 const LIST_KEY = /^"(?:results|pins|rows|items|files|data|cids)"$/
 const WRAPPER_KEY = /^"(?:data|result|PinLsList)"$/
-const CID_KEY = /^"cid"$/i
+/** An object with such a key is a pin, whatever lists it has. */
+const CID_KEY = /^"(?:pin|\w*cid|\w*hash)"$/i
 const MAX_DEPTH = 64
 
 /** The items of a list are read one by one. Those of `keys` are members whose key is the CID. */

@@ -81,8 +81,8 @@ export class Table {
     const cells = splitCells(row.text, delimiter)
     this.#open = cells === undefined ? row : undefined
     if (cells === undefined && row.text.length > MAX_ROW_CHARACTERS) this.end()
-    // Empty rows, and the rule of a Markdown table.
-    if (cells === undefined || cells.every((cell) => /^[-:=+ ]*$/.test(cell))) return []
+    // Empty rows, and the rules and code marks of Markdown.
+    if (cells === undefined || cells.every((cell) => /^(?:[-:=+ ]*|```\w*)$/.test(cell))) return []
     const fault = this.#shapeFault(cells) ?? (row.line < line ? this.#quoteFault(row) : undefined)
     const hasAddress = isCid(cells[columns.get('cid')!] ?? '')
     const header = hasAddress ? undefined : this.#nextHeader(row.text)

@@ -21,7 +21,7 @@ export class TextList {
 
   read(text: string, line: number): readonly ListEntry[] {
     if (this.#held.length === 0) return this.#begin(text, line)
-    const beginsWithCid = isCid(text.trim().split(/[\s,;|]/, 1)[0]!)
+    const beginsWithCid = KUBO_PIN.test(text) || isCid(text.trim().split(/[\s,;|]/, 1)[0]!)
     const whole = beginsWithCid
       ? undefined
       : this.#readWhole([...this.#held.map((held) => held.text), text].join('\n').trim())
@@ -38,6 +38,10 @@ export class TextList {
   /** The entries of the lines that are held. */
   end(): readonly ListEntry[] {
     if (this.#held.length === 0) return []
+    if (this.#held.length === 1 && this.#kind !== 'quoted') {
+      const { text, line } = this.#held.pop()!
+      return inLine(readTextLine(text.trim()), line)
+    }
     const [first = [], ...below] = this.#held.map(({ text, line }) => inLine(readLine(text), line))
     const line = this.#held[0]!.line
     this.#held = []
