@@ -88,8 +88,8 @@ describe('a list of pins', () => {
     assert.deepEqual(third, { pin: { cid: b, name: 'three\u2028four', mode: 'direct' }, line: 3 })
     const options = { type: 'pin', mode: 'recursive', replication_factor_min: -1, replication_factor_max: -1 }
     assert.deepEqual(
-      await pinsIn(`${a} | one\n# two | PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive`),
-      [{ cid: a, name: 'one\n# two', ...options }]
+      await pinsIn(`${a} | one\n# two\n{three | PIN | Repl. Factor: -1 | Allocations: [everywhere] | Recursive`),
+      [{ cid: a, name: 'one\n# two\n{three', ...options }]
     )
   })
 

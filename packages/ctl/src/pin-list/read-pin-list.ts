@@ -78,7 +78,9 @@ class ListReader {
     if (this.#table !== undefined) return inLine(this.#table.read(text, line), line)
     const trimmed = text.trim()
     if (this.#json.isOpen) return this.#json.read(trimmed, line)
-    if (JSON_START.test(trimmed)) return [...this.#endText(), ...this.#json.read(trimmed, line)]
+    // The second line of a name may begin with a bracket.
+    const isJson = JSON_START.test(trimmed) && (!this.#text.isOpen || /[{[]$/.test(trimmed) || hasCid(trimmed))
+    if (isJson) return [...this.#endText(), ...this.#json.read(trimmed, line)]
     return this.#above === undefined ? this.#text.read(text, line) : this.#readAtTop(text, line, this.#above)
   }
 

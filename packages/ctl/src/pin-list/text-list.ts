@@ -19,6 +19,11 @@ export class TextList {
   #held: { readonly text: string; readonly line: number }[] = []
   #kind: 'kubo' | 'cluster' | 'quoted' | undefined
 
+  /** Whether the next line may continue a name. */
+  get isOpen(): boolean {
+    return this.#held.length > 0
+  }
+
   read(text: string, line: number): readonly ListEntry[] {
     if (this.#held.length === 0) return this.#begin(text, line)
     const beginsWithCid = KUBO_PIN.test(text) || isCid(text.trim().split(/[\s,;|]/, 1)[0]!)
