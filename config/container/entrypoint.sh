@@ -34,7 +34,7 @@ fi
 
 if [ ! -e "$folder/service.json" ] && [ ! -L "$folder/service.json" ]; then
   # A new configuration could have another secret and another IPFS node than the one that this data belongs to.
-  for name in raft state ipfs membership.json client.json pebble badger badger3 leveldb; do
+  for name in raft state ipfs membership.json client.json migration pebble badger badger3 leveldb; do
     [ ! -e "$folder/$name" ] ||
       fail "$folder has the data of a peer ($name), but no service.json. Put that file back, or use an empty volume"
   done

@@ -1,13 +1,17 @@
 /** `quorate-service migrate` on a recorded cluster of IPFS Cluster in crdt mode, whose peers disagree (`support/recorded-ipfs-cluster.ts`). */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { createClient } from '@quorate/client'
 import { encodeLine, type Pin, pinCodec } from '@quorate/client/api'
 import { main } from '../../packages/service/src/cli/main.ts'
+import { loadConfig } from '../../packages/service/src/config/load.ts'
 import { collect } from '../../packages/service/test/state/fixtures.ts'
 import { until } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
@@ -62,6 +66,33 @@ describe('migrate from IPFS Cluster', () => {
     assert.equal((await migrate(one)).code, 1)
     assert.match((await migrate(one, '--yes', '--servers', 'x')).text, /cannot use --servers: .*x/)
     assert.deepEqual((await readdir(one.folder)).sort(), OLD_FILES)
+  })
+
+  it('writes a separate folder for a raft peer, and for a follower whose configuration has a source', async (t) => {
+    const { one, two, follower } = await oldCluster(t)
+    const fileOf = ({ folder }: RecordedPeer): string => join(folder, 'service.json')
+    const newConfig = async (peer: RecordedPeer, ...words: string[]) => {
+      const folder = join(peer.folder, 'new')
+      await succeeds(peer, '--yes', '--config', folder, ...words)
+      return await loadConfig(folder, {})
+    }
+    const raft = { raft: { data_folder: join(one.folder, 'raft') } }
+    await writeFile(fileOf(one), JSON.stringify({ ...JSON.parse(await readFile(fileOf(one), 'utf8')), consensus: raft }))
+    const { consensus, api, folder } = await newConfig(one, '--servers', `${one.id},${two.id}`)
+    assert.equal(consensus.raft.dataFolder, join(folder, 'raft'))
+    assert.deepEqual(consensus.raft.initPeerset, [one.id, two.id].sort())
+    assert.deepEqual({ ...api.restapi?.basicAuthCredentials }, { admin: 'password' })
+    assert.match((await migrate(two, '--yes', '--from', two.folder, '--config', one.folder)).text, /exists already/)
+
+    const published = await readFile(fileOf(follower))
+    const source = createServer((_, response) => response.end(published)).listen(0, '127.0.0.1')
+    t.after(() => source.close())
+    await once(source, 'listening')
+    await writeFile(fileOf(follower), JSON.stringify({ source: `http://127.0.0.1:${(source.address() as AddressInfo).port}/` }))
+    follower.env.CLUSTER_CRDT_TRUSTEDPEERS = two.id
+    const config = await newConfig(follower, '--follower')
+    assert.deepEqual([config.cluster.role, config.cluster.trustedPeers], ['storing', [two.id]])
+    assert.deepEqual([config.source, config.api.restapi, config.api.ipfsproxy], [undefined, undefined, undefined])
   })
 
   it('takes no incomplete list for the pinset', async (t) => {

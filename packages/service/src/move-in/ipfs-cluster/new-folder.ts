@@ -112,6 +112,11 @@ export function planFolder(
       'pin_only_on_trusted_peers and pin_only_on_untrusted_peers have no effect: new pins may be allocated to any member'
     )
   if (old.source !== undefined) notes.push(`the configuration of ${old.source} is copied, and is not fetched again`)
+  // `ipfs-cluster-follow` ignores these sections, so the author of the source must not open ports here.
+  if (old.source !== undefined && roles.own === 'follower') {
+    for (const key of ['api', 'observations']) delete document[key]
+    notes.push('the APIs and metrics of that configuration are left out. Add those that you need to service.json')
+  }
   for (const api of ['restapi', 'pinsvcapi']) {
     const section = objectAt(document, ['api', api]) ?? {}
     for (const key of ['ssl_cert_file', 'ssl_key_file'])
@@ -119,7 +124,8 @@ export function planFolder(
   }
   const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
   if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
-  const { warnings } = readDocument(document, path, {}, folderLayout(path).config)
+  const { CLUSTER_CRDT_TRUSTEDPEERS: _taken, ...others } = env
+  const { warnings } = readDocument(document, path, others, folderLayout(path).config)
   return { path, document, addresses, notes: [...notes, ...warnings] }
 }
 

@@ -90,7 +90,7 @@ export function describeNextSteps({ peers, trusted, own }: Roles, start: string)
     const ids = peers.filter((peer) => peer.role === role).map(({ id }) => id)
     return ids.length === 0 ? '' : ` --${role}s ${ids.join()}`
   }
-  const switchOver = `Stop IPFS Cluster, leave Kubo running, and start: ${start}`
+  const switchOver = `Stop IPFS Cluster, leave Kubo running, and start this, without --bootstrap: ${start}`
   if (own === 'follower') return `${switchOver}\n`
   const steps = [
     ...(peers.some(({ role }, at) => at > 0 && role !== 'follower')
