@@ -77,7 +77,10 @@ describe('migrate from IPFS Cluster', () => {
       return await loadConfig(folder, {})
     }
     const raft = { raft: { data_folder: join(one.folder, 'raft') } }
-    await writeFile(fileOf(one), JSON.stringify({ ...JSON.parse(await readFile(fileOf(one), 'utf8')), consensus: raft }))
+    await writeFile(
+      fileOf(one),
+      JSON.stringify({ ...JSON.parse(await readFile(fileOf(one), 'utf8')), consensus: raft })
+    )
     const { consensus, api, folder } = await newConfig(one, '--servers', `${one.id},${two.id}`)
     assert.equal(consensus.raft.dataFolder, join(folder, 'raft'))
     assert.deepEqual(consensus.raft.initPeerset, [one.id, two.id].sort())
@@ -88,7 +91,10 @@ describe('migrate from IPFS Cluster', () => {
     const source = createServer((_, response) => response.end(published)).listen(0, '127.0.0.1')
     t.after(() => source.close())
     await once(source, 'listening')
-    await writeFile(fileOf(follower), JSON.stringify({ source: `http://127.0.0.1:${(source.address() as AddressInfo).port}/` }))
+    await writeFile(
+      fileOf(follower),
+      JSON.stringify({ source: `http://127.0.0.1:${(source.address() as AddressInfo).port}/` })
+    )
     follower.env.CLUSTER_CRDT_TRUSTEDPEERS = two.id
     const config = await newConfig(follower, '--follower')
     assert.deepEqual([config.cluster.role, config.cluster.trustedPeers], ['storing', [two.id]])
