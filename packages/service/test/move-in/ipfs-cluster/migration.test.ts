@@ -17,7 +17,13 @@ describe('the leader of a migration', () => {
     const peer = (id: string) => ({ id, name: '', role: 'client' as const })
     await mkdir(migrationLayout(folder).root)
     await stagePins(migrationLayout(folder).pins, stream([]), 0)
-    await writeMigration(folder, { id: 'a', trusted: ['a', 'b', 'c'], peers: [peer('a'), peer('b')], joined: ['a'], isFinished: false })
+    await writeMigration(folder, {
+      id: 'a',
+      trusted: ['a', 'b', 'c'],
+      peers: [peer('a'), peer('b')],
+      joined: ['a'],
+      isFinished: false
+    })
     const handlers = new Map<string, Handler>()
     const rpc = { handle: ({ name }: { name: string }, handler: Handler) => handlers.set(name, handler) }
     const call = (name: string, from: string, request: object) =>
@@ -28,7 +34,11 @@ describe('the leader of a migration', () => {
       rpc: rpc as unknown as MigrationComponents['rpc'],
       members: staticMembers('a'),
       leader: () => 'a',
-      pinset: { get: async () => undefined, caughtUp: async () => {}, commit: async (pins) => void committed.push(...pins) },
+      pinset: {
+        get: async () => undefined,
+        caughtUp: async () => {},
+        commit: async (pins) => void committed.push(...pins)
+      },
       logger: silent
     }))!
     migration.start()
