@@ -81,6 +81,12 @@ describe('the manual', () => {
     }
   })
 
+  it('lists each page in its index', () => {
+    const listed = linksOf(readFileSync(join(root, 'docs/README.md'), 'utf8')).map(({ path }) => join('docs', path))
+    const unlisted = pages.filter((page) => /^docs\/(?!decisions\/\d|README)/.test(page) && !listed.includes(page))
+    assert.deepEqual(unlisted, [])
+  })
+
   for (const page of pages) {
     const text = readFileSync(join(root, page), 'utf8')
 
