@@ -6,12 +6,13 @@
  * blocks. Kubo counts as holding content once the daemon has used it, which the file `kubo-address` records.
  */
 
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Environment, textOf } from './environment.ts'
 import { ConfigFolderError } from './errors.ts'
 import { type JsonObject, jsonKey } from './field.ts'
 import { fileFault } from './files/file-fault.ts'
+import { readTextFile } from './files/text-file.ts'
 import { objectAt, sections } from './schema.ts'
 
 export const KUBO_VARIABLE = 'CLUSTER_IPFSHTTP_NODEMULTIADDRESS'
@@ -30,7 +31,7 @@ export const kuboOf = (env: Environment): string | undefined => textOf(env, KUBO
 
 /** @throws {ConfigFolderError} `FOLDER_UNUSABLE`, because a folder that cannot be read must not count as empty */
 export async function readUsedNode(folder: string, env: Environment): Promise<UsedNode> {
-  const kubo = (await unlessMissing(kuboAddressFile(folder), (file) => readFile(file, 'utf8')))?.trim() || undefined
+  const kubo = (await unlessMissing(kuboAddressFile(folder), readTextFile))?.trim() || undefined
   return { kubo, hasBlocks: (kubo ?? kuboOf(env)) !== undefined && (await hasBlocks(join(folder, 'ipfs'))) }
 }
 
