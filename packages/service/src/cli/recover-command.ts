@@ -6,6 +6,7 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { FolderPosition, RecoverFolder } from '../bootstrap/recover.ts'
 import { StartError } from '../errors.ts'
+import { loadCommandConfig } from './command-config.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 export interface RecoverArguments {
@@ -21,14 +22,14 @@ export interface RecoverArguments {
 export async function runRecover(init: RecoverArguments, io: CommandIo): Promise<number> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { loadConfig, requireConfig } = await import('../config/load.ts')
+  const { requireConfig } = await import('../config/load.ts')
   const { loadIdentity } = await import('../data-folder/identity.ts')
   const { examine, finish, isCutShort, recover } = await import('../bootstrap/recover.ts')
   await requireConfig(init.folder)
   const lock = await lockDataFolder(init.folder)
   const questions = new Questions(io)
   try {
-    const config = await loadConfig(init.folder, io.env)
+    const config = await loadCommandConfig(init.folder, io)
     await refuseNewerStores(config)
     const id = (await loadIdentity(init.folder, io.env)).peerId.toString()
     const { dataFolder, backupsRotate } = config.consensus.raft

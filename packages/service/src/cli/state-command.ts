@@ -12,6 +12,7 @@ import type { ServiceConfig } from '../config/schema.ts'
 import type { FolderLock } from '../data-folder/folder-lock.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
+import { loadCommandConfig } from './command-config.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 export interface ExportArguments {
@@ -25,8 +26,7 @@ const CHUNK_CHARACTERS = 256 * 1024
 
 /** @returns the exit code */
 export async function runStateExport({ folder, file }: ExportArguments, io: CommandIo): Promise<number> {
-  const { loadConfig } = await import('../config/load.ts')
-  const config = await loadConfig(folder, io.env)
+  const config = await loadCommandConfig(folder, io)
   const lock = await lockUnlessRunning(folder)
   try {
     const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(pins, file, io)
@@ -200,7 +200,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const allocations = init.allocations.map(parsePeerId)
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { loadConfig, requireConfig } = await import('../config/load.ts')
+  const { requireConfig } = await import('../config/load.ts')
   const { refuseForeignRaft } = await import('../data-folder/raft-folder.ts')
   const { readClientFile } = await import('../data-folder/client-file.ts')
   const { stagePins } = await import('../state/imported-pins.ts')
@@ -209,7 +209,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const lock = await lockDataFolder(init.folder)
   const questions = new Questions(io)
   try {
-    const config = await loadConfig(init.folder, io.env)
+    const config = await loadCommandConfig(init.folder, io)
     await refuseNewerStores(config)
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
@@ -274,14 +274,14 @@ export interface CleanupArguments {
 export async function runStateCleanup({ folder, force }: CleanupArguments, io: CommandIo): Promise<number> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
   const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { loadConfig, requireConfig } = await import('../config/load.ts')
+  const { requireConfig } = await import('../config/load.ts')
   const { backUpData } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')
   await requireConfig(folder)
   const lock = await lockDataFolder(folder)
   const questions = new Questions(io)
   try {
-    const config = await loadConfig(folder, io.env)
+    const config = await loadCommandConfig(folder, io)
     await refuseNewerStores(config)
     const what = 'This peer will forget the pins and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0

@@ -311,6 +311,14 @@ describe('init', () => {
     assert.notEqual(document.cluster.listen_multiaddress, '/ip4/0.0.0.0/tcp/9096')
   })
 
+  it('warns of a misspelt variable, and so do the commands that read its folder', async (context) => {
+    const folder = await temporaryFolder(context)
+    for (const command of [['init'], ['state', 'export'], ['recover', '--dry-run']]) {
+      const { err } = await run(['-c', folder, ...command], { env: { CLUSTER_RAFT_DATAFOLDR: 'x' } })
+      assert.match(err, /warning: .* is ignored; did you mean CLUSTER_RAFT_DATAFOLDER\?/)
+    }
+  })
+
   it('fails with all that is wrong in the environment', async (context) => {
     const folder = await temporaryFolder(context)
     const env = { CLUSTER_DIALPEERTIMEOUT: 'soon', CLUSTER_RAFT_BACKUPSROTATE: 'many' }
