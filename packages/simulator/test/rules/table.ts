@@ -25,37 +25,31 @@ function scenario(text: string): string {
 
 const isOfFullSimulator = (bug: string): boolean => (DRIVER_BUGS as readonly string[]).includes(bug)
 
-function bugCell(bug: string, seeds: KnownSeeds): string {
-  const seed = seeds[bug]?.rule?.seed
-  const how = isOfFullSimulator(bug) ? 'full simulator, seed' : 'seed'
-  return seed === undefined ? code(bug) : `${code(bug)} (${how} ${seed})`
-}
-
-function rulesTable(seeds: KnownSeeds): string {
+function rulesTable(): string {
   const rows = RULES.map(({ rule, places, scenarios, bugs, withoutBugs }) => {
-    const broken = bugs.length > 0 ? bugs.map((bug) => bugCell(bug, seeds)).join(', ') : `none: ${withoutBugs}`
+    const broken = bugs.length > 0 ? bugs.map(code).join(', ') : `none: ${withoutBugs}`
     return `| ${rule} | ${places.map(place).join(', ')} | ${scenarios.map(scenario).join(', ')} | ${broken} |`
   })
-  return ['| Rule | Code | Scenario | Bug and seed |', '| --- | --- | --- | --- |', ...rows].join('\n')
+  return ['| Rule | Code | Scenario | Planted bugs |', '| --- | --- | --- | --- |', ...rows].join('\n')
 }
 
-const findingCells = (finding: Finding | undefined): string =>
-  finding === undefined ? '– | |' : `${finding.seed} | ${finding.cpuSeconds.toFixed(1)} s | ${code(finding.judge)}`
+const findingCell = (finding: Finding | undefined): string =>
+  finding === undefined ? '–' : `${finding.seed}: ${code(finding.judge)}`
 
 function bugsTable(seeds: KnownSeeds): string {
   const rows = RULES.flatMap(({ bugs }) =>
     bugs.map((bug) => {
       const { rule, harm } = seeds[bug] ?? {}
       const full = isOfFullSimulator(bug) ? ' (full)' : ''
-      return `| ${code(bug)}${full} | ${findingCells(rule)} | ${findingCells(harm)} |`
+      return `| ${code(bug)}${full} | ${findingCell(rule)} | ${findingCell(harm)} |`
     })
   )
-  const found = rows.filter((row) => !/ – \| \| \| – \| \| \|$/.test(row)).length
+  const found = rows.filter((row) => !row.endsWith('| – | – |')).length
   return [
     `${found} of ${rows.length} are found.`,
     '',
-    '| Bug | Seed | CPU | Judge | Seed for harm | CPU | Judge |',
-    '| --- | --- | --- | --- | --- | --- | --- |',
+    '| Bug | Seed and judge | Seed and judge for harm |',
+    '| --- | --- | --- |',
     ...rows
   ].join('\n')
 }
@@ -72,10 +66,7 @@ export interface GeneratedPart {
 /** Returns both tables, as they are and as they should be. */
 export function generatedParts(): GeneratedPart[] {
   const seeds = readKnownSeeds()
-  return [
-    part('docs/design/raft.md', 'rules', rulesTable(seeds)),
-    part('docs/design/testing.md', 'bugs', bugsTable(seeds))
-  ]
+  return [part('docs/design/raft.md', 'rules', rulesTable()), part('docs/design/testing.md', 'bugs', bugsTable(seeds))]
 }
 
 function part(path: string, mark: string, table: string): GeneratedPart {
