@@ -57,7 +57,7 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     assert.match(log, /READY \*\*, but its IPFS node does not answer/)
   })
 
-  it('forms the cluster of the compose file', async (t) => {
+  it('runs the peers of the compose file', async (t) => {
     const given: Record<string, string> = { CLUSTER_SECRET: secret(), CLUSTER_EMBEDDED_NETWORK: 'private' }
     const text = await readFile(join(CONTAINER_FILES, 'compose.yaml'), 'utf8')
     const filled = text.replace(/\$\{(\w+)[^}]*\}/g, (_, name: string) => `'${given[name]}'`)
@@ -74,10 +74,11 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     await start(first).logged('waiting for 2 more servers')
     await first.host.run('health-check.mjs')
     await assert.rejects(first.host.run(isReady), /status 503[\s\S]*waiting for 2 more servers/)
+    // In every tier, the test of the Helm chart forms and restarts a cluster in the same way.
+    if (tier !== 'release') return
     await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
 
-    // The test of the Helm chart does this in every tier.
-    if (tier === 'release') await restartWithOtherAddresses(bed, peers)
+    await restartWithOtherAddresses(bed, peers)
     await checkCopies(peers, 'quorate-ctl --host /dns4/peer0/tcp/9094')
     await first.host.run(isReady)
   })
