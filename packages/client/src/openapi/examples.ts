@@ -64,7 +64,7 @@ const peerInfo: PeerInfo = {
   addresses: [address],
   clusterPeers: [peer],
   clusterPeersAddresses: [address],
-  version: '0.4.0',
+  version: '0.5.0',
   commit: '',
   rpcProtocolVersion: '/quorate/rpc/1',
   error: '',
