@@ -3,4 +3,4 @@ name: quorate
 description: Keeps a set of IPFS pins replicated over a group of peers
 type: application
 version: 0.1.0
-kubeVersion: '>=1.25.0-0'
+kubeVersion: ">=1.25.0-0"

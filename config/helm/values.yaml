@@ -1,10 +1,10 @@
 # The image that you have built from config/container, with its tag. Required.
-image: ''
+image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # A secret of your own with the keys cluster-secret (64 hexadecimal digits) and api-credentials (user:password). Empty: the chart creates one.
-existingSecret: ''
+existingSecret: ""
 
 # public: the IPFS nodes announce what they pin, and give it to anyone. private: content stays in the cluster.
 network: public
@@ -30,9 +30,9 @@ env: {}
 servers:
   replicas: 3
   storage: 50Gi
-  storageClass: ''
+  storageClass: ""
   # The most content on one peer, such as 40GB. Empty: 80 % of its volume at the first start.
-  storageMax: ''
+  storageMax: ""
   resources:
     requests: { cpu: 250m, memory: 512Mi }
   nodeSelector: {}
@@ -44,8 +44,8 @@ servers:
 clients:
   replicas: 0
   storage: 50Gi
-  storageClass: ''
-  storageMax: ''
+  storageClass: ""
+  storageMax: ""
   resources:
     requests: { cpu: 250m, memory: 512Mi }
   nodeSelector: {}

@@ -7,7 +7,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.job }} has no leader, so no pin can be added or removed'
+          summary: "{{ $labels.job }} has no leader, so no pin can be added or removed"
           description: Start the servers that are down. quorate-ctl doctor names them.
 
       - alert: QuoratePeerDown
@@ -15,7 +15,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not serve metrics'
+          summary: "{{ $labels.instance }} does not serve metrics"
           description: The peer is down, or has not joined a cluster. Read its log.
 
       - alert: QuorateMemberDisconnected
@@ -23,7 +23,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The leader of {{ $labels.job }} does not reach {{ $value }} of the members'
+          summary: "The leader of {{ $labels.job }} does not reach {{ $value }} of the members"
           description: quorate-ctl members names them. Remove a member that will not return with quorate-ctl peers rm.
 
       # A counter appears with its first alarm, which increase() alone does not see.
@@ -31,14 +31,14 @@ groups:
         expr: increase(quorate_raft_alarms_total[1h]) > 0 or (quorate_raft_alarms_total > 0 unless quorate_raft_alarms_total offset 1h)
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} has raised the alarm {{ $labels.code }}'
+          summary: "{{ $labels.instance }} has raised the alarm {{ $labels.code }}"
           description: The log of the peer has the details. Run quorate-ctl doctor.
 
       - alert: QuorateFrequentElections
         expr: sum by (job) (increase(quorate_raft_elections_won_total[30m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }} has changed its leader more than 5 times in 30 minutes'
+          summary: "{{ $labels.job }} has changed its leader more than 5 times in 30 minutes"
           description: A disk or the network is slow, or a server restarts again and again.
 
       - alert: QuorateServerUnhealthy
@@ -46,7 +46,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} is not fit to lead'
+          summary: "{{ $labels.instance }} is not fit to lead"
           description: Its disk is slow or nearly full, or its process is overloaded.
 
       - alert: QuorateServerBehind
@@ -54,7 +54,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Server {{ $labels.peer }} lacks {{ $value }} entries of the log'
+          summary: "Server {{ $labels.peer }} lacks {{ $value }} entries of the log"
           description: quorate-ctl peers raft shows its progress.
 
       - alert: QuoratePinErrors
@@ -62,7 +62,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} cannot store {{ $value }} of its pins'
+          summary: "{{ $labels.instance }} cannot store {{ $value }} of its pins"
           description: quorate-ctl status --filter pin_error shows the reasons.
 
       # The metric is negative if the disk informer reports the used space.
@@ -71,7 +71,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has less than 1 GB left for content'
+          summary: "{{ $labels.instance }} has less than 1 GB left for content"
           description: Raise storage_max, enlarge the disk, or add a peer.
 
       - alert: QuorateMirrorBehind
@@ -79,5 +79,5 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }} is more than 10 minutes behind datacenter {{ $labels.from }}'
+          summary: "{{ $labels.job }} is more than 10 minutes behind datacenter {{ $labels.from }}"
           description: Run quorate-ctl doctor in both datacenters.

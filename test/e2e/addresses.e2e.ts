@@ -59,6 +59,23 @@ it('rented servers with Docker offer their public address, and follow its change
   )
 })
 
+it('an invited machine is private like its cluster, and takes its numbers of copies', { skip }, async (context) => {
+  const bed = await openBed(context)
+  const one = await bed.host('one', { lan: '192.168.1.10/24' })
+  const two = await bed.host('two', { lan: '192.168.1.11/24' })
+  delete two.env.CLUSTER_EMBEDDED_NETWORK
+  await one.run('quorate-service init', {
+    env: { CLUSTER_REPLICATIONFACTORMIN: '2', CLUSTER_REPLICATIONFACTORMAX: '3' }
+  })
+  await one.start('quorate-service daemon').ready()
+  await invite(one, two)
+  const { cluster, ipfs_connector } = JSON.parse(await two.run('cat .quorate/service.json'))
+  assert.deepEqual(
+    [ipfs_connector.embedded.network, cluster.replication_factor_min, cluster.replication_factor_max],
+    ['private', 2, 3]
+  )
+})
+
 it('-bind keeps all ports to one address, unless the IPFS node has one of its own', { skip }, async (context) => {
   const host = await (await openBed(context)).host('one', { lan: '192.168.1.10/24' })
   host.env.CLUSTER_SECRET = 'ab'.repeat(32)

@@ -11,7 +11,7 @@ import { greetingBytes, INVITED } from '@quorate/wire'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
 import { StartError } from '../errors.ts'
 import { parseInvitation } from './invitation-text.ts'
-import { encrypter, MAX_MESSAGE_BYTES, welcomeSchema } from './invitations.ts'
+import { encrypter, MAX_MESSAGE_BYTES, type SharedSettings, welcomeSchema } from './invitations.ts'
 
 const TIMEOUT_MS = 8_000
 
@@ -24,6 +24,8 @@ export interface Welcome {
   /** Set if the cluster admits by invitation only: some of its members. */
   readonly members?: readonly string[] | undefined
   readonly onlyStores?: boolean | undefined
+  /** Missing if the inviting peer has release 0.4.0 or older. */
+  readonly settings?: SharedSettings | undefined
 }
 
 /**

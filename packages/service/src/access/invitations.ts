@@ -30,6 +30,14 @@ const MAX_SERVERS = 64
 const MAX_VALID_MS = 24 * 60 * 60 * 1_000
 export const MAX_MESSAGE_BYTES = 16 * 1024
 
+/** What a new machine takes from the inviting peer, because the defaults would publish its content, or give its pins other numbers of copies. */
+const settingsSchema = z.object({
+  isPrivate: z.boolean(),
+  replicationFactorMin: z.int().min(-1),
+  replicationFactorMax: z.int().min(-1)
+})
+export type SharedSettings = z.infer<typeof settingsSchema>
+
 export const welcomeSchema = z.union([
   z.object({
     /** `cluster.secret`, in hexadecimal. */
@@ -39,7 +47,8 @@ export const welcomeSchema = z.union([
     addresses: z.array(z.string().max(1024)).min(1).max(64),
     /** Set if the cluster admits by invitation only: the members that the new machine believes until it has the state. */
     members: z.array(z.string().max(128)).optional(),
-    onlyStores: z.boolean().optional()
+    onlyStores: z.boolean().optional(),
+    settings: settingsSchema.optional()
   }),
   z.object({ error: z.string().max(1024) })
 ])
@@ -68,6 +77,7 @@ export interface InvitationsInit {
   readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
   /** The addresses of this peer, each ending in its ID, the best one first. */
   readonly addresses: () => readonly string[]
+  readonly settings?: SharedSettings
   /** @default never */
   readonly isInviteOnly?: () => boolean
   readonly logger: Logger
@@ -146,7 +156,7 @@ export class Invitations {
   }
 
   async #welcome(secret: string, peer: string, address: string, options: AbortOptions): Promise<Welcome> {
-    const { config, logger, addresses } = this.#init
+    const { config, logger, addresses, settings } = this.#init
     const hash = hashOf(secret)
     const invitation = this.#open.find((one) => timingSafeEqual(one.hash, hash))
     if (invitation === undefined || config.secret === undefined) {
@@ -180,6 +190,7 @@ export class Invitations {
       secret: Buffer.from(config.secret).toString('hex'),
       datacenter: isAlone ? '' : config.datacenter,
       addresses: addresses().slice(0, MAX_ADDRESSES),
+      ...(settings && { settings }),
       ...(servers && { members: [self, ...servers.slice(0, MAX_SERVERS)], onlyStores: terms?.onlyStores })
     }
   }

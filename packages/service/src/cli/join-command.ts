@@ -3,7 +3,10 @@
 import { exists } from '@quorate/base/disk'
 import { acceptInvitation } from '../access/accept-invitation.ts'
 import { parseInvitation } from '../access/invitation-text.ts'
+import type { SharedSettings } from '../access/invitations.ts'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
+import type { Environment } from '../config/environment.ts'
+import { kuboOf } from '../config/kubo-variable.ts'
 import { loadConfig } from '../config/load.ts'
 import { readClientFile } from '../data-folder/client-file.ts'
 import { readGroup, readMembership } from '../data-folder/group-file.ts'
@@ -29,12 +32,16 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)
     await saveIdentity(folder, await createIdentity())
   const { privateKey } = await loadIdentity(folder, io.env)
-  const { secret, datacenter, addresses, members, onlyStores } = await acceptInvitation(invitation, privateKey)
+  const { secret, datacenter, addresses, members, onlyStores, settings } = await acceptInvitation(
+    invitation,
+    privateKey
+  )
   if (members !== undefined) await writeInviteOnly(folder, members)
   await initFolder({
     folder,
     env: {
       CLUSTER_DATACENTER: datacenter,
+      ...(settings && variablesOf(settings, io.env)),
       ...io.env,
       CLUSTER_SECRET: secret,
       ...(onlyStores === true && { CLUSTER_ROLE: 'storing' })
@@ -49,6 +56,21 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
     `joining through ${answered}. If this fails, repeat it: quorate-service daemon --bootstrap ${addresses.join()}\n`
   )
   return addresses
+}
+
+/** The two replication factors are taken together, because one alone may contradict the operator's value of the other. */
+function variablesOf(
+  { isPrivate, replicationFactorMin, replicationFactorMax }: SharedSettings,
+  env: Environment
+): Environment {
+  const hasOwnFactors = (env.CLUSTER_REPLICATIONFACTORMIN ?? env.CLUSTER_REPLICATIONFACTORMAX) !== undefined
+  return {
+    ...(isPrivate && kuboOf(env) === undefined && { CLUSTER_EMBEDDED_NETWORK: 'private' }),
+    ...(!hasOwnFactors && {
+      CLUSTER_REPLICATIONFACTORMIN: String(replicationFactorMin),
+      CLUSTER_REPLICATIONFACTORMAX: String(replicationFactorMax)
+    })
+  }
 }
 
 /** For a folder with a configuration. The invitation is not sent, because it is used up or has expired. */

@@ -54,7 +54,7 @@ const noConfig = (folder: string, options?: ErrorOptions): ConfigFolderError =>
   new ConfigFolderError(
     'NO_CONFIG',
     `there is no configuration in ${resolve(folder)}: create one with \`quorate-service --config ${resolve(folder)} init\`, ` +
-      'or select another folder with --config',
+      'or select another folder with --config. A machine that has lost its folder needs an invitation instead: `quorate-ctl peers invite`',
     options
   )
 

@@ -98,6 +98,11 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   const invitations = new Invitations({
     privateKey,
     config: cluster,
+    settings: {
+      isPrivate: config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'private',
+      replicationFactorMin: cluster.replicationFactorMin,
+      replicationFactorMax: cluster.replicationFactorMax
+    },
     addresses: () => host.libp2p.getMultiaddrs().map(String),
     isInviteOnly: () => trust.isInviteOnly(),
     logger: logger('cluster')
