@@ -13,6 +13,7 @@ import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import { ConfigError } from '../config/errors.ts'
 import { KUBO_VARIABLE } from '../config/kubo-variable.ts'
 import { requireConfig } from '../config/load.ts'
+import { warningsOf } from '../config/schema.ts'
 import { prepareAgentFolder } from '../data-folder/agent-folder.ts'
 import { loadIdentity } from '../data-folder/identity.ts'
 import { saveLastStart } from '../data-folder/last-start.ts'
@@ -78,7 +79,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     const configured = await readConfig(options, stopping.signal)
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     for (const line of isNew ? describeIpfsNode(config) : []) logger('config').info(line)
-    for (const warning of config.warnings) logger('config').warn(warning)
+    for (const warning of warningsOf(config)) logger('config').warn(warning)
     const open = openApiWarning(config.api)
     if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)
     const identity = await loadIdentity(options.folder, process.env)

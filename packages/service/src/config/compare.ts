@@ -7,6 +7,7 @@ const notSettings: ReadonlySet<string> = new Set([
   'folder',
   'source',
   'warnings',
+  'notices',
   'advertised',
   'consulKeys',
   'replacingKubo'

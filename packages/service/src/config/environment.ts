@@ -9,7 +9,7 @@
 
 import { environmentKey, type JsonObject, jsonKey, type Shape } from './field.ts'
 import { similarName } from './parse.ts'
-import { ignoredPlaces, isObject, objectAt, type SectionSpec, sections } from './schema.ts'
+import { ignoredPlaces, isObject, objectAt, type SectionSpec, type ServiceConfig, sections } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
@@ -68,12 +68,13 @@ export function applyEnvironment(
   document: JsonObject,
   env: Environment,
   optionOf: ReadonlyMap<string, string> = new Map()
-): { readonly variableOf: ReadonlyMap<string, string>; readonly warnings: readonly string[] } {
+): { readonly variableOf: ReadonlyMap<string, string> } & Pick<ServiceConfig, 'warnings' | 'notices'> {
   const variableOf = new Map<string, string>()
   const known = new Set(otherVariables)
   const warnings: string[] = []
-  const ignore = (name: string, reason: string): number =>
-    warnings.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
+  const notices: string[] = []
+  const ignore = (name: string, reason: string, list = warnings): number =>
+    list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   for (const section of Object.values<SectionSpec>(sections)) {
     const target = objectAt(document, section.path)
     for (const { name, keys, fromText, isInert } of variablesOf(section)) {
@@ -81,7 +82,7 @@ export function applyEnvironment(
       const text = textOf(env, name)
       if (text === undefined) continue
       const key = [...section.path, ...keys].join('.')
-      if (isInert) ignore(name, `${key} has no effect in Quorate`)
+      if (isInert) ignore(name, `${key} has no effect in Quorate`, notices)
       else if (target === undefined) ignore(name, `the section ${section.path.join('.')} is not in use`)
       if (target !== undefined && setAt(target, keys, fromText(text))) variableOf.set(key, optionOf.get(name) ?? name)
     }
@@ -92,7 +93,7 @@ export function applyEnvironment(
     if (reason !== undefined) ignore(name, reason)
     else warnings.push(unknownVariable(name, known))
   }
-  return { variableOf, warnings: warnings.sort() }
+  return { variableOf, warnings: warnings.sort(), notices }
 }
 
 function unknownVariable(name: string, known: Iterable<string>): string {

@@ -182,7 +182,7 @@ export function readDocument(
   const values = Object.fromEntries(flags.map(({ variable, value }) => [variable, value]))
   const choice = chooseKubo(json, resolve(folder), env, usedNode)
   const flagOf = new Map(flags.map(({ variable, name }) => [variable, name]))
-  const { variableOf, warnings } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  const { variableOf, warnings, notices = [] } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
   const overridden = flags
     .filter(({ variable, value }) => (textOf(env, variable) ?? value) !== value)
     .map(({ variable, name }) => `the environment variable ${variable} is ignored: ${name} overrides it`)
@@ -220,6 +220,7 @@ export function readDocument(
     folder: context.folder,
     source: undefined,
     warnings: findings.warnings,
+    ...(notices.length > 0 && { notices }),
     services: [],
     checks: [],
     cluster: { ...cluster, listenMultiaddress: tcpOnly(cluster.listenMultiaddress, findings) },

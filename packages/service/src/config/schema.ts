@@ -53,6 +53,8 @@ export interface ServiceConfig extends Definitions {
   readonly source: string | undefined
   /** Problems that do not stop the peer, such as unknown keys. The daemon logs them. */
   readonly warnings: readonly string[]
+  /** About valid variables whose keys have no effect. They are no problems of the configuration, but the commands print them too. */
+  readonly notices?: readonly string[]
   readonly cluster: ClusterSection
   readonly consensus: { readonly raft: RaftSection }
   /** Undefined: not served. */
@@ -299,3 +301,6 @@ export function objectAt(document: JsonObject, path: readonly string[]): JsonObj
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
+
+/** All that an operator is told about a configuration. */
+export const warningsOf = ({ warnings, notices = [] }: ServiceConfig): readonly string[] => [...warnings, ...notices]

@@ -17,7 +17,7 @@ import { ConfigError, ConfigFolderError } from '../config/errors.ts'
 import type { JsonObject, JsonValue } from '../config/field.ts'
 import { readUsedNode } from '../config/kubo-variable.ts'
 import { readDocument } from '../config/load.ts'
-import { objectAt } from '../config/schema.ts'
+import { objectAt, warningsOf } from '../config/schema.ts'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
 import { describeIpfsNode, newDocument } from './new-document.ts'
@@ -84,7 +84,8 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
         : `peerstore written to ${peerstore.path} with ${count} entries.`
     )
     for (const line of config === undefined ? [] : describeIpfsNode(config)) options.say(line)
-    for (const warning of config?.warnings ?? notWritten(options.env)) options.say(`warning: ${warning}`)
+    for (const warning of config === undefined ? notWritten(options.env) : warningsOf(config))
+      options.say(`warning: ${warning}`)
     return true
   } finally {
     lock?.release()

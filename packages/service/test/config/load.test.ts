@@ -8,7 +8,7 @@ import { defaultDocument } from '../../src/config/document.ts'
 import { ConfigError } from '../../src/config/errors.ts'
 import type { JsonObject } from '../../src/config/field.ts'
 import { loadConfig, readDocument, requireConfig } from '../../src/config/load.ts'
-import { objectAt, type ServiceConfig } from '../../src/config/schema.ts'
+import { objectAt, type ServiceConfig, warningsOf } from '../../src/config/schema.ts'
 import { raftTiming } from '../../src/config/sections/consensus.ts'
 import { ipfsClusterDocument, ipfsClusterSecret } from './ipfs-cluster-folder.ts'
 import { temporaryFolder } from './temporary-folder.ts'
@@ -370,16 +370,16 @@ describe('the environment', () => {
     const config = readDocument(document, '/folder', env, 'service.json', { flags })
     assert.equal(config.api.ipfsproxy, undefined)
     assert.deepEqual(
-      config.warnings.map((warning) => warning.replace('the environment variable ', '')),
+      warningsOf(config).map((warning) => warning.replace('the environment variable ', '')),
       [
         'CLUSTER_CRDT_CLUSTERNAME is ignored: Quorate has no crdt mode',
-        'CLUSTER_ENABLERELAYHOP is ignored: cluster.enable_relay_hop has no effect in Quorate',
         'CLUSTER_IPFSHTTP_NODE_MULTIADDRESS is not one that Quorate knows, and is ignored; did you mean CLUSTER_IPFSHTTP_NODEMULTIADDRESS?',
         'CLUSTER_IPFSPROXY_READTIMEOUT is ignored: the section api.ipfsproxy is not in use',
         'CLUSTER_PEBBLE_FOLDER is ignored: Quorate has no datastore.pebble',
         'CLUSTER_WHATEVER is not one that Quorate knows, and is ignored',
         'cluster_secret is not one that Quorate knows, and is ignored; did you mean CLUSTER_SECRET?',
-        'CLUSTER_PEERNAME is ignored: --node overrides it'
+        'CLUSTER_PEERNAME is ignored: --node overrides it',
+        'CLUSTER_ENABLERELAYHOP is ignored: cluster.enable_relay_hop has no effect in Quorate'
       ]
     )
   })

@@ -11,7 +11,7 @@ import { peerAddressFault, peerIdOf } from '../../config/addresses/peer-address.
 import type { Environment } from '../../config/environment.ts'
 import type { JsonObject } from '../../config/field.ts'
 import { readDocument } from '../../config/load.ts'
-import { objectAt } from '../../config/schema.ts'
+import { objectAt, warningsOf } from '../../config/schema.ts'
 import { saveConfig } from '../../data-folder/config-file.ts'
 import { readGroup } from '../../data-folder/group-file.ts'
 import { saveIdentity } from '../../data-folder/identity.ts'
@@ -125,7 +125,7 @@ export function planFolder(
   const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
   if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
   const { CLUSTER_CRDT_TRUSTEDPEERS: _taken, ...others } = env
-  const { warnings } = readDocument(document, path, others, folderLayout(path).config)
+  const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config))
   return { path, document, addresses, notes: [...notes, ...warnings] }
 }
 
