@@ -26,14 +26,19 @@ function buildRelease(folder: string): Programs {
   const archive = join(folder, 'release.tar')
   execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE.commit])
   execFileSync('tar', ['-xf', archive, '-C', folder])
-  mkdirSync(join(folder, 'node_modules/@quorate'), { recursive: true })
-  for (const name of readdirSync(join(root, 'node_modules'))) {
-    if (name !== '@quorate') symlinkSync(join(root, 'node_modules', name), join(folder, 'node_modules', name))
+  // Without the packages of this checkout, which would replace those of the release.
+  const linkLibraries = (libraries: string): void => {
+    mkdirSync(join(folder, libraries), { recursive: true })
+    for (const name of readdirSync(join(root, libraries))) {
+      if (name !== '@quorate') symlinkSync(join(root, libraries, name), join(folder, libraries, name))
+    }
   }
+  linkLibraries('node_modules')
+  mkdirSync(join(folder, 'node_modules/@quorate'))
   for (const name of readdirSync(join(folder, 'packages'))) {
     symlinkSync(join(folder, 'packages', name), join(folder, 'node_modules/@quorate', name))
     const libraries = join('packages', name, 'node_modules')
-    if (existsSync(join(root, libraries))) symlinkSync(join(root, libraries), join(folder, libraries))
+    if (existsSync(join(root, libraries))) linkLibraries(libraries)
   }
   const dist = join(folder, 'built/dist')
   execFileSync(process.execPath, ['--conditions=quorate-source', join(folder, 'packages/quorate/build.ts'), dist])
