@@ -18,7 +18,10 @@ export async function connectLibp2p(address: string): Promise<Duplex> {
     streamMuxers: [boundedYamux(yamux())]
   })
   try {
-    const socket = new StreamSocket(await host.dialProtocol(multiaddr(address), HTTP_PROTOCOL), address)
+    const stream = await host.dialProtocol(multiaddr(address), HTTP_PROTOCOL)
+    // The socket would close before the request listens to it.
+    if (stream.status !== 'open') throw new Error('the peer has refused the stream')
+    const socket = new StreamSocket(stream, address)
     socket.on('close', () => void host.stop())
     return socket
   } catch (error) {

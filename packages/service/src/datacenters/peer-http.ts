@@ -118,6 +118,8 @@ export class PeerHttp {
       signal,
       maxOutboundStreams: MAX_STREAMS_OF_PEER
     })
+    // The socket would close before the request listens to it, and the request would never end.
+    if (stream.status !== 'open') throw new Error('it has refused the stream')
     return new StreamSocket(stream, peer, { allowHalfOpen: false })
   }
 }
