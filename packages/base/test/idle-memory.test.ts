@@ -11,7 +11,9 @@ const { gc } = globalThis
 
 /** The buffers are kept until the process ends. If V8 freed those of one test during the next one, the memory would not grow there. */
 const buffers: Buffer[] = []
-const grow = (): void => void buffers.push(Buffer.alloc(32 * 1024 * 1024))
+const grow = (): void => void buffers.push(Buffer.alloc(64 * 1024 * 1024))
+// The process may hold too little for a first collection, if V8 has just freed the garbage of its start.
+grow()
 
 describe('the memory of a thread', () => {
   let collections: number
