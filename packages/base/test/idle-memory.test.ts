@@ -12,7 +12,7 @@ const { gc } = globalThis
 /** The buffers are kept until the process ends. If V8 freed those of one test during the next one, the memory would not grow there. */
 const buffers: Buffer[] = []
 const grow = (): void => void buffers.push(Buffer.alloc(64 * 1024 * 1024))
-// The process may hold too little for a first collection, if V8 has just freed the garbage of its start.
+// A process that has loaded little code holds too little memory for a first collection.
 grow()
 
 describe('the memory of a thread', () => {
