@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { cleanUp, Daemon, freePort, initPeers, run, until } from '../e2e/support/daemon.ts'
+import { invitedSettings } from '../e2e/support/invited.ts'
 
 describe('a cluster with access tokens', () => {
   const daemons: Daemon[] = []
@@ -47,22 +48,9 @@ describe('a cluster with access tokens', () => {
       return socket
     })
     secondFolder = join(await mkdtemp(join(tmpdir(), 'quorate-e2e-')), 'peer')
-    const [swarmPort, apiPort] = [await freePort(), await freePort()]
-    const env = {
-      CLUSTER_MDNSINTERVAL: '0s',
-      CLUSTER_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${swarmPort}`,
-      CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${apiPort}`,
-      CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
-      CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_DNS_LISTENMULTIADDRESS: '',
-      CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '',
-      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_EMBEDDED_NETWORK: 'private',
-      CLUSTER_EMBEDDED_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
-    }
+    const { env, ports } = await invitedSettings({ CLUSTER_RESTAPI_ANONYMOUSROLE: 'none' })
     try {
-      second = await Daemon.join('invited', secondFolder, invitation, env, { swarmPort, apiPort })
+      second = await Daemon.join('invited', secondFolder, invitation, env, ports)
       daemons.push(second)
       await second.ready()
     } finally {

@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers'
 import { after, before, describe, it } from 'node:test'
 import { absentCid, untilStatus } from './support/content.ts'
 import { cleanUp, Daemon, freePort, READY, run, secret, until } from './support/daemon.ts'
+import { invitedSettings } from './support/invited.ts'
 
 const CONTENT = 'readable without a majority\n'
 /** The empty file, which needs no block. */
@@ -156,21 +157,8 @@ describe('members that are restarted with the options of their first start', () 
     const invitation = await invitationOf(a)
     const other = await Daemon.init({ name: 'other' })
     daemons.push(other.start())
-    const [swarmPort, apiPort] = [await freePort(), await freePort()]
-    const env = {
-      CLUSTER_PEERNAME: 'invited',
-      CLUSTER_MDNSINTERVAL: '0s',
-      CLUSTER_LISTENMULTIADDRESS: at(swarmPort),
-      CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: at(apiPort),
-      CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_DNS_LISTENMULTIADDRESS: '',
-      CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '',
-      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '',
-      CLUSTER_EMBEDDED_NETWORK: 'private',
-      CLUSTER_EMBEDDED_LISTENMULTIADDRESS: at(0)
-    }
-    const invited = await Daemon.join('invited', `${a.folder}-invited`, invitation, env, { swarmPort, apiPort })
+    const { env, ports } = await invitedSettings({ CLUSTER_PEERNAME: 'invited' })
+    const invited = await Daemon.join('invited', `${a.folder}-invited`, invitation, env, ports)
     daemons.push(invited)
     await invited.ready()
     await invited.stop()

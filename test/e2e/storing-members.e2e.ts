@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { allocationsOf, untilStatus } from './support/content.ts'
-import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
+import { cleanUp, Daemon, secret, until } from './support/daemon.ts'
+import { invitedSettings } from './support/invited.ts'
 
 async function add(daemon: Daemon, text: string): Promise<string> {
   const added = await collect(daemon.client.add([{ path: 'file', content: Buffer.from(text.repeat(100)) }]))
@@ -16,21 +17,8 @@ async function add(daemon: Daemon, text: string): Promise<string> {
 
 async function joinWith(invitation: string, name: string): Promise<Daemon> {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-'))
-  const [swarmPort, apiPort] = [await freePort(), await freePort()]
-  const env = {
-    CLUSTER_PEERNAME: name,
-    CLUSTER_MDNSINTERVAL: '0s',
-    CLUSTER_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${swarmPort}`,
-    CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${apiPort}`,
-    CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: '',
-    CLUSTER_DNS_LISTENMULTIADDRESS: '',
-    CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: '',
-    CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '',
-    CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '',
-    CLUSTER_EMBEDDED_NETWORK: 'private',
-    CLUSTER_EMBEDDED_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
-  }
-  return await Daemon.join(name, folder, invitation, env, { swarmPort, apiPort })
+  const { env, ports } = await invitedSettings({ CLUSTER_PEERNAME: name })
+  return await Daemon.join(name, folder, invitation, env, ports)
 }
 
 it('an invited member holds copies, cannot unpin, restarts, and is removed', async (context) => {
