@@ -49,6 +49,10 @@ export function kuboSource(address: string, secret: string): PinSource {
 }
 
 function multiaddrOf(text: string): string {
+  if (/^[\w.:-]*$/.test(text))
+    throw new SourceError(
+      `cannot use ${JSON.stringify(text)}: write the address of Kubo's RPC API as /ip4/127.0.0.1/tcp/5001 or http://127.0.0.1:5001`
+    )
   const { protocol, hostname, port, pathname } = parseSourceUrl(text, `Put the credentials into ${SETTING}`)
   if (!/^(?:\/api\/v0)?\/?$/.test(pathname))
     throw new SourceError(`cannot use ${text}: the RPC API must be at /api/v0, not below ${pathname}`)

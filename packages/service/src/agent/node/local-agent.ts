@@ -116,7 +116,7 @@ export class LocalAgent implements HttpAgent {
         return (this.#member?.members() ?? []).flatMap(({ id, role }) => (role === 'server' ? [id] : []))
       }
     })
-    // The secret must admit nobody by the time that the machine gets it.
+    // Makes the cluster invitation-only before the invitation is returned, because the invited machine will get the secret.
     if (storing !== undefined) await this.admit({ storing }, call)
     return invitation
   }
