@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { secret, until } from './support/daemon.ts'
+import { eventually } from './support/cluster-check.ts'
+import { secret } from './support/daemon.ts'
 import { Bed, skipWithoutHosts } from './support/hosts.ts'
 
 it('an open API is listed, found by name and warned of, until the advice closes it', {
@@ -21,15 +22,15 @@ it('an open API is listed, found by name and warned of, until the advice closes 
     (
       await shut.json<{ Address: string; ServicePort: number }[]>(`http://127.0.0.1:8500/v1/catalog/service/${name}`)
     ).map(({ Address, ServicePort }) => `${Address}:${ServicePort}`)
-  await until('the API is listed', async () => (await listedOn('quorate-api')).length > 0)
-  assert.deepEqual(await listedOn('quorate-api'), ['192.168.1.10:9094'])
   const tags = ['traefik.enable=false']
-  const services = await shut.json('http://127.0.0.1:8500/v1/catalog/services')
-  assert.deepEqual(services, { consul: [], 'quorate-api': tags, 'quorate-gateway': tags })
-  assert.deepEqual(await open.dns(['api.service.quorate', 'quorate-api.service.consul']), [
-    [open.address],
-    [open.address]
-  ])
+  // A node checks its own services once a second, and DNS leaves out those that are still starting.
+  await eventually('the API is listed, and found by name', async () => {
+    assert.deepEqual(await listedOn('quorate-api'), ['192.168.1.10:9094'])
+    const services = await shut.json('http://127.0.0.1:8500/v1/catalog/services')
+    assert.deepEqual(services, { consul: [], 'quorate-api': tags, 'quorate-gateway': tags })
+    const addresses = await open.dns(['api.service.quorate', 'quorate-api.service.consul'])
+    assert.deepEqual(addresses, [[open.address], [open.address]])
+  })
 
   const statusAs = async (host: string): Promise<number> =>
     (await shut.http(`http://${open.address}:9094/version`, ['-H', `Host: ${host}:9094`])).status

@@ -6,6 +6,7 @@ import type { FileResult } from './run-file.ts'
 const ALLOWED_SKIPS: readonly string[] = ['ipfs-cluster-ctl is not installed', 'ipfs-cluster-service is not installed']
 
 const SLOWEST_COUNT = 10
+const MESSAGE_LINES = 20
 
 export interface Run {
   /** The last result of each file. */
@@ -18,12 +19,13 @@ export interface Run {
 
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
-const firstLine = (text: string): string => text.trim().split('\n', 1)[0]!
+/** The lines after the first one show how two values differ. */
+const firstLines = (text: string): string => text.trim().split('\n', MESSAGE_LINES).join('\n    ')
 
 /** @returns the text, whose last line is `N passed, N failed, N skipped` */
 export function sumUp({ results, repeated, isCi, durationMs }: Run): { text: string; hasPassed: boolean } {
   const failuresOf = ({ file, failures }: FileResult): string[] =>
-    failures.map(({ name, message }) => `${file}: ${name}: ${firstLine(message)}`)
+    failures.map(({ name, message }) => `${file}: ${name}: ${firstLines(message)}`)
   const failed = results.flatMap(failuresOf)
   const skipped: string[] = []
   for (const { file, skips } of results) {
