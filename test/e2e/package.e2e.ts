@@ -93,7 +93,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
 
   it('contain the private packages, with one copy of base for service and ipfs', async () => {
     const inService = join(folder, 'node_modules/@quorate/service/node_modules/@quorate')
-    assert.deepEqual(await readdir(inService), ['base', 'ipfs'])
+    assert.deepEqual(await readdir(inService), ['backup', 'base', 'ipfs'])
     assert.deepEqual(await readdir(join(inService, 'ipfs')), ['README.md', 'dist', 'package.json'])
   })
 

@@ -43,8 +43,9 @@ const forEndpoints = [
 
 /** The packages that the sources of each package may import. */
 const packages = {
-  service: ['dashboard', 'ipfs', 'raft', 'gossip', 'client', 'wire', 'base'],
-  ctl: ['client', 'wire', 'base'],
+  service: ['dashboard', 'backup', 'ipfs', 'raft', 'gossip', 'client', 'wire', 'base'],
+  ctl: ['backup', 'client', 'wire', 'base'],
+  backup: ['ipfs', 'client', 'base'],
   dashboard: ['client'],
   simulator: ['raft', 'gossip', 'wire', 'base'],
   ipfs: ['wire', 'base'],

@@ -3,7 +3,11 @@
 import { readFileSync } from 'node:fs'
 import type { KnipConfig } from 'knip'
 
-const ipfs = JSON.parse(readFileSync(new URL('../../packages/ipfs/package.json', import.meta.url), 'utf8'))
+/** The private packages that `service` and `ctl` contain, and what they import. */
+const bundled = ['backup', 'ipfs'].flatMap((name) => {
+  const manifest = JSON.parse(readFileSync(new URL(`../../packages/${name}/package.json`, import.meta.url), 'utf8'))
+  return [manifest.name, ...Object.keys(manifest.devDependencies)]
+})
 
 /** The test runner selects these by their endings. */
 const tests = 'test/**/*.{test,sim,e2e,bench}.ts'
@@ -35,7 +39,8 @@ export default {
     },
     // The bundle cannot contain this native module, and loads it at run time.
     'packages/quorate': { ignoreDependencies: ['classic-level'] },
-    // The tarball of this package contains `@quorate/ipfs`, and must declare what that imports.
-    'packages/service': { entry: [tests], ignoreDependencies: Object.keys(ipfs.devDependencies) }
+    // The tarballs of these packages must declare what their bundled packages import.
+    'packages/service': { entry: [tests], ignoreDependencies: bundled },
+    'packages/ctl': { entry: [tests], ignoreDependencies: bundled }
   }
 } satisfies KnipConfig

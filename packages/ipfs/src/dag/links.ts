@@ -22,7 +22,7 @@ export function assertCodecKnown(cid: CID): void {
 }
 
 /** True if blocks of this codec have no links, so that they need not be read. */
-export function isLeafCodec(cid: CID): boolean {
+export function isLeafCodec(cid: Pick<CID, 'code'>): boolean {
   return LEAF_CODECS.has(cid.code)
 }
 

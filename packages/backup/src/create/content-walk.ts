@@ -1,0 +1,127 @@
+/**
+ * Stores the blocks that the pins need and the target lacks. All pins share one walk, so the requests are large also if each DAG is tiny. A stored block is
+ * never fetched: its links are in the graph.
+ */
+
+import { threadTurns } from '@quorate/base'
+import { hashFunctionOf } from '@quorate/ipfs/dag'
+import { type BlockGraph, NONE, withRoom } from '../format/block-graph.ts'
+import { storedLinks } from '../format/block-index.ts'
+import { isIntact, MAX_STORED_BLOCK_BYTES } from '../format/car-file.ts'
+import type { CarWriter } from '../format/car-writer.ts'
+import type { BackupSource, Block } from '../ports.ts'
+
+const BLOCKS_PER_REQUEST = 2048
+/** While the blocks of one request are hashed, the cluster reads those of the others. */
+const REQUESTS_AT_ONCE = 3
+
+/** The states of a node, besides 0 for one that no pin has needed yet. */
+const [NEEDED, ABSENT, CORRUPT, UNKNOWN_HASH, TOO_LARGE] = [1, 2, 3, 4, 5] as const
+
+export const UNREADABLE_LINKS = 'its links cannot be read, because it is malformed or its codec is not supported'
+const REASONS: Readonly<Record<number, string>> = {
+  [ABSENT]: 'no peer that answers has it',
+  [CORRUPT]: 'the copy in the cluster does not match its CID',
+  [UNKNOWN_HASH]: 'its hash function is not supported',
+  [TOO_LARGE]: `it has more than ${MAX_STORED_BLOCK_BYTES} bytes`
+}
+
+export interface ContentWalkComponents {
+  readonly source: Pick<BackupSource, 'blocks'>
+  readonly graph: BlockGraph
+  readonly writer: CarWriter
+  readonly onStored: (bytes: number) => void
+}
+
+export class ContentWalk {
+  readonly #parts: ContentWalkComponents
+  #states = new Uint8Array(1024)
+
+  constructor(components: ContentWalkComponents) {
+    this.#parts = components
+  }
+
+  /** Recursive pins must come before direct ones, because each node is visited once. */
+  async store(roots: readonly number[], followsLinks: boolean, outer: AbortSignal): Promise<void> {
+    const { graph } = this.#parts
+    const failed = new AbortController()
+    const signal = AbortSignal.any([outer, failed.signal])
+    const requests = new Set<Promise<void>>()
+    const stack = roots.toReversed()
+    const follow = (node: number): void => {
+      const links = (followsLinks && graph.links(node)) || []
+      for (let at = links.length - 1; at >= 0; at--) stack.push(links[at]!)
+    }
+    while (!signal.aborted && (stack.length > 0 || requests.size > 0)) {
+      if (stack.length === 0 || requests.size === REQUESTS_AT_ONCE) {
+        await Promise.race(requests)
+        continue
+      }
+      const wanted = new Set<number>()
+      for (let count = 1; stack.length > 0 && wanted.size < BLOCKS_PER_REQUEST; count++) {
+        if (count % 4096 === 0) await threadTurns.next()
+        const node = stack.pop()!
+        this.#states = withRoom(this.#states, graph.size)
+        if (this.#states[node] !== 0) continue
+        this.#states[node] = NEEDED
+        if (graph.holder(node) === NONE) wanted.add(node)
+        else follow(node)
+      }
+      if (wanted.size === 0) continue
+      const request = this.#fetch(wanted, follow, signal)
+        .catch((error) => failed.abort(error))
+        .then(() => void requests.delete(request))
+      requests.add(request)
+    }
+    await Promise.all(requests)
+    signal.throwIfAborted()
+  }
+
+  async #fetch(wanted: Set<number>, follow: (node: number) => void, signal: AbortSignal): Promise<void> {
+    const { source, graph, writer, onStored } = this.#parts
+    const cids = [...wanted].map((node) => graph.cid(node))
+    for await (const { cid, bytes } of source.blocks(cids, signal)) {
+      signal.throwIfAborted()
+      const node = graph.node(cid.bytes)
+      if (bytes === undefined || !wanted.delete(node)) continue
+      // The same bytes may have arrived under another codec.
+      if (graph.holder(node) !== NONE) continue
+      const block = { cid, bytes }
+      this.#states[node] = judge(block)
+      if (this.#states[node] !== NEEDED) continue
+      const links = storedLinks(cid, bytes)
+      // The walk does not need to know which file gets the block. If that write fails, the backup fails.
+      graph.add(graph.cars.length, { cid: cid.bytes, offset: 0, length: bytes.length, links })
+      await writer.add(block, links)
+      onStored(bytes.length)
+      follow(node)
+    }
+    for (const node of wanted) this.#states[node] = ABSENT
+  }
+
+  /** Why the block or the links of a node are lacking. */
+  reasonOf(node: number): string {
+    return REASONS[this.#states[node]!] ?? UNREADABLE_LINKS
+  }
+
+  /** Of the stored blocks that the pins need. */
+  totals(): { blockCount: number; bytes: number } {
+    const { graph } = this.#parts
+    const counted = new Uint8Array(graph.size)
+    const totals = { blockCount: 0, bytes: 0 }
+    for (let node = 0; node < graph.size; node++) {
+      const holder = this.#states[node] ? graph.holder(node) : NONE
+      if (holder === NONE || counted[holder] === 1) continue
+      counted[holder] = 1
+      totals.blockCount++
+      totals.bytes += graph.locations(holder)[0]!.length
+    }
+    return totals
+  }
+}
+
+function judge(block: Block): number {
+  if (block.bytes.length > MAX_STORED_BLOCK_BYTES) return TOO_LARGE
+  if (isIntact(block)) return NEEDED
+  return hashFunctionOf(block.cid.multihash.code) === undefined ? UNKNOWN_HASH : CORRUPT
+}

@@ -1,0 +1,192 @@
+/** Makes a backup: the pin files, then the blocks that the target lacks, and last the manifest. */
+
+import { BlockGraph, NONE } from '../format/block-graph.ts'
+import { CarWriter } from '../format/car-writer.ts'
+import { CAR_PATH, listPaths, listRetired, PINS_PATH, prepareTarget, sha256 } from '../format/layout.ts'
+import { loadIndexes } from '../format/load-graph.ts'
+import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
+import {
+  type BackupInfo,
+  encodeManifest,
+  infoOf,
+  MAX_NAMED_PINS,
+  type ManifestContent,
+  type MissingPin,
+  manifestPath,
+  newestBackup
+} from '../format/manifest.ts'
+import { type PinRoot, pinRoot, readPinFile, rootCids } from '../format/pin-list.ts'
+import type { BackupSource, ExtraKind, PinsetSnapshot, Target } from '../ports.ts'
+import { ContentWalk, UNREADABLE_LINKS } from './content-walk.ts'
+import { storePins } from './store-pins.ts'
+
+export interface CreateComponents {
+  readonly source: BackupSource
+  readonly target: Target
+}
+
+export interface CreateProgress {
+  /** It reads the pins, then the indexes of the target, then the new blocks. */
+  readonly phase: 'pins' | 'index' | 'blocks'
+  readonly pinCount: number
+  readonly totalPinCount: number
+  readonly newBlockCount: number
+  readonly newBytes: number
+}
+
+export interface CreateOptions extends LockOptions {
+  /** @default none */
+  readonly extras?: readonly ExtraKind[] | undefined
+  /** Called for each new block. */
+  readonly onProgress?: ((progress: CreateProgress) => void) | undefined
+  /** Ends CAR files early. @default 16 MiB */
+  readonly carBytes?: number | undefined
+}
+
+export interface CreateResult {
+  readonly backup: BackupInfo
+  /** The first 100,000 of `backup.missingCount`. */
+  readonly missing: readonly MissingPin[]
+  readonly newBlockCount: number
+  readonly newBytes: number
+  /** The pins are those of the backup before, so they were not read. */
+  readonly isUnchanged: boolean
+}
+
+/** The part of a manifest that depends only on the pins and the CAR files. */
+type Content = Pick<ManifestContent, 'pinFiles' | 'blockCount' | 'bytes' | 'missing' | 'missingCount' | 'carsChecksum'>
+
+/**
+ * Content that the cluster lacks does not make it fail: the backup is then incomplete. After a failure, the next call uses the files that were written.
+ *
+ * @throws {BackupError} `not-a-target`, `newer-format` or `locked`; and the errors of the source and the target
+ */
+export async function createBackup(
+  components: CreateComponents,
+  options: CreateOptions,
+  signal: AbortSignal
+): Promise<CreateResult> {
+  const { source, target } = components
+  await prepareTarget(target, signal)
+  await using lock = await lockTarget(target, 'create', options, signal)
+  const retired = await listRetired(target, signal)
+  const usable = async (folder: string, pattern: RegExp): Promise<string[]> =>
+    (await listPaths(target, folder, pattern, signal)).filter((path) => !retired.has(path))
+  const files = { cars: await usable('blocks', CAR_PATH), pins: await usable('pins', PINS_PATH) }
+  const before = await newestBackup(target, signal)
+  const extras: Partial<Record<ExtraKind, unknown>> = {}
+  for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
+
+  const timeMs = Date.now()
+  await using reading = new AsyncDisposableStack()
+  const snapshot = reading.use(await source.pinset(signal))
+  const { cluster, index, count: pinCount, version: pinsetVersion } = snapshot
+  const pinFiles = new Set(files.pins)
+  const isUnchanged =
+    before?.isComplete === true &&
+    before.pinsetVersion === pinsetVersion &&
+    before.carsChecksum === checksumOf(files.cars) &&
+    before.pinFiles.every((path) => pinFiles.has(path))
+  const run = new Run(components, options, pinCount, signal)
+  if (!isUnchanged) await run.readPins(snapshot, files.pins)
+  await reading.disposeAsync()
+  const content: Content = isUnchanged ? before : await run.storeContent(files.cars)
+
+  const { blockCount, bytes, missing, missingCount, carsChecksum } = content
+  const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }
+  const backup = await commit(target, lock, { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored }, signal)
+  return { backup, missing, newBlockCount: run.progress.newBlockCount, newBytes: run.progress.newBytes, isUnchanged }
+}
+
+const checksumOf = (cars: readonly string[]): string => sha256(cars.toSorted().join('\n'))
+
+/**
+ * Prune keeps the content of a pending manifest. If the lock is still there after that file is written, no prune has run since this backup began, and each
+ * later one sees the file. So the backup is whole, even if this process is paused before the last write.
+ */
+async function commit(target: Target, lock: Lock, content: ManifestContent, signal: AbortSignal): Promise<BackupInfo> {
+  const { manifest, file } = encodeManifest(content)
+  const pending = `pending/${manifest.id}.json`
+  await target.put(pending, [file], signal)
+  await lock.confirm(signal)
+  await target.put(manifestPath(manifest.id), [file], signal)
+  // The backup is finished, also if the target refuses this. Prune deletes the file then.
+  await target.delete(pending, signal).catch(() => undefined)
+  return infoOf(manifest)
+}
+
+/** A backup of pins that have changed. */
+class Run {
+  progress: CreateProgress
+  readonly #parts: CreateComponents
+  readonly #options: CreateOptions
+  readonly #signal: AbortSignal
+  readonly #graph = new BlockGraph()
+  readonly #roots = { dag: [] as number[], block: [] as number[] }
+  #hasUnreadableRoot = false
+  #pinFiles: readonly string[] = []
+
+  constructor(components: CreateComponents, options: CreateOptions, totalPinCount: number, signal: AbortSignal) {
+    this.#parts = components
+    this.#options = options
+    this.#signal = signal
+    this.progress = { phase: 'pins', pinCount: 0, totalPinCount, newBlockCount: 0, newBytes: 0 }
+  }
+
+  #report(change: Partial<CreateProgress>): void {
+    this.progress = { ...this.progress, ...change }
+    this.#options.onProgress?.(this.progress)
+  }
+
+  /** All pins are read first, so that the peer need not keep its snapshot for hours. */
+  async readPins(snapshot: PinsetSnapshot, usable: readonly string[]): Promise<void> {
+    const onPins = (pins: readonly PinRoot[]): void => {
+      for (const pin of pins) {
+        if (pin.needs === 'nothing') continue
+        const cids = rootCids(pin)
+        if (cids === undefined) this.#hasUnreadableRoot = true
+        for (const cid of cids ?? []) this.#roots[pin.needs].push(this.#graph.node(cid))
+      }
+      this.#report({ pinCount: this.progress.pinCount + pins.length })
+    }
+    this.#pinFiles = await storePins(this.#parts.target, snapshot, usable, onPins, this.#signal)
+  }
+
+  async storeContent(cars: readonly string[]): Promise<Content> {
+    const { source, target } = this.#parts
+    const [graph, signal, { dag, block }] = [this.#graph, this.#signal, this.#roots]
+    this.#report({ phase: 'index' })
+    await loadIndexes(target, graph, cars, { repair: true }, signal)
+    this.#report({ phase: 'blocks' })
+    await using writer = new CarWriter(target, this.#options.carBytes, signal)
+    const onStored = (bytes: number): void =>
+      this.#report({ newBlockCount: this.progress.newBlockCount + 1, newBytes: this.progress.newBytes + bytes })
+    const walk = new ContentWalk({ source, graph, writer, onStored })
+    await walk.store(dag, true, signal)
+    await walk.store(block, false, signal)
+    await writer.flush()
+
+    const findGap = graph.gapFinder()
+    const gaps = { dag: findGap, block: (node: number) => (graph.holder(node) === NONE ? node : NONE) }
+    const isComplete =
+      !this.#hasUnreadableRoot &&
+      dag.every((node) => gaps.dag(node) === NONE) &&
+      block.every((node) => gaps.block(node) === NONE)
+    const missing: MissingPin[] = []
+    let missingCount = 0
+    // The names are read again, because they would take much memory.
+    for (const path of isComplete ? [] : this.#pinFiles) {
+      for (const pin of (await readPinFile(target, path, signal)).map(pinRoot)) {
+        const { cid, name, needs } = pin
+        if (needs === 'nothing') continue
+        const found = rootCids(pin)?.map((root) => gaps[needs](graph.node(root)))
+        const gap = found?.find((node) => node !== NONE)
+        if ((found !== undefined && gap === undefined) || ++missingCount > MAX_NAMED_PINS) continue
+        if (gap === undefined) missing.push({ cid, name, block: cid, reason: UNREADABLE_LINKS })
+        else missing.push({ cid, name, block: graph.cid(gap).toString(), reason: walk.reasonOf(gap) })
+      }
+    }
+    const carsChecksum = checksumOf([...graph.cars, ...writer.written])
+    return { pinFiles: this.#pinFiles, ...walk.totals(), missing, missingCount, carsChecksum }
+  }
+}

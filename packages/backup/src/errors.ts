@@ -1,0 +1,26 @@
+/** Errors about what a target contains. Errors of the folder or bucket itself are in `targets/`. */
+
+/**
+ * - `not-a-target`: it is empty, or has other files
+ * - `newer-format`: a later release has written it
+ * - `no-such-backup`: no backup, or more than one, has this ID
+ * - `damaged`: a file is missing or does not match its checksum
+ * - `locked`: another command uses the target, or has taken the lock of this one
+ * - `bad-request`: the options are invalid
+ */
+export type BackupErrorCode = 'not-a-target' | 'newer-format' | 'no-such-backup' | 'damaged' | 'locked' | 'bad-request'
+
+export class BackupError extends Error {
+  static override readonly name = 'BackupError'
+  override readonly name = 'BackupError'
+  readonly code: BackupErrorCode
+
+  constructor(message: string, code: BackupErrorCode, options?: ErrorOptions) {
+    super(message, options)
+    this.code = code
+  }
+}
+
+/** True for damage of one file, whether the format or the decryption has found it. */
+export const isDamage = (error: unknown): error is Error =>
+  error instanceof Error && (error as { code?: unknown }).code === 'damaged'

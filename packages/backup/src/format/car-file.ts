@@ -1,0 +1,131 @@
+/**
+ * Writes and reads CAR files of version 1 (https://ipld.io/specs/transport/car/carv1/).
+ *
+ * The checksum in the name covers all bytes but the content of the blocks, which their CIDs cover. So each byte is hashed only once.
+ * `@ipld/car` is not used, because this needs those bytes, and must save the intact blocks of a damaged file.
+ */
+
+import { createHash } from 'node:crypto'
+import { encode } from '@ipld/dag-cbor'
+import { ByteReader, ByteWriter, errorMessage } from '@quorate/base'
+import { matchesCid } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import { isDamage } from '../errors.ts'
+import type { Block, Target } from '../ports.ts'
+import { type IndexEntry, IndexWriter, storedLinks } from './block-index.ts'
+import { CAR_PATH, damaged, indexPathOf, randomName, readFile } from './layout.ts'
+
+export const MAX_CAR_BYTES = 16 * 1024 * 1024
+/** The largest section that the CAR reader of Kubo takes is 8 MiB. Nodes exchange only blocks of up to 2 MiB. */
+export const MAX_STORED_BLOCK_BYTES = 8 * 1024 * 1024 - 1024
+const MAX_VARINT_BYTES = 4
+
+/** One file, in memory. */
+export class CarBuilder {
+  readonly buffer: Buffer
+  readonly #index = new IndexWriter()
+  /** Where the content of each block begins and ends. */
+  readonly #bounds: number[] = []
+  #length = 0
+
+  /** The first block is the root, because some readers refuse a file without one. */
+  constructor(buffer: Buffer, first: CID) {
+    this.buffer = buffer
+    this.#append(new ByteWriter().bytes(encode({ roots: [first], version: 1 })).finish())
+  }
+
+  get length(): number {
+    return this.#length
+  }
+
+  fits({ cid, bytes }: Block): boolean {
+    return this.#length + MAX_VARINT_BYTES + cid.bytes.length + bytes.length <= this.buffer.length
+  }
+
+  add({ cid, bytes }: Block, links: IndexEntry['links']): void {
+    let rest = cid.bytes.length + bytes.length
+    for (; rest >= 0x80; rest >>>= 7) this.buffer[this.#length++] = rest | 0x80
+    this.buffer[this.#length++] = rest
+    this.#append(cid.bytes)
+    this.#index.add({ cid: cid.bytes, offset: this.#length, length: bytes.length, links })
+    this.#bounds.push(this.#length, this.#length + bytes.length)
+    this.#append(bytes)
+  }
+
+  #append(bytes: Uint8Array): void {
+    this.buffer.set(bytes, this.#length)
+    this.#length += bytes.length
+  }
+
+  /** The index is written first, so that it need not be rebuilt after an interruption. @returns the path */
+  async put(target: Target, signal: AbortSignal): Promise<string> {
+    const file = this.buffer.subarray(0, this.#length)
+    const path = `blocks/${frameChecksum(file, this.#bounds)}-${randomName()}.car`
+    await target.put(indexPathOf(path), this.#index.finish(path), signal)
+    await target.put(path, [file], signal)
+    return path
+  }
+}
+
+function frameChecksum(file: Buffer, bounds: readonly number[]): string {
+  const frames = new ByteWriter()
+  for (let at = 0; at <= bounds.length; at += 2) frames.raw(file.subarray(bounds[at - 1] ?? 0, bounds[at]))
+  return createHash('sha256').update(frames.finish()).digest('hex')
+}
+
+export interface StoredBlock extends Block {
+  readonly offset: number
+}
+
+export interface CarContent {
+  /** Those that match their CIDs. They share the memory of the file. */
+  readonly blocks: readonly StoredBlock[]
+  /** Says what is wrong, if the file is missing or any byte of it has changed. */
+  readonly damage: Error | undefined
+}
+
+/** Reads a file, and checks all of it. */
+export async function readCar(target: Target, path: string, signal: AbortSignal): Promise<CarContent> {
+  let file: Buffer
+  try {
+    file = await readFile(target, path, signal)
+  } catch (error) {
+    if (isDamage(error)) return { blocks: [], damage: error }
+    throw error
+  }
+  const blocks: StoredBlock[] = []
+  const bounds: number[] = []
+  let reason: string | undefined
+  const reader = new ByteReader(file)
+  try {
+    reader.bytes()
+    while (reader.remaining > 0) {
+      const [cid, bytes] = CID.decodeFirst(reader.bytes())
+      const offset = file.length - reader.remaining - bytes.length
+      bounds.push(offset, offset + bytes.length)
+      if (isIntact({ cid, bytes })) blocks.push({ cid, bytes, offset })
+      else reason ??= `block ${cid} does not match its CID`
+    }
+  } catch (error) {
+    reason ??= `it cannot be read after byte ${bounds.at(-1) ?? 0}: ${errorMessage(error)}`
+  }
+  if (frameChecksum(file, bounds) !== CAR_PATH.exec(path)?.[1]) reason ??= 'it does not match the checksum in its name'
+  return { blocks, damage: reason === undefined ? undefined : damaged(target, path, reason) }
+}
+
+/** False also if the hash function is unknown. */
+export function isIntact({ cid, bytes }: Block): boolean {
+  try {
+    return matchesCid(cid, bytes)
+  } catch {
+    return false
+  }
+}
+
+/** The bytes of the index of a file with these blocks. */
+export function buildIndex(path: string, blocks: readonly StoredBlock[]): Buffer {
+  const index = new IndexWriter()
+  for (const { cid, bytes, offset } of blocks)
+    index.add({ cid: cid.bytes, offset, length: bytes.length, links: storedLinks(cid, bytes) })
+  return Buffer.concat(index.finish(path))
+}

@@ -1,0 +1,15 @@
+/**
+ * Backups of the pins and the content of a cluster, in a folder or a bucket.
+ *
+ * @see docs/reference/backup-format.md
+ * @packageDocumentation
+ */
+
+export { type CreateOptions, type CreateProgress, type CreateResult, createBackup } from './create/create-backup.ts'
+export { BackupError, type BackupErrorCode } from './errors.ts'
+export type { LockOptions } from './format/lock.ts'
+export type { BackupInfo, MissingPin } from './format/manifest.ts'
+export { type BackupList, listBackups } from './list.ts'
+export type * from './ports.ts'
+export type { KeepRules } from './prune/keep.ts'
+export { type PruneOptions, type PruneProgress, type PruneResult, pruneBackups } from './prune/prune-backups.ts'

@@ -1,0 +1,35 @@
+/** Lists the backups of a target. It writes nothing. */
+
+import { isDamage } from './errors.ts'
+import { each, SMALL_FILES_AT_ONCE } from './format/each.ts'
+import { checkFormat } from './format/layout.ts'
+import { type BackupInfo, infoOf, listBackupIds, manifestPath, readManifest } from './format/manifest.ts'
+import type { Target } from './ports.ts'
+
+export interface BackupList {
+  /** The finished backups, the oldest first. */
+  readonly backups: readonly BackupInfo[]
+  /** Backups whose manifest cannot be read. */
+  readonly damaged: readonly { readonly id: string; readonly message: string }[]
+}
+
+/** @throws {BackupError} `not-a-target` or `newer-format` */
+export async function listBackups(target: Target, signal: AbortSignal): Promise<BackupList> {
+  await checkFormat(target, signal)
+  const backups: BackupInfo[] = []
+  const damaged: { id: string; message: string }[] = []
+  await each(await listBackupIds(target, signal), SMALL_FILES_AT_ONCE, async (id) => {
+    try {
+      backups.push(infoOf(await readManifest(target, manifestPath(id), signal)))
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      damaged.push({ id, message: error.message })
+    }
+  })
+  // A prune may have removed a backup meanwhile.
+  const left = damaged.length === 0 ? [] : await listBackupIds(target, signal)
+  return {
+    backups: backups.sort((a, b) => a.timeMs - b.timeMs || a.id.localeCompare(b.id)),
+    damaged: damaged.filter(({ id }) => left.includes(id)).sort((a, b) => a.id.localeCompare(b.id))
+  }
+}

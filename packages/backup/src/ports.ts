@@ -1,0 +1,76 @@
+/** What a backup needs from outside: a place for its files, and a cluster. */
+
+import type { CID } from 'multiformats/cid'
+
+/** A file of a target. */
+export interface TargetEntry {
+  /** With `/` between the folders. */
+  readonly path: string
+  /** As stored, which is more than the content in an encrypted target. */
+  readonly bytes: number
+  /** By the clock of the target. */
+  readonly modifiedMs: number
+}
+
+/** A folder or a bucket. Its files are small enough for memory, and are never changed in part. Errors name the target, the file and the cause. */
+export interface Target extends AsyncDisposable {
+  /** For messages. It contains no secret. */
+  readonly name: string
+  /** The file appears whole or not at all, and survives a loss of power when this resolves. The caller may then overwrite the memory of the parts. */
+  put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void>
+  /** Undefined if there is no such file. An error with the code `damaged` means that the file exists, but has no valid content. */
+  get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined>
+  /** All files below a folder, such as `locks`, or `''` for the whole target, in any order. It has every file whose `put` has resolved. */
+  list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
+  /** Resolves also if there is no such file. */
+  delete(path: string, signal: AbortSignal): Promise<void>
+}
+
+export interface Block {
+  readonly cid: CID
+  readonly bytes: Uint8Array
+}
+
+/** The pinset at one index of the log. */
+export interface PinsetSnapshot extends AsyncDisposable {
+  readonly cluster: string
+  readonly index: number
+  readonly count: number
+  /** Two snapshots with the same version have the same pins. */
+  readonly version: string
+  /** Each pin as a line of `state export`, many at a time. It can be read once. */
+  lines(): AsyncIterable<readonly string[]>
+}
+
+/** What a backup can contain besides pins and content. Its JSON is that of the cluster. */
+export type ExtraKind = 'services' | 'tokens'
+
+export interface BackupSource {
+  pinset(signal: AbortSignal): Promise<PinsetSnapshot>
+  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified. */
+  blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
+  extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
+}
+
+export type PinOutcome = 'restored' | 'present' | { readonly refused: string }
+
+export interface RestorePinsOptions {
+  /** Also pins what lacks blocks, and does not wait for its copies. */
+  readonly allowIncomplete?: boolean
+  /** Called for each pin that is restored with a limitation, such as fewer copies than it asks for. */
+  readonly onNote?: (note: string) => void
+}
+
+export interface RestoreDestination {
+  /** For each pin, whether the cluster has it together with its content. */
+  has(lines: readonly string[], signal: AbortSignal): Promise<readonly boolean[]>
+  /**
+   * Stores the blocks, verified, and then pins with new allocations. The blocks are safe from collection until the pins have their copies. A pin that
+   * the cluster has keeps its options, and gets the content that it lacks.
+   *
+   * @param blocks - all that the pins need, in any order
+   */
+  restore(lines: readonly string[], blocks: AsyncIterable<Block>, signal: AbortSignal, options?: RestorePinsOptions): Promise<readonly PinOutcome[]>
+  /** @returns a sentence for each thing that was left out, such as a revoked token */
+  restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
+}

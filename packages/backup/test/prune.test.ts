@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { beforeEach, describe, it } from 'node:test'
+import { RAW } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import { createBackup } from '../src/create/create-backup.ts'
+import { reportDamage } from '../src/format/layout.ts'
+import { chooseKept, type KeepRules } from '../src/prune/keep.ts'
+import { type PruneOptions, pruneBackups } from '../src/prune/prune-backups.ts'
+import { assertWhole, signal, storedBlocks } from './support/judge.ts'
+import { MemorySource } from './support/memory-source.ts'
+import { MemoryTarget } from './support/memory-target.ts'
+
+describe('chooseKept', () => {
+  /** An ID is a time of 2026, with `!` if the backup is incomplete, and `*` if it is of another cluster. */
+  const kept = (ids: string, rules: KeepRules): string => {
+    const backups = ids.split(' ').map((id) => ({
+      id,
+      timeMs: Date.parse(`2026-${id.slice(0, 8)}:00Z`),
+      isComplete: !id.endsWith('!'),
+      cluster: `${id.endsWith('*')}`
+    }))
+    return [...chooseKept(backups, rules)].sort().join(' ')
+  }
+
+  it('keeps the newest backup of each period', () => {
+    // The first of March is a Sunday.
+    const ids = '01-31T00 02-27T00 02-28T23 03-01T00 03-01T23 03-02T00 03-02T01'
+    assert.equal(kept(ids, { last: 0 }), ids)
+    assert.equal(kept(ids, { last: 2 }), '03-02T00 03-02T01')
+    assert.equal(kept(ids, { daily: 3 }), '02-28T23 03-01T23 03-02T01')
+    assert.equal(kept(ids, { weekly: 3 }), '01-31T00 03-01T23 03-02T01')
+    assert.equal(kept(ids, { last: 2, monthly: 2 }), '02-28T23 03-02T00 03-02T01')
+    assert.throws(() => kept(ids, { daily: -1 }), { code: 'bad-request', message: /-1 daily/ })
+  })
+
+  it('lets neither incomplete backups nor those of another cluster displace a complete one', () => {
+    assert.equal(kept('03-01T00! 03-02T00 03-03T00! 03-04T00! 03-05T00*', { last: 1 }), '03-02T00 03-04T00! 03-05T00*')
+  })
+})
+
+describe('pruneBackups', () => {
+  let source: MemorySource
+  let target: MemoryTarget
+  beforeEach(() => {
+    source = new MemorySource()
+    target = new MemoryTarget()
+  })
+  const create = async (carBytes?: number) => (await createBackup({ source, target }, { carBytes }, signal)).backup.id
+  const prune = (options: PruneOptions = {}) => pruneBackups(target, options, signal)
+
+  it('repacks a mostly unused file, and writes nothing in a dry run', async () => {
+    source.pin(source.node(source.leaf('a')))
+    const large = source.pin(source.leaf('x'.repeat(5000)))
+    const old = await create()
+    source.pins.delete(large.toString())
+    const id = await create()
+    const before = target.copy().files
+    const dry = await prune({ remove: [old.slice(-16, -6)], dryRun: true })
+    assert.deepEqual(target.files, before)
+    const real = await prune({ remove: [old] })
+    assert.deepEqual({ ...dry, freedBytes: 0 }, { ...real, freedBytes: 0 })
+    assert.deepEqual([real.removed, real.repackedFileCount, real.freedBytes > 5000], [[old], 1, true])
+    assert.deepEqual([await assertWhole(target), storedBlocks(target).length, target.files.size], [[id], 2, 5])
+    await assert.rejects(prune({ remove: [old] }), { code: 'no-such-backup' })
+  })
+
+  it('keeps a block that is stored under another codec, but not its links', async () => {
+    const node = source.pin(source.node(source.leaf('a')))
+    const old = await create(1)
+    source.pins.clear()
+    source.pin(CID.createV1(RAW, node.multihash))
+    await create(1)
+    await prune({ remove: [old] })
+    assert.deepEqual([(await assertWhole(target)).length, storedBlocks(target).length], [1, 1])
+  })
+
+  it('deletes a damaged file only when its blocks are stored again', async () => {
+    source.pin(source.node(source.leaf('a')))
+    await create()
+    const path = target.paths('blocks')[0]!
+    target.flip(path, -1)
+    await reportDamage(target, [path], signal)
+    assert.match((await prune()).warnings.join(), /does not match its CID/)
+    assert.ok(target.files.has(path))
+    await create()
+    assert.deepEqual((await prune()).warnings, [])
+    assert.deepEqual([target.files.has(path), target.paths('retired')], [false, []])
+    assert.equal((await assertWhole(target)).length, 2)
+  })
+
+  it('never deletes the intact one of two copies', async () => {
+    source.pin(source.leaf('a'))
+    await create()
+    const other = new MemoryTarget()
+    await createBackup({ source, target: other }, {}, signal)
+    const both = new Map([...target.files, ...other.files])
+    for (const path of new MemoryTarget(both).paths('blocks')) {
+      target = new MemoryTarget(both).copy()
+      target.flip(path, -1)
+      await prune()
+      await prune()
+      assert.deepEqual([(await assertWhole(target)).length, storedBlocks(target).length], [2, 1])
+    }
+  })
+
+  it('removes nothing while it is unknown what a kept backup needs', async () => {
+    source.pin(source.node(source.leaf('a')))
+    const id = await create(1)
+    const intact = target.copy()
+    for (const folder of ['blocks', 'pins', 'backups']) {
+      target = intact.copy()
+      const path = target.paths(folder)[0]!
+      if (folder === 'blocks') target.files.delete(path)
+      else target.flip(path, 20)
+      const before = target.copy().files
+      await assert.rejects(prune(), { code: 'damaged', message: new RegExp(`need: ${id}`) })
+      assert.deepEqual(target.files, before)
+      await prune({ remove: [id] })
+      assert.equal(target.files.size, 1)
+    }
+  })
+})
