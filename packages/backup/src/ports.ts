@@ -70,7 +70,12 @@ export interface RestoreDestination {
    *
    * @param blocks - all that the pins need, in any order
    */
-  restore(lines: readonly string[], blocks: AsyncIterable<Block>, signal: AbortSignal, options?: RestorePinsOptions): Promise<readonly PinOutcome[]>
+  restore(
+    lines: readonly string[],
+    blocks: AsyncIterable<Block>,
+    signal: AbortSignal,
+    options?: RestorePinsOptions
+  ): Promise<readonly PinOutcome[]>
   /** @returns a sentence for each thing that was left out, such as a revoked token */
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -94,7 +94,12 @@ export async function createBackup(
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
   const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }
-  const backup = await commit(target, lock, { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored }, signal)
+  const backup = await commit(
+    target,
+    lock,
+    { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored },
+    signal
+  )
   return { backup, missing, newBlockCount: run.progress.newBlockCount, newBytes: run.progress.newBytes, isUnchanged }
 }
 

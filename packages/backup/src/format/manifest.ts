@@ -101,7 +101,8 @@ const isObject = (value: unknown): value is Record<string, unknown> => typeof va
 const arePinFiles = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((path) => isText(path) && PINS_PATH.test(path))
 const areMissingPins = (value: unknown): value is MissingPin[] =>
-  Array.isArray(value) && value.every((pin) => isObject(pin) && [pin.cid, pin.name, pin.block, pin.reason].every(isText))
+  Array.isArray(value) &&
+  value.every((pin) => isObject(pin) && [pin.cid, pin.name, pin.block, pin.reason].every(isText))
 
 /** @throws {BackupError} `damaged` */
 export async function readManifest(target: Target, path: string, signal: AbortSignal): Promise<Manifest> {

@@ -62,7 +62,8 @@ export class LiveBlocks {
     if (this.#hasUnknownLinks) await this.#refuseLostLinks(target, kept, signal)
     const graph = this.#graph
     for (let node = 0; node < graph.size; node++) {
-      if (graph.holder(node) === node) for (const { car, length } of graph.locations(node)) this.uses[car]!.bytes += length
+      if (graph.holder(node) === node)
+        for (const { car, length } of graph.locations(node)) this.uses[car]!.bytes += length
     }
   }
 

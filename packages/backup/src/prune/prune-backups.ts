@@ -21,7 +21,15 @@ import {
 } from '../format/layout.ts'
 import { loadGraph } from '../format/load-graph.ts'
 import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
-import { type BackupInfo, idOf, infoOf, type Manifest, manifestPath, readManifest, resolveId } from '../format/manifest.ts'
+import {
+  type BackupInfo,
+  idOf,
+  infoOf,
+  type Manifest,
+  manifestPath,
+  readManifest,
+  resolveId
+} from '../format/manifest.ts'
 import type { Target } from '../ports.ts'
 import { checkRules, chooseKept, type KeepRules } from './keep.ts'
 import { LiveBlocks, refusal } from './live-blocks.ts'
@@ -188,7 +196,11 @@ async function remove(
   await lock.confirm(signal)
   // A file gets a mark of this prune even if it has one, because the author of that one may take it back.
   for (const paths of [manifests, content])
-    await each(paths, SMALL_FILES_AT_ONCE, async (path) => void marks.push(await retire(target, path, 'pruned', signal)))
+    await each(
+      paths,
+      SMALL_FILES_AT_ONCE,
+      async (path) => void marks.push(await retire(target, path, 'pruned', signal))
+    )
   try {
     await lock.confirm(signal)
   } catch (error) {

@@ -56,6 +56,7 @@ export async function repack(
     if (found.size < live.uses[car]!.liveCount) lacking.add(car)
   }
   await writer.flush()
-  for (const car of obsolete) if (lacking.has(car) || !lacking.isDisjointFrom(live.uses[car]!.spareFor)) obsolete.delete(car)
+  for (const car of obsolete)
+    if (lacking.has(car) || !lacking.isDisjointFrom(live.uses[car]!.spareFor)) obsolete.delete(car)
   return damaged
 }

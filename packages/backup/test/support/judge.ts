@@ -8,7 +8,7 @@ import { CID } from 'multiformats/cid'
 import { listBackups } from '../../src/list.ts'
 import { MemoryTarget } from './memory-target.ts'
 
-export const signal = new AbortController().signal
+export const signal: AbortSignal = new AbortController().signal
 
 export const storedBlocks = (target: MemoryTarget): { cid: CID; bytes: Uint8Array }[] =>
   target.paths('blocks').flatMap((path) => CarBufferReader.fromBytes(target.files.get(path)!.bytes).blocks())

@@ -70,4 +70,3 @@ export class MemoryTarget implements Target {
     return new MemoryTarget(new Map([...this.files].map(([path, file]) => [path, { ...file }])))
   }
 }
-
