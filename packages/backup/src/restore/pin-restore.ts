@@ -1,0 +1,120 @@
+/** Decides for each pin of a restore whether and how it is sent. */
+
+import type { Manifest } from '../format/manifest.ts'
+import type { RestoreDestination } from '../ports.ts'
+import { Batcher } from './batch.ts'
+import { BatchSender } from './batch-sender.ts'
+import type { BlockReader } from './block-reader.ts'
+import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
+import type { PinPlan } from './pin-plan.ts'
+import type { PinNote, RestoreProgress } from './report.ts'
+import { missingAtBackup, type StoredContent } from './stored-content.ts'
+
+/** For each question which pins the cluster has. */
+const GROUP_PINS = 1000
+
+export interface PinRestoreOptions {
+  /** `keep` restores the pins that have expired, without their expiry. @default 'skip' */
+  readonly expired?: 'skip' | 'keep' | undefined
+  /** Called for each block. */
+  readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
+  /** The content of one request, besides that of its first pin. @default 256 MiB */
+  readonly batchBytes?: number | undefined
+}
+
+export interface PinRestoreComponents {
+  readonly destination: RestoreDestination
+  readonly content: StoredContent
+  readonly reader: BlockReader
+}
+
+export class PinRestore implements AsyncDisposable {
+  readonly sender: BatchSender
+  readonly expired: PinNote[] = []
+  readonly #parts: PinRestoreComponents
+  readonly #options: PinRestoreOptions
+  readonly #signal: AbortSignal
+  readonly #totalPins: number
+  readonly #wasMissing: ReturnType<typeof missingAtBackup>
+  readonly #whole: Batcher
+  readonly #incomplete: Batcher
+  #skipped = 0
+
+  constructor(
+    components: PinRestoreComponents,
+    backup: Manifest,
+    totalPins: number,
+    options: PinRestoreOptions,
+    signal: AbortSignal
+  ) {
+    this.#parts = components
+    this.#options = options
+    this.#signal = signal
+    this.#totalPins = totalPins
+    this.#wasMissing = missingAtBackup(backup)
+    this.#whole = new Batcher(components.content, options.batchBytes)
+    this.#incomplete = new Batcher(components.content, options.batchBytes)
+    this.sender = new BatchSender({ ...components, onProgress: () => this.#progress() }, signal)
+  }
+
+  /** The roots of sharded content come first, because the leader removes shards that have none. */
+  async run(plan: PinPlan): Promise<void> {
+    const roots = plan.sharded.map(({ root }) => root)
+    while (roots.length > 0) await this.#add(roots.splice(0, GROUP_PINS))
+    await this.#flush()
+    for await (const group of plan.pins(GROUP_PINS, this.#signal)) await this.#add(group)
+    await this.#flush()
+    const failed = new Set(this.sender.failed.map(({ cid }) => cid))
+    for (const { root, parts, lacking } of plan.sharded) {
+      const part = lacking ?? parts.find((cid) => failed.has(cid))
+      if (part !== undefined) this.sender.failRoot(root, `it is pinned, but its shard ${part} was not restored`)
+    }
+  }
+
+  async #add(group: readonly ListedPin[]): Promise<void> {
+    const { content, destination } = this.#parts
+    const wanted = group.flatMap((pin) => this.#unexpired(pin) ?? [])
+    const lines = wanted.map(({ line }) => line)
+    const has = lines.length === 0 ? [] : await destination.has(lines, this.#signal)
+    for (const [at, pin] of wanted.entries()) {
+      if (has[at] === true) {
+        this.sender.succeed(pin, 'present')
+        continue
+      }
+      const roots = content.roots(pin)
+      const gap = content.gapOf(pin, roots)
+      if (gap === undefined) await this.sender.send(this.#whole.add(pin, roots))
+      else if (this.#wasMissing(pin.cid, gap)) await this.sender.send(this.#incomplete.add(pin, roots), true)
+      else {
+        content.blame(gap)
+        this.sender.fail(pin, gap.reason)
+      }
+    }
+    this.#progress()
+  }
+
+  async #flush(): Promise<void> {
+    await this.sender.send(this.#whole.take())
+    await this.sender.send(this.#incomplete.take(), true)
+    await this.sender.flush()
+  }
+
+  #unexpired(pin: ListedPin): ListedPin | undefined {
+    if (!hasExpired(pin)) return pin
+    const keeps = this.#options.expired === 'keep'
+    if (pin.part === undefined || !keeps) this.expired.push({ cid: pin.cid, name: pin.name })
+    if (keeps) return withoutExpiry(pin)
+    this.#skipped++
+    return undefined
+  }
+
+  #progress(): void {
+    const { counts, failed, bytes } = this.sender
+    const done = counts.restored + counts.present + failed.length + this.#skipped
+    this.#options.onProgress?.({ pins: done, totalPins: this.#totalPins, bytes })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.sender[Symbol.asyncDispose]()
+  }
+}

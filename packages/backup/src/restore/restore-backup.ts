@@ -1,0 +1,80 @@
+/**
+ * Brings the pins of a backup and their content into a cluster. It keeps no state of its own: it asks the cluster which pins are complete, so a second
+ * run continues where the first has ended.
+ */
+
+import { BackupError } from '../errors.ts'
+import { checkFormat, MARKER_PATH } from '../format/layout.ts'
+import { type LockOptions, lockTarget } from '../format/lock.ts'
+import { findBackup, type Manifest } from '../format/manifest.ts'
+import type { ExtraKind, RestoreDestination, Target } from '../ports.ts'
+import { BlockReader } from './block-reader.ts'
+import { DamageLog } from './damage-log.ts'
+import { sourceOf } from './extras.ts'
+import { PinPlan } from './pin-plan.ts'
+import { PinRestore, type PinRestoreOptions } from './pin-restore.ts'
+import type { RestoreReport } from './report.ts'
+import { Selection } from './selection.ts'
+import { StoredContent } from './stored-content.ts'
+
+export interface RestoreComponents {
+  readonly target: Target
+  readonly destination: RestoreDestination
+}
+
+export interface RestoreOptions extends LockOptions, PinRestoreOptions {
+  /** An ID or its beginning. @default the newest */
+  readonly backup?: string | undefined
+  /** CIDs, and names with `*` and `?`. @default all pins */
+  readonly select?: readonly string[] | undefined
+  /** @default none */
+  readonly extras?: readonly ExtraKind[] | undefined
+  /** The lines of pins in memory. @default 24,000,000 */
+  readonly windowCharacters?: number | undefined
+}
+
+/**
+ * Removes no pin, and changes the options of none. A damaged file is in the report, with the pins that it costs.
+ *
+ * @throws {BackupError} before any change, if the backup cannot be read, a selector matches no pin, or the backup lacks the extras
+ */
+export async function restoreBackup(
+  { target, destination }: RestoreComponents,
+  options: RestoreOptions,
+  signal: AbortSignal
+): Promise<RestoreReport> {
+  const damage = new DamageLog()
+  await damage.attempt(MARKER_PATH, checkFormat(target, signal))
+  await using _lock = await lockTarget(target, 'read', options, signal)
+  const backup = await findBackup(target, options.backup, signal)
+  const extras = new Map<ExtraKind, Manifest>()
+  for (const kind of options.extras ?? []) extras.set(kind, await sourceOf(kind, backup, target, signal))
+
+  const content = await StoredContent.load(target, damage, signal)
+  const reader = new BlockReader(target, content)
+  const selection = new Selection(options.select ?? [])
+  const keepsExpired = options.expired === 'keep'
+  const planInit = { selection, keepsExpired, ranks: reader.ranks, windowCharacters: options.windowCharacters }
+  const plan = await PinPlan.read({ target, content, damage }, planInit, backup, signal)
+  const unreadable = backup.pinCount - plan.listedCount
+  const notes = unreadable > 0 ? [`the list of pins is damaged: ${pins(unreadable)} of it cannot be read`] : []
+  if (selection.unmatched.size > 0) {
+    const texts = [...selection.unmatched].map((text) => JSON.stringify(text)).join(', ')
+    const message = `no pin of backup ${backup.id} has the name or CID ${texts}`
+    throw new BackupError([message, ...notes].join(', and '), 'bad-request')
+  }
+
+  await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
+  await restore.run(plan)
+  const { counts, bytes, failed } = restore.sender
+  for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
+
+  // Last, because the first token may make the cluster ask for credentials.
+  for (const [kind, source] of [...extras].sort(([a], [b]) => a.localeCompare(b))) {
+    if (source.id !== backup.id) notes.push(`the ${kind} are those of the newer backup ${source.id}`)
+    for (const note of await destination.restoreExtra(kind, source.extras[kind], signal)) notes.push(note)
+  }
+  return { backup: backup.id, ...counts, bytes, expired: restore.expired, failed, damage: damage.list(), notes }
+}
+
+const pins = (count: number): string => `${count.toLocaleString('en')} ${count === 1 ? 'pin' : 'pins'}`

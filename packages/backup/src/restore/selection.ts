@@ -1,0 +1,59 @@
+/** Selects pins by CID, in any version and base, or by name, in which `*` stands for any text and `?` for one character. */
+
+import { cidToBytes } from '@quorate/client/api'
+import { CID } from 'multiformats/cid'
+import type { PinNote } from './report.ts'
+
+export class Selection {
+  readonly isEverything: boolean
+  /** The selectors that have matched no pin so far. */
+  readonly unmatched: Set<string>
+  /** Each selector is also a plain name, because a name may look like a CID or a pattern. */
+  readonly #byName: Map<string, string[]>
+  readonly #byCid: Map<string | undefined, string[]>
+  readonly #patterns: readonly { readonly text: string; readonly characters: readonly string[] }[]
+
+  constructor(selectors: readonly string[]) {
+    this.isEverything = selectors.length === 0
+    this.unmatched = new Set(selectors)
+    this.#byName = Map.groupBy(selectors, (text) => text.normalize())
+    this.#byCid = Map.groupBy(selectors, cidKey)
+    this.#byCid.delete(undefined)
+    this.#patterns = selectors
+      .filter((text) => /[*?]/.test(text))
+      .map((text) => ({ text, characters: [...text.normalize()] }))
+  }
+
+  includes(pin: PinNote): boolean {
+    if (this.isEverything) return true
+    const name = pin.name.normalize()
+    const matching = [
+      ...(this.#byName.get(name) ?? []),
+      ...((this.#byCid.size > 0 && this.#byCid.get(cidKey(pin.cid))) || []),
+      ...this.#patterns.filter(({ characters }) => matches(characters, [...name])).map(({ text }) => text)
+    ]
+    for (const text of matching) this.unmatched.delete(text)
+    return matching.length > 0
+  }
+}
+
+/** The same for all spellings of a CID. Undefined for other text. */
+function cidKey(text: string): string | undefined {
+  try {
+    return Buffer.from(CID.decode(cidToBytes(text.replace(/^\/ipfs\//, ''))).toV1().bytes).toString('latin1')
+  } catch {
+    return undefined
+  }
+}
+
+/** A regular expression would need exponential time for many stars. This returns only to the last one. */
+function matches(pattern: readonly string[], name: readonly string[]): boolean {
+  let [next, at, star, starAt] = [0, 0, -1, 0]
+  while (at < name.length) {
+    if (pattern[next] === '*') [star, starAt] = [next++, at]
+    else if (pattern[next] === '?' || pattern[next] === name[at]) [next, at] = [next + 1, at + 1]
+    else if (star < 0) return false
+    else [next, at] = [star + 1, ++starAt]
+  }
+  return pattern.slice(next).every((character) => character === '*')
+}

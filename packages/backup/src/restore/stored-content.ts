@@ -1,0 +1,113 @@
+/** The blocks of a target, and what is known to be wrong with its files. It tells which pins a damaged file costs. Restore and verify use it. */
+
+import { isDamage } from '../errors.ts'
+import { type BlockGraph, type Location, NONE } from '../format/block-graph.ts'
+import { decodeIndex } from '../format/block-index.ts'
+import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
+import { INDEX_PATH, listPaths, readFile } from '../format/layout.ts'
+import { loadGraph } from '../format/load-graph.ts'
+import type { Manifest } from '../format/manifest.ts'
+import { type PinRoot, rootCids } from '../format/pin-list.ts'
+import type { Target, TargetEntry } from '../ports.ts'
+import type { DamageLog } from './damage-log.ts'
+
+/** Why the content of a pin is not whole. */
+export interface Gap {
+  /** A clause about the pin. */
+  readonly reason: string
+  /** The damaged or missing file, if it is known. */
+  readonly path: string | undefined
+}
+
+export class StoredContent {
+  readonly graph: BlockGraph
+  /** The listing of each file of `graph.cars`. */
+  readonly files: readonly (TargetEntry | undefined)[]
+  readonly #target: Target
+  readonly #damage: DamageLog
+  /** For each CAR file, the offsets of its damaged blocks. */
+  readonly #badOffsets = new Map<number, Set<number>>()
+  /** Nodes that only the index of a missing CAR file has, with the path of that file. */
+  readonly #inMissingFiles = new Map<number, string>()
+  /** It remembers its answers, so further damage replaces it. */
+  #findGap: ((root: number) => number) | undefined
+
+  private constructor(target: Target, damage: DamageLog, graph: BlockGraph, listed: Map<string, TargetEntry>) {
+    this.#target = target
+    this.#damage = damage
+    this.graph = graph
+    this.files = graph.cars.map((path) => listed.get(path))
+  }
+
+  static async load(target: Target, damage: DamageLog, signal: AbortSignal): Promise<StoredContent> {
+    const graph = await loadGraph(target, { onDamage: (path, error) => damage.add(path, error.message) }, signal)
+    const listed = new Map<string, TargetEntry>()
+    for await (const entry of target.list('blocks', signal)) listed.set(entry.path, entry)
+    const content = new StoredContent(target, damage, graph, listed)
+    await content.#readLoneIndexes(listed, signal)
+    return content
+  }
+
+  /** An interrupted backup also leaves an index without its CAR file. So the file counts as missing only when a pin needs it. */
+  async #readLoneIndexes(listed: ReadonlyMap<string, unknown>, signal: AbortSignal): Promise<void> {
+    await each(await listPaths(this.#target, 'index', INDEX_PATH, signal), SMALL_FILES_AT_ONCE, async (path) => {
+      const car = `blocks/${path.slice('index/'.length, -'.idx'.length)}.car`
+      if (listed.has(car)) return
+      try {
+        const index = await readFile(this.#target, path, signal)
+        decodeIndex(car, index, ({ cid }) => this.#inMissingFiles.set(this.graph.node(cid), car))
+      } catch (error) {
+        if (!isDamage(error)) throw error
+      }
+    })
+  }
+
+  /** The nodes at which the content of a pin begins. */
+  roots(pin: PinRoot): number[] {
+    return (rootCids(pin) ?? []).map((cid) => this.graph.node(cid))
+  }
+
+  /** The copies of a block that are not known to be damaged, the best first. */
+  locations(node: number): Location[] {
+    const all = this.graph.locations(node)
+    return this.#badOffsets.size === 0 ? all : all.filter(({ car, offset }) => !this.#badOffsets.get(car)?.has(offset))
+  }
+
+  /** Records that a copy of a block is damaged. @param message - about its file */
+  lose({ car, offset }: Pick<Location, 'car' | 'offset'>, message: string): void {
+    this.#damage.add(this.graph.cars[car]!, message)
+    this.#badOffsets.set(car, (this.#badOffsets.get(car) ?? new Set<number>()).add(offset))
+    this.#findGap = undefined
+  }
+
+  /** Undefined if the content is whole, as far as it was read. */
+  gapOf(pin: PinRoot, roots: readonly number[] = this.roots(pin)): Gap | undefined {
+    const isLost = (node: number): boolean => this.locations(node).length === 0
+    this.#findGap ??= this.graph.gapFinder(this.#badOffsets.size === 0 ? undefined : isLost)
+    for (const root of roots) {
+      const node = pin.needs === 'dag' ? this.#findGap(root) : isLost(root) ? root : NONE
+      if (node !== NONE) return this.#describe(node, isLost(node))
+    }
+    return undefined
+  }
+
+  #describe(node: number, isLost: boolean): Gap {
+    const block = `block ${this.graph.cid(node)}`
+    if (!isLost) return { reason: `the links of ${block} cannot be read`, path: undefined }
+    const [stored] = this.graph.locations(node)
+    const path = stored === undefined ? this.#inMissingFiles.get(node) : this.graph.cars[stored.car]
+    if (path === undefined) return { reason: `no file has ${block}`, path }
+    return { reason: `it needs ${block} of the ${stored === undefined ? 'missing' : 'damaged'} file ${path}`, path }
+  }
+
+  /** Records the file of a gap that costs a pin. */
+  blame({ path }: Gap): void {
+    if (path !== undefined) this.#damage.add(path, `${path} is missing in ${this.#target.name}`)
+  }
+}
+
+/** Returns a function that tells whether a pin lacked content already when the backup was made. */
+export function missingAtBackup({ missing, missingCount }: Manifest): (cid: string, gap: Gap) => boolean {
+  const named = new Set(missing.map(({ cid }) => cid))
+  return (cid, { path }) => named.has(cid) || (missingCount > missing.length && path === undefined)
+}

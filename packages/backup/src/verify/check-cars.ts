@@ -1,0 +1,51 @@
+/** Checks CAR files against their names, their CIDs and their indexes, and records the blocks that are lost. */
+
+import { decodeIndex } from '../format/block-index.ts'
+import { buildIndex, isIntact, readCar } from '../format/car-file.ts'
+import { damaged, indexPathOf, readFile } from '../format/layout.ts'
+import type { Target } from '../ports.ts'
+import type { DamageLog } from '../restore/damage-log.ts'
+import type { StoredContent } from '../restore/stored-content.ts'
+
+export interface CheckComponents {
+  readonly target: Target
+  readonly content: StoredContent
+  readonly damage: DamageLog
+}
+
+/** @param car - a position in `graph.cars` */
+export async function checkCar(
+  { target, content, damage }: CheckComponents,
+  car: number,
+  signal: AbortSignal
+): Promise<void> {
+  const path = content.graph.cars[car]!
+  const indexPath = indexPathOf(path)
+  const index = await damage.attempt(indexPath, readFile(target, indexPath, signal))
+  const { blocks, damage: fault } = await readCar(target, path, signal)
+  if (fault === undefined) {
+    if (index?.equals(buildIndex(path, blocks)) === false)
+      damage.add(indexPath, damaged(target, indexPath, 'it does not match its CAR file').message)
+    return
+  }
+  damage.add(path, fault.message)
+  // Without an index, the graph has only the intact blocks.
+  if (index === undefined) return
+  // A restore finds blocks by the index, so it also gets those that follow a damaged length.
+  const file = await damage.attempt(path, readFile(target, path, signal))
+  decodeIndex(path, index, ({ cid, offset, length }) => {
+    const bytes = file?.subarray(offset, offset + length)
+    if (bytes === undefined || !isIntact({ cid: content.graph.cid(content.graph.node(cid)), bytes }))
+      content.lose({ car, offset }, fault.message)
+  })
+}
+
+/** The CAR files that end before their last block, according to the listing. */
+export function shortCars({ graph, files }: StoredContent): Set<number> {
+  const short = new Set<number>()
+  for (let node = 0; node < graph.size; node++) {
+    for (const { car, offset, length } of graph.locations(node))
+      if (offset + length > (files[car]?.bytes ?? 0)) short.add(car)
+  }
+  return short
+}

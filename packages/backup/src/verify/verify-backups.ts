@@ -1,0 +1,199 @@
+/** Checks the files of a target and the DAGs of its backups. It marks damaged files, so that the next backup stores their content again. */
+
+import { errorMessage } from '@quorate/base'
+import { BackupError } from '../errors.ts'
+import { each } from '../format/each.ts'
+import { checkFormat, listPaths, listRetired, MARKER_PATH, PINS_PATH, reportDamage } from '../format/layout.ts'
+import { type LockOptions, lockTarget } from '../format/lock.ts'
+import { findBackup, listBackupIds, type Manifest, manifestPath, readManifest, resolveId } from '../format/manifest.ts'
+import { type PinRoot, pinRoot, readPinBytes, readPinFile } from '../format/pin-list.ts'
+import type { Target } from '../ports.ts'
+import { NodeWalk } from '../restore/batch.ts'
+import { DamageLog } from '../restore/damage-log.ts'
+import type { Damage, FailedPin } from '../restore/report.ts'
+import { type Gap, missingAtBackup, StoredContent } from '../restore/stored-content.ts'
+import { type CheckComponents, checkCar, shortCars } from './check-cars.ts'
+
+/** One is read while another is hashed. */
+const CARS_AT_ONCE = 2
+
+export interface VerifyOptions extends LockOptions {
+  /** An ID, its beginning, or `latest`. Then only the CAR files that this backup needs are read. @default all backups and all files */
+  readonly backup?: string | undefined
+  /** Reads only the CAR files that are too short or were found damaged before. @default false */
+  readonly quick?: boolean | undefined
+  readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
+}
+
+/** About CAR files. */
+export interface VerifyProgress {
+  readonly files: number
+  readonly totalFiles: number
+  readonly bytes: number
+}
+
+export interface AffectedPin extends FailedPin {
+  /** The IDs of the backups that cannot restore it. */
+  readonly backups: readonly string[]
+}
+
+export interface VerifyReport {
+  readonly backups: number
+  /** The CAR files that were read, and their size. */
+  readonly files: number
+  readonly bytes: number
+  readonly damage: readonly Damage[]
+  readonly affected: readonly AffectedPin[]
+  /** Sentences for the user. */
+  readonly notes: readonly string[]
+}
+
+/** @throws {BackupError} if the target has no such backup */
+export async function verifyBackups(
+  target: Target,
+  options: VerifyOptions,
+  signal: AbortSignal
+): Promise<VerifyReport> {
+  const damage = new DamageLog()
+  await damage.attempt(MARKER_PATH, checkFormat(target, signal))
+  await using _lock = await lockTarget(target, 'read', options, signal)
+  // Before the CAR files are listed, because a backup that ends meanwhile has files that the listing lacks.
+  const ids = await chooseIds(target, options.backup, signal)
+  const retired = await listRetired(target, signal)
+  const parts = { target, damage, content: await StoredContent.load(target, damage, signal) }
+
+  const { content } = parts
+  const paths = content.graph.cars
+  let cars = options.backup === undefined ? [...paths.keys()] : await neededCars(parts, ids[0]!, signal)
+  if (options.quick === true) {
+    const short = shortCars(content)
+    cars = cars.filter((car) => short.has(car) || retired.has(paths[car]!))
+  }
+  let bytes = 0
+  let files = 0
+  await each(cars, CARS_AT_ONCE, async (car) => {
+    await checkCar(parts, car, signal)
+    bytes += content.files[car]?.bytes ?? 0
+    files++
+    options.onProgress?.({ files, totalFiles: cars.length, bytes })
+  })
+
+  const pins = new PinCheck(parts)
+  for (const id of ids) await pins.check(id, signal)
+  if (options.backup === undefined) await pins.checkUnusedFiles(signal)
+
+  const { notes } = pins
+  const { known = [], found = [] } = Object.groupBy(damage.list(), ({ path }) =>
+    retired.has(path) && !pins.needed.has(path) ? 'known' : 'found'
+  )
+  for (const { path } of known) notes.push(`${path} was found damaged before, and costs no pin. A prune deletes it`)
+  if (found.length > 0) notes.push(await markDamage(target, found, signal))
+  return { backups: ids.length, files, bytes, damage: found, affected: [...pins.affected.values()], notes }
+}
+
+async function chooseIds(target: Target, text: string | undefined, signal: AbortSignal): Promise<string[]> {
+  if (text === 'latest') return [(await findBackup(target, text, signal)).id]
+  const ids = await listBackupIds(target, signal)
+  if (text !== undefined) return [resolveId(target, ids, text)]
+  if (ids.length === 0) throw new BackupError(`${target.name} has no finished backup`, 'no-such-backup')
+  return ids
+}
+
+function manifestOf(
+  { target, damage }: CheckComponents,
+  id: string,
+  signal: AbortSignal
+): Promise<Manifest | undefined> {
+  return damage.attempt(manifestPath(id), readManifest(target, manifestPath(id), signal))
+}
+
+async function pinsOf({ target, damage }: CheckComponents, path: string, signal: AbortSignal): Promise<PinRoot[]> {
+  return ((await damage.attempt(path, readPinFile(target, path, signal))) ?? []).map(pinRoot)
+}
+
+async function neededCars(parts: CheckComponents, id: string, signal: AbortSignal): Promise<number[]> {
+  const { content } = parts
+  const walk = new NodeWalk(content)
+  const cars = new Set<number>()
+  const visit = (node: number): void => {
+    for (const { car } of content.locations(node)) cars.add(car)
+  }
+  for (const path of (await manifestOf(parts, id, signal))?.pinFiles ?? [])
+    for (const pin of await pinsOf(parts, path, signal)) walk.add(pin, content.roots(pin), visit)
+  return [...cars]
+}
+
+async function markDamage(target: Target, damage: readonly Damage[], signal: AbortSignal): Promise<string> {
+  const paths = damage.map(({ path }) => path)
+  try {
+    await reportDamage(target, paths, signal)
+    return 'the next backup stores the damaged content again, as far as the cluster has it'
+  } catch (error) {
+    signal.throwIfAborted()
+    return `the damage cannot be recorded, so the next backup will not repair it: ${errorMessage(error)}`
+  }
+}
+
+interface PinFileResult {
+  readonly count: number
+  readonly gaps: readonly { readonly pin: PinRoot; readonly gap: Gap }[]
+}
+
+/** Finds the pins whose content is not whole. Backups share most of their pin files, and each is read once. */
+class PinCheck {
+  readonly affected = new Map<string, FailedPin & { readonly backups: string[] }>()
+  /** The files whose damage costs a pin. */
+  readonly needed = new Set<string>()
+  readonly notes: string[] = []
+  readonly #parts: CheckComponents
+  readonly #results = new Map<string, PinFileResult>()
+
+  constructor(components: CheckComponents) {
+    this.#parts = components
+  }
+
+  async check(id: string, signal: AbortSignal): Promise<void> {
+    const backup = await manifestOf(this.#parts, id, signal)
+    if (backup === undefined) return void this.notes.push(`backup ${id} cannot be restored`)
+    const wasMissing = missingAtBackup(backup)
+    let [unreadable, incomplete] = [backup.pinCount, 0]
+    for (const path of backup.pinFiles) {
+      const { count, gaps } = this.#results.get(path) ?? (await this.#read(path, signal))
+      this.needed.add(path)
+      unreadable -= count
+      for (const { pin, gap } of gaps) {
+        if (wasMissing(pin.cid, gap)) incomplete++
+        else this.#affect(pin, gap, id)
+      }
+    }
+    const of = `of the ${backup.pinCount} pins of backup ${id}`
+    if (unreadable > 0) this.notes.push(`${unreadable} ${of} cannot be read, because its list of pins is damaged`)
+    if (incomplete > 0) this.notes.push(`${incomplete} ${of} lacked content when it was made`)
+  }
+
+  async #read(path: string, signal: AbortSignal): Promise<PinFileResult> {
+    const pins = await pinsOf(this.#parts, path, signal)
+    const gaps = pins.flatMap((pin) => {
+      const gap = this.#parts.content.gapOf(pin)
+      return gap === undefined ? [] : { pin, gap }
+    })
+    const result = { count: pins.length, gaps }
+    this.#results.set(path, result)
+    return result
+  }
+
+  #affect({ cid, name }: PinRoot, gap: Gap, id: string): void {
+    this.#parts.content.blame(gap)
+    if (gap.path !== undefined) this.needed.add(gap.path)
+    const pin = this.affected.get(cid) ?? { cid, name, reason: gap.reason, backups: [] }
+    pin.backups.push(id)
+    this.affected.set(cid, pin)
+  }
+
+  /** An interrupted backup leaves pin files that the next one uses. */
+  async checkUnusedFiles(signal: AbortSignal): Promise<void> {
+    const { target, damage } = this.#parts
+    for (const path of await listPaths(target, 'pins', PINS_PATH, signal))
+      if (!this.#results.has(path)) await damage.attempt(path, readPinBytes(target, path, signal))
+  }
+}
