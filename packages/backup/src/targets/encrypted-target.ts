@@ -1,0 +1,87 @@
+/** A target around another. It stores each file as `<path>.age`, which the program `age` can decrypt. Names and sizes are not hidden. */
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
+import type { Target, TargetEntry } from '../ports.ts'
+import { ENCRYPTED_SUFFIX, KEYS } from './key-files.ts'
+import { TargetError } from './target-error.ts'
+
+/** The cipher runs in this thread. Other work gets a turn after each slice. */
+const SLICE_BYTES = 512 * 1024
+
+function streamOf(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
+  const slices = parts
+    .flatMap((part) =>
+      Array.from({ length: Math.ceil(part.length / SLICE_BYTES) }, (_, at) =>
+        part.subarray(at * SLICE_BYTES, (at + 1) * SLICE_BYTES)
+      )
+    )
+    .values()
+  return new ReadableStream({
+    async pull(controller) {
+      const { value } = slices.next()
+      if (value === undefined) return controller.close()
+      if (value.length === SLICE_BYTES) await nextTurn()
+      controller.enqueue(value)
+    }
+  })
+}
+
+export class EncryptedTarget implements Target {
+  readonly name: string
+  readonly #inner: Target
+  readonly #encrypter = new Encrypter()
+  readonly #decrypter = new Decrypter()
+
+  private constructor(inner: Target) {
+    this.name = inner.name
+    this.#inner = inner
+  }
+
+  /** @param identities - the first is for new files */
+  static async of(inner: Target, identities: readonly string[]): Promise<EncryptedTarget> {
+    const target = new EncryptedTarget(inner)
+    target.#encrypter.addRecipient(await identityToRecipient(identities[0]!))
+    for (const identity of identities) target.#decrypter.addIdentity(identity)
+    return target
+  }
+
+  async put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    const encrypted = await Array.fromAsync(await this.#encrypter.encrypt(streamOf(parts)))
+    await this.#inner.put(path + ENCRYPTED_SUFFIX, encrypted, signal)
+  }
+
+  /** @throws {TargetError} with the code `damaged` if the file does not decrypt. The key is known to be right */
+  async get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal)
+    if (bytes === undefined) return undefined
+    try {
+      const plain = Buffer.allocUnsafeSlow(bytes.length)
+      let length = 0
+      for await (const chunk of await this.#decrypter.decrypt(streamOf([bytes]))) {
+        plain.set(chunk, length)
+        length += chunk.length
+      }
+      return plain.subarray(0, length)
+    } catch (cause) {
+      const message = `${path}${ENCRYPTED_SUFFIX} in ${this.name} is damaged: the key is right, but the file does not decrypt`
+      throw new TargetError('damaged', message, { cause })
+    }
+  }
+
+  /** The sizes are those of the encrypted files. */
+  async *list(folder: string, signal: AbortSignal): AsyncGenerator<TargetEntry> {
+    for await (const entry of this.#inner.list(folder, signal)) {
+      if (entry.path.startsWith(`${KEYS}/`) || !entry.path.endsWith(ENCRYPTED_SUFFIX)) continue
+      yield { ...entry, path: entry.path.slice(0, -ENCRYPTED_SUFFIX.length) }
+    }
+  }
+
+  delete(path: string, signal: AbortSignal): Promise<void> {
+    return this.#inner.delete(path + ENCRYPTED_SUFFIX, signal)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#inner[Symbol.asyncDispose]()
+  }
+}

@@ -1,0 +1,189 @@
+/** A target in a folder. A file is written in `.tmp/`, synced, and then renamed. Only the owner can read the files. */
+
+import { randomBytes } from 'node:crypto'
+import type { Stats } from 'node:fs'
+import { mkdir, open, readdir, readFile, rename, rm, stat, unlink } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { errorMessage } from '@quorate/base'
+import { isDiskFull, syncFolder } from '@quorate/base/disk'
+import type { Target, TargetEntry } from '../ports.ts'
+import { isListed, splitFolder, splitPath } from './location.ts'
+import { TargetError, type TargetErrorCode } from './target-error.ts'
+
+const TEMPORARY = '.tmp'
+/** Another machine may be writing a younger file. If an older one is still in use, its `put` fails, so nothing is lost. */
+const ABANDONED_AFTER_MS = 3_600_000
+const STATS_AT_ONCE = 64
+
+const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? ''
+
+function unlessMissing(error: unknown): undefined {
+  if (codeOf(error) !== 'ENOENT') throw error
+}
+
+const CAUSES: Readonly<Record<string, readonly [TargetErrorCode, string]>> = {
+  EACCES: ['denied', 'this user has no permission'],
+  EPERM: ['denied', 'this user has no permission'],
+  EROFS: ['denied', 'the disk is mounted read-only'],
+  ENOTDIR: ['invalid', 'a part of the path is not a folder'],
+  EEXIST: ['invalid', 'it is not a folder']
+}
+
+function explain(doing: string, cause: unknown): TargetError {
+  if (cause instanceof TargetError) return cause
+  const [code, reason] = isDiskFull(cause)
+    ? (['full', 'the disk is full. Free some space, and run the command again'] as const)
+    : (CAUSES[codeOf(cause)] ?? ['failed', errorMessage(cause)])
+  return new TargetError(code, `cannot ${doing}: ${reason}`, { cause })
+}
+
+export class FolderTarget implements Target {
+  /** The absolute path. */
+  readonly name: string
+  readonly #opened: Stats
+  /** The folders that this object has made durable, or is making so. */
+  readonly #folders = new Map<string, Promise<void>>()
+
+  private constructor(root: string, opened: Stats) {
+    this.name = root
+    this.#opened = opened
+  }
+
+  /** @param create - whether a missing folder is created */
+  static async open(root: string, create: boolean): Promise<FolderTarget> {
+    try {
+      const first = create ? await mkdir(root, { recursive: true, mode: 0o700 }) : undefined
+      for (let made = root; first !== undefined && made.length >= first.length; made = dirname(made)) {
+        await syncFolder(dirname(made))
+      }
+      const stats = await stat(root).catch(unlessMissing)
+      if (stats === undefined) {
+        throw new TargetError(
+          'missing',
+          `the folder ${root} does not exist. Check the path, and that its disk is mounted`
+        )
+      }
+      if (!stats.isDirectory()) throw new TargetError('invalid', `cannot open the target ${root}: it is not a folder`)
+      return new FolderTarget(root, stats)
+    } catch (error) {
+      throw explain(`open the target ${root}`, error)
+    }
+  }
+
+  async put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    const names = splitPath(path)
+    const temporary = join(this.name, TEMPORARY, randomBytes(12).toString('hex'))
+    await this.#attempt(`write ${path} to`, signal, async () => {
+      await this.#assertPresent()
+      await this.#makeFolder([TEMPORARY])
+      await this.#makeFolder(names.slice(0, -1))
+      try {
+        await writeSynced(temporary, parts)
+        signal.throwIfAborted()
+        await rename(temporary, join(this.name, ...names))
+      } catch (error) {
+        await rm(temporary, { force: true }).catch(() => undefined)
+        throw error
+      }
+      await syncFolder(join(this.name, ...names.slice(0, -1)))
+    })
+  }
+
+  get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.#attempt(`read ${path} from`, signal, () =>
+      readFile(join(this.name, ...splitPath(path))).catch((error) => this.#unlessMissing(error))
+    )
+  }
+
+  async *list(folder: string, signal: AbortSignal): AsyncGenerator<TargetEntry> {
+    const names = splitFolder(folder)
+    const doing = folder === '' ? 'list' : `list ${folder} in`
+    const full = join(this.name, ...names)
+    const missing = (error: unknown): Promise<undefined> => this.#unlessMissing(error)
+    const children = (await this.#attempt(doing, signal, () => readdir(full).catch(missing)))?.filter(isListed) ?? []
+    for (let start = 0; start < children.length; start += STATS_AT_ONCE) {
+      const group = children.slice(start, start + STATS_AT_ONCE)
+      const all = await this.#attempt(doing, signal, () =>
+        Promise.all(group.map((child) => stat(join(full, child)).catch(missing)))
+      )
+      for (const [at, stats] of all.entries()) {
+        const path = [...names, group[at]].join('/')
+        if (stats?.isDirectory() === true) yield* this.list(path, signal)
+        else if (stats !== undefined) yield { path, bytes: stats.size, modifiedMs: stats.mtimeMs }
+      }
+    }
+  }
+
+  delete(path: string, signal: AbortSignal): Promise<void> {
+    return this.#attempt(`delete ${path} from`, signal, async () => {
+      const file = join(this.name, ...splitPath(path))
+      // The sync keeps the order of deletions across a loss of power.
+      await unlink(file).then(
+        () => syncFolder(dirname(file)),
+        (error) => this.#unlessMissing(error)
+      )
+    })
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {}
+
+  async #attempt<T>(doing: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    signal.throwIfAborted()
+    try {
+      return await work()
+    } catch (error) {
+      signal.throwIfAborted()
+      throw explain(`${doing} ${this.name}`, error)
+    }
+  }
+
+  /** The files of a disk that was unmounted must not count as deleted. */
+  async #unlessMissing(error: unknown): Promise<undefined> {
+    unlessMissing(error)
+    await this.#assertPresent()
+  }
+
+  async #assertPresent(): Promise<void> {
+    const stats = await stat(this.name).catch(unlessMissing)
+    if (stats?.dev === this.#opened.dev) return
+    throw new TargetError('missing', `the folder ${this.name} has disappeared. Check that its disk is mounted`)
+  }
+
+  #makeFolder(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return Promise.resolve()
+    const folder = join(this.name, ...names)
+    const make = async (): Promise<void> => {
+      await this.#makeFolder(names.slice(0, -1))
+      await mkdir(folder, { recursive: true, mode: 0o700 })
+      // Also if the folder exists, because a killed command may have left it without a sync.
+      await syncFolder(dirname(folder))
+      if (names[0] === TEMPORARY) await removeAbandoned(folder)
+    }
+    const made =
+      this.#folders.get(folder) ??
+      make().catch((error: unknown) => {
+        this.#folders.delete(folder)
+        throw error
+      })
+    this.#folders.set(folder, made)
+    return made
+  }
+}
+
+async function writeSynced(path: string, parts: readonly Uint8Array[]): Promise<void> {
+  await using file = await open(path, 'wx', 0o600)
+  const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+  const { bytesWritten } = await file.writev(parts as Uint8Array[])
+  // A disk that fills up takes a part without an error. The next write reports it.
+  if (bytesWritten < bytes) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten))
+  await file.sync()
+}
+
+async function removeAbandoned(folder: string): Promise<void> {
+  for (const name of await readdir(folder)) {
+    if (!/^[\da-f]{24}$/.test(name)) continue
+    const stats = await stat(join(folder, name)).catch(unlessMissing)
+    if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_AFTER_MS)
+      await rm(join(folder, name), { force: true })
+  }
+}

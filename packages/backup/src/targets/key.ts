@@ -1,0 +1,49 @@
+/** Reads the password or the identities that the user gives. Errors never repeat the content of a file. */
+
+import { createReadStream } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
+import { errorMessage } from '@quorate/base'
+import { decodeText } from '@quorate/client'
+import type { TargetOptions } from './options.ts'
+import { TargetError } from './target-error.ts'
+
+export type Key =
+  | { readonly type: 'password'; readonly password: string; readonly source: string }
+  | { readonly type: 'identity'; readonly identities: readonly string[]; readonly source: string }
+
+const MAX_FILE_BYTES = 64 * 1024
+const VARIABLE = 'QUORATE_BACKUP_PASSWORD'
+
+/** @returns undefined if the options name no key. A file takes precedence over the variable */
+export async function readKey({ passwordFile, identityFile, env }: TargetOptions): Promise<Key | undefined> {
+  if (passwordFile && identityFile)
+    throw new TargetError('invalid', 'give a password file or an identity file, not both')
+  if (identityFile) {
+    const lines = await readLines(identityFile, 'identity')
+    const identities = lines.map((line) => line.trim()).filter((line) => line.startsWith('AGE-SECRET-KEY-'))
+    if (identities.length > 0) return { type: 'identity', identities, source: identityFile }
+    throw new TargetError(
+      'key',
+      `the identity file ${identityFile} has no line that begins with AGE-SECRET-KEY-. age-keygen makes such a file`
+    )
+  }
+  const lines = passwordFile ? await readLines(passwordFile, 'password') : env?.[VARIABLE]?.split(/[\r\n]/)
+  if (lines === undefined) return undefined
+  const [password = ''] = lines
+  const source = passwordFile || VARIABLE
+  // A script whose secret is missing must not make a backup without encryption.
+  if (password.trim() === '')
+    throw new TargetError('key', `the password in ${source} is empty. It must be on the first line`)
+  return { type: 'password', password, source }
+}
+
+async function readLines(path: string, kind: string): Promise<string[]> {
+  let bytes: Uint8Array
+  try {
+    bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES }))
+  } catch (cause) {
+    throw new TargetError('key', `cannot read the ${kind} file ${path}: ${errorMessage(cause)}`, { cause })
+  }
+  if (bytes.length <= MAX_FILE_BYTES) return decodeText(bytes).split(/\r\n?|\n/)
+  throw new TargetError('key', `the ${kind} file ${path} is larger than ${MAX_FILE_BYTES} bytes`)
+}

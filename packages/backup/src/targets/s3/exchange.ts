@@ -1,0 +1,78 @@
+/** One HTTP request with its whole answer. Unlike `fetch`, it limits silence and not duration, so a slow upload succeeds. It follows no redirect. */
+
+import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import https from 'node:https'
+
+export interface Request {
+  readonly method: string
+  readonly url: URL
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Uint8Array | undefined
+  readonly agent: http.Agent
+  readonly silenceMs: number
+  readonly maxAnswerBytes: number
+  readonly signal: AbortSignal
+}
+
+export interface Answer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+/** A server that refuses a large body closes the connection while it is sent, and its reason is lost. So such a body waits for `100 Continue`. */
+const LARGE_BODY_BYTES = 64 * 1024
+/** Some proxies never send `100 Continue`. */
+const CONTINUE_WAIT_MS = 1000
+
+export async function exchange({ url, body, silenceMs, maxAnswerBytes, ...init }: Request): Promise<Answer> {
+  const waits = body !== undefined && body.length > LARGE_BODY_BYTES
+  const headers = {
+    ...init.headers,
+    ...(body === undefined ? {} : { 'content-length': String(body.length) }),
+    ...(waits ? { expect: '100-continue' } : {})
+  }
+  const request = (url.protocol === 'https:' ? https : http).request(url, { ...init, headers, timeout: silenceMs })
+  const send = (): void => {
+    if (!request.writableEnded) request.end(body)
+  }
+  const timer = waits ? setTimeout(send, CONTINUE_WAIT_MS) : undefined
+  try {
+    return await new Promise<Answer>((resolve, reject) => {
+      request.on('error', reject).on('continue', send)
+      request.on('timeout', () => reject(new Error(`it was silent for ${silenceMs / 1000} s`)))
+      request.on('response', (response) => {
+        clearTimeout(timer)
+        readAnswer(response, maxAnswerBytes).then(resolve, reject)
+      })
+      if (!waits) send()
+    })
+  } catch (error) {
+    request.destroy()
+    throw error
+  } finally {
+    clearTimeout(timer)
+    if (!request.writableFinished) request.destroy()
+  }
+}
+
+async function readAnswer(response: IncomingMessage, maxBytes: number): Promise<Answer> {
+  const tooLarge = (): Error => new RangeError(`its answer is larger than ${maxBytes} bytes`)
+  const announced = Number(response.headers['content-length'] ?? 0)
+  if (announced > maxBytes) throw tooLarge()
+  // With one buffer for a known length, each chunk is garbage at once.
+  const whole = announced > 0 ? Buffer.allocUnsafeSlow(announced) : undefined
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    if (bytes + chunk.length > maxBytes) throw tooLarge()
+    if (whole === undefined) chunks.push(chunk)
+    else whole.set(chunk, bytes)
+    bytes += chunk.length
+  }
+  return {
+    status: response.statusCode ?? 0,
+    headers: response.headers,
+    body: whole?.subarray(0, bytes) ?? Buffer.concat(chunks)
+  }
+}

@@ -1,0 +1,187 @@
+/** A target in a bucket. `aws4fetch` signs the requests. All of them are safe to repeat. */
+
+import { createHash } from 'node:crypto'
+import http from 'node:http'
+import https from 'node:https'
+import { retry } from '@quorate/base'
+import { AwsV4Signer } from 'aws4fetch'
+import type { Target, TargetEntry } from '../../ports.ts'
+import { type BucketLocation, isListed, splitFolder, splitPath } from '../location.ts'
+import type { TargetOptions } from '../options.ts'
+import { TargetError } from '../target-error.ts'
+import { type Answer, exchange } from './exchange.ts'
+import { errorCodeOf, explainAnswer, explainError, type Failure, otherRegion } from './failures.ts'
+import { readSettings, type Settings } from './settings.ts'
+import { elements, textOf } from './xml.ts'
+
+const MAX_FILE_BYTES = 256 * 1024 * 1024
+/** A page of a list has 1,000 keys of at most 1 KiB. */
+const MAX_DOCUMENT_BYTES = 8 * 1024 * 1024
+/** A server that has never answered is probably mistyped. */
+const FIRST_CONTACT_MS = 2000
+
+interface Call {
+  readonly method: 'GET' | 'PUT' | 'DELETE'
+  /** What follows the URL of the bucket. */
+  readonly rest: string
+  /** For messages, such as `read x from`. */
+  readonly doing: string
+  readonly body?: Uint8Array
+  readonly maxAnswerBytes?: number
+}
+
+const percentEncode = (text: string): string =>
+  encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`)
+
+const isUnavailable = (error: unknown): error is TargetError =>
+  error instanceof TargetError && error.code === 'unavailable'
+
+export class S3Target implements Target {
+  readonly name: string
+  readonly #prefix: string
+  readonly #options: TargetOptions
+  readonly #settings: Settings
+  readonly #agent: http.Agent
+  readonly #signingKeys = new Map<string, ArrayBuffer>()
+  #region: string
+  #hasAnswered = false
+
+  /** @throws {TargetError} if a setting is invalid */
+  constructor(location: BucketLocation, options: TargetOptions) {
+    this.name = location.name
+    this.#prefix = location.prefix
+    this.#options = options
+    this.#settings = readSettings(location, options)
+    this.#region = this.#settings.region ?? 'us-east-1'
+    const { Agent } = this.#settings.bucketUrl(this.#region).startsWith('https:') ? https : http
+    this.#agent = new Agent({ keepAlive: true, maxSockets: 16 })
+  }
+
+  async put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    const body = parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+    const doing = `write ${path} to`
+    const { headers } = await this.#call({ method: 'PUT', rest: this.#keyOf(path), doing, body }, signal)
+    if (headers.etag === undefined)
+      throw this.#error(doing, { code: 'failed', reason: 'the answer has no ETag, so it is not that of an S3 server' })
+  }
+
+  async get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const call = { rest: this.#keyOf(path), doing: `read ${path} from`, maxAnswerBytes: MAX_FILE_BYTES }
+    const { status, body } = await this.#call({ method: 'GET', ...call }, signal)
+    return status === 404 ? undefined : body
+  }
+
+  async *list(folder: string, signal: AbortSignal): AsyncGenerator<TargetEntry> {
+    const prefix =
+      this.#prefix +
+      splitFolder(folder)
+        .map((name) => `${name}/`)
+        .join('')
+    const doing = 'list the files of'
+    const tokens = new Set<string>()
+    for (let token = ''; ; tokens.add(token)) {
+      const rest = `/?list-type=2&prefix=${percentEncode(prefix)}${token === '' ? '' : `&continuation-token=${percentEncode(token)}`}`
+      const xml = (await this.#call({ method: 'GET', rest, doing }, signal)).body.toString()
+      const isLast = textOf(xml, 'IsTruncated') !== 'true'
+      token = textOf(xml, 'NextContinuationToken')
+      // With a part of a list, `prune` would delete what is needed.
+      if (!xml.includes('</ListBucketResult>') || (!isLast && (token === '' || tokens.has(token)))) {
+        throw this.#error(doing, {
+          code: 'failed',
+          reason: 'the answer is not a whole list of an S3 server. Check the endpoint'
+        })
+      }
+      for (const item of elements(xml, 'Contents')) {
+        const key = textOf(item, 'Key')
+        const path = key.slice(this.#prefix.length)
+        const [bytes, modifiedMs] = [Number(textOf(item, 'Size')), Date.parse(textOf(item, 'LastModified'))]
+        if (!key.startsWith(prefix) || Number.isNaN(bytes + modifiedMs)) {
+          throw this.#error(doing, {
+            code: 'failed',
+            reason: `the list has an invalid entry for ${JSON.stringify(key)}`
+          })
+        }
+        if (path.split('/').every(isListed)) yield { path, bytes, modifiedMs }
+      }
+      if (isLast) return
+    }
+  }
+
+  async delete(path: string, signal: AbortSignal): Promise<void> {
+    await this.#call({ method: 'DELETE', rest: this.#keyOf(path), doing: `delete ${path} from` }, signal)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#agent.destroy()
+  }
+
+  #keyOf(path: string): string {
+    return `/${(this.#prefix + splitPath(path).join('/')).split('/').map(percentEncode).join('/')}`
+  }
+
+  #error(doing: string, { code, reason }: Failure): TargetError {
+    return new TargetError(code, `cannot ${doing} ${this.name}: ${reason}`)
+  }
+
+  /** @returns a success, or the 404 of a missing file */
+  async #call(call: Call, signal: AbortSignal): Promise<Answer> {
+    const { retryForMs = 60_000, onRetry } = this.#options
+    try {
+      return await this.#attempt(call, signal)
+    } catch (error) {
+      if (!isUnavailable(error) || retryForMs === 0) throw error
+    }
+    // The time counts from the first failure, because one slow upload may take longer.
+    const timeoutMs = this.#hasAnswered ? retryForMs : Math.min(retryForMs, FIRST_CONTACT_MS)
+    let attempts = 1
+    const again = (): Promise<Answer> =>
+      this.#attempt(call, signal).catch((error: unknown) => {
+        // A single failure is usual, for example on a connection that the server has just closed.
+        if (++attempts === 2 && this.#hasAnswered && isUnavailable(error)) onRetry?.(`${error.message}. Trying again`)
+        throw error
+      })
+    try {
+      // The random part keeps parallel requests from returning together.
+      const firstPauseMs = 100 + 100 * Math.random()
+      return await retry(again, { firstPauseMs, longestPauseMs: 10_000, timeoutMs, isTemporary: isUnavailable, signal })
+    } catch (error) {
+      throw isUnavailable(error)
+        ? new TargetError(error.code, `${error.message}. It was tried ${attempts} times`)
+        : error
+    }
+  }
+
+  async #attempt(call: Call, signal: AbortSignal): Promise<Answer> {
+    signal.throwIfAborted()
+    const { method, body, doing, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
+    const { credentials } = this.#settings
+    const region = this.#region
+    const url = new URL(this.#settings.bucketUrl(region) + call.rest)
+    // TLS protects the body, so hashing it would add nothing.
+    const isProtected = body !== undefined && url.protocol === 'https:'
+    const hash = isProtected
+      ? 'UNSIGNED-PAYLOAD'
+      : createHash('sha256')
+          .update(body ?? '')
+          .digest('hex')
+    const signing = { method, url: url.href, headers: { 'x-amz-content-sha256': hash }, service: 's3', region }
+    const signed = await new AwsV4Signer({ ...signing, ...credentials, cache: this.#signingKeys }).sign()
+    const headers = Object.fromEntries(signed.headers)
+    const { silenceMs = 30_000 } = this.#options
+    let answer: Answer
+    try {
+      answer = await exchange({ method, url, headers, body, agent: this.#agent, silenceMs, maxAnswerBytes, signal })
+    } catch (error) {
+      signal.throwIfAborted()
+      throw this.#error(doing, explainError(error, url))
+    }
+    this.#hasAnswered = true
+    if (answer.status === 200 || (answer.status === 204 && method !== 'GET')) return answer
+    if (answer.status === 404 && method !== 'PUT' && errorCodeOf(answer) === 'NoSuchKey') return answer
+    const other =
+      this.#settings.region === undefined && region === 'us-east-1' ? otherRegion(answer, region) : undefined
+    if (other === undefined) throw this.#error(doing, explainAnswer(answer, region, Object.values(credentials)))
+    this.#region = other
+    return await this.#attempt(call, signal)
+  }
+}

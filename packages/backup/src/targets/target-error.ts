@@ -1,0 +1,25 @@
+export type TargetErrorCode =
+  /** The text of the target, or an option. */
+  | 'invalid'
+  /** The folder or the bucket does not exist. */
+  | 'missing'
+  | 'full'
+  | 'denied'
+  /** Another attempt may succeed. */
+  | 'unavailable'
+  /** The key is wrong, missing or not needed. */
+  | 'key'
+  | 'damaged'
+  | 'failed'
+
+/** The message names the target and the cause, and contains no secret. */
+export class TargetError extends Error {
+  static override readonly name = 'TargetError'
+  override readonly name = 'TargetError'
+  readonly code: TargetErrorCode
+
+  constructor(code: TargetErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.code = code
+  }
+}
