@@ -20,6 +20,7 @@ import { writePayload } from '../../packages/service/src/rpc/payloads.ts'
 import { RPC_PROTOCOL } from '../../packages/service/src/rpc/peer-rpc.ts'
 import { createToken, encodeTokenRecord } from '../../packages/service/src/state/access-token.ts'
 import { encodeOperation } from '../../packages/service/src/state/ops.ts'
+import { cidToBytes, encodePin } from '../../packages/service/src/state/pin-codec.ts'
 import { creditFrame, frameHead, requestHead } from '../../packages/wire/src/rpc/rpc-frames.ts'
 import { absentCid } from '../e2e/support/content.ts'
 import { cleanUp, Daemon, secret } from '../e2e/support/daemon.ts'
@@ -43,6 +44,9 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     incarnation: '2'.repeat(32)
   }
   const cid = absentCid()
+  const pin = { ...defaultPinOptions, cid, type: 'pin', allocations: [], maxDepth: -1, timestampMs: 1 } as const
+  const everywhere = { replicationFactorMin: -1, replicationFactorMax: -1 }
+  const token = encodeTokenRecord(createToken({ name: '', role: 'read', expireAtMs: undefined }, 1).record)
   const stamp = { session: 1, sequence: 1, answeredThrough: 0 }
   return {
     'Peer.info': null,
@@ -77,9 +81,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Servers.transfer': { to: id },
     'Servers.status': null,
     'Servers.rebalance': null,
-    'Tokens.create': {
-      record: encodeTokenRecord(createToken({ name: '', role: 'read', expireAtMs: undefined }, 1).record)
-    },
+    'Tokens.create': { record: token },
     'Tokens.revoke': { id: '123456789abc' },
     'Consensus.join': { peer: id, ...joiner },
     'Consensus.propose': { ops: [encodeOperation({ kind: 'unpin', cid })] },
@@ -104,6 +106,15 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Ipfs.repoStat': null,
     'Migration.exchange': { peers: [], hasJoined: false },
     'Migration.unite': { pins: [] },
+    'Backup.pinset': null,
+    'Backup.pins': { cids: [cid] },
+    'Backup.restorePins': { pins: [encodePin({ ...pin, ...everywhere, reference: undefined })] },
+    'Backup.tokens': null,
+    'Backup.restoreToken': { record: token },
+    'Backup.services': null,
+    'Backup.restoreServices': { services: [{ name: 'web', port: 1 }], checks: [] },
+    'Ipfs.blocks': { cids: [cidToBytes(cid)] },
+    'Ipfs.pinned': { cids: [cid], retry: true },
     'Ipfs.pinSizes': { cids: [cid] }
   }
 }

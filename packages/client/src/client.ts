@@ -51,6 +51,7 @@ import type {
   TrackerStatus
 } from './api/types.ts'
 import type { WorkerStatus } from './api/worker-codec.ts'
+import { BackupCalls } from './backup-calls.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
@@ -86,10 +87,13 @@ const maxEventsPauseMs = 5_000
  * {@link DecodeError} if the response is invalid, and the reason of the signal if it is aborted.
  */
 export class QuorateClient {
+  /** What `quorate-ctl backup` calls. */
+  readonly backup: BackupCalls
   readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
+    this.backup = new BackupCalls(this.#send)
   }
 
   /** Returns the identity of the peer, and the peers that it knows. */

@@ -5,6 +5,7 @@
  */
 
 export * from './api/index.ts'
+export type { BackupCalls, PinsetStream } from './backup-calls.ts'
 export {
   type AddCallOptions,
   type LocalOptions,

@@ -292,7 +292,8 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
   'too-many-streams': {
     status: 503,
     retryable: true,
-    meaning: 'The peer sends events to as many callers as it can. Use another peer, or try again later.',
+    meaning:
+      'The peer serves as many streams of events, or requests of backups, as it can. Use another peer, or try again later.',
     message: 'too many streams of events are open'
   },
   'response-timeout': {

@@ -9,6 +9,16 @@ export * from './access-codec.ts'
 export * from './add-codec.ts'
 export { addOptionsQuery, defaultAddOptions, readAddOptions, writeAddOptions } from './add-options.ts'
 export * from './agent-codec.ts'
+export {
+  type BackupExtra,
+  backupLimits,
+  type ExtraParams,
+  type PinsetHead,
+  pinsetHeadCodec,
+  type RestoredPin,
+  type RestoreQuery
+} from './backup-codec.ts'
+export * from './block-frames.ts'
 export * from './check-codec.ts'
 export * from './durations.ts'
 export * from './error-codes.ts'

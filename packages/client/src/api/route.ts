@@ -35,7 +35,7 @@ export interface AddAnswer {
   readonly codec: Codec<AddedOutput>
   readonly arrayCodec: Codec<readonly AddedOutput[]>
 }
-/** The answer is the content of a file, with status 200. */
+/** The answer is binary, such as the content of a file, with status 200. */
 export interface BytesAnswer {
   readonly kind: 'bytes'
 }
@@ -57,9 +57,11 @@ export interface Route<Params, Query, Body, A> {
   readonly path: string
   readonly params: ParamsCodec<Params>
   readonly query: QueryCodec<Query>
-  /** `json` bodies are read with `bodyCodec`. `multipart` and `ndjson` bodies are streams. The bodies of other routes are ignored. */
-  readonly body: 'none' | 'json' | 'multipart' | 'ndjson'
+  /** `json` bodies are read with `bodyCodec`. `multipart`, `ndjson` and `frames` bodies are streams. The bodies of other routes are ignored. */
+  readonly body: 'none' | 'json' | 'multipart' | 'ndjson' | 'frames'
   readonly bodyCodec: Codec<Body> | undefined
+  /** Of a `json` body. @default 64 KiB */
+  readonly maxBodyBytes?: number
   readonly answer: A
   /** The role that the caller needs. `none`: everybody may call the route, without credentials. */
   readonly role: AccessRole | 'none'

@@ -34,6 +34,20 @@ import {
   type ServerReach,
   serverReachCodec
 } from './agent-codec.ts'
+import {
+  backupLimits,
+  type ExtraParams,
+  extraCodec,
+  extraParams,
+  notesCodec,
+  type PinsetHead,
+  pinsetHeadCodec,
+  type RestoredPin,
+  type RestoreQuery,
+  restoredPinCodec,
+  restoreQuery,
+  storedCodec
+} from './backup-codec.ts'
 import { type NodeCheck, nodeCheckCodec } from './check-codec.ts'
 import { type ClusterEvent, clusterEventCodec } from './event-codec.ts'
 import {
@@ -246,6 +260,16 @@ export interface Routes {
   readonly mirrors: Route<None, None, undefined, StreamAnswer<MirrorStatus>>
   /** The background work of this peer. Not part of IPFS Cluster's API. */
   readonly workers: Route<None, None, undefined, StreamAnswer<WorkerStatus>>
+  /** The pinset at one index of the log: its head, then a line for each pin. This route and the next five are not part of IPFS Cluster's API. */
+  readonly backupPins: Route<None, None, undefined, StreamAnswer<PinsetHead>>
+  /** The blocks of the CIDs in the body, from whichever peer has them. */
+  readonly backupBlocks: Route<None, None, undefined, BytesAnswer>
+  /** Which CIDs of the body are pinned and have a copy. */
+  readonly backupStored: Route<None, None, undefined, ObjectAnswer<readonly boolean[]>>
+  /** Stores the blocks of the body, and restores its pins. */
+  readonly backupRestore: Route<None, RestoreQuery, undefined, StreamAnswer<RestoredPin>>
+  readonly backupExtra: Route<ExtraParams, None, undefined, ObjectAnswer<unknown>>
+  readonly backupRestoreExtra: Route<ExtraParams, None, unknown, ObjectAnswer<readonly string[]>>
   /** A file from the IPFS node of this peer. Not part of IPFS Cluster's API. */
   readonly content: Route<PathParams, None, undefined, BytesAnswer>
 }
@@ -548,6 +572,52 @@ export const routes: Routes = {
   mirrors: { ...plain, role: 'read', method: 'GET', path: '/mirrors', answer: streamOf(mirrorCodec) },
   // Like the log, the errors may contain paths and addresses.
   workers: { ...plain, role: 'admin', method: 'GET', path: '/workers', answer: streamOf(workerCodec) },
+  backupPins: { ...plain, role: 'read', method: 'GET', path: '/backup/pins', answer: streamOf(pinsetHeadCodec) },
+  backupBlocks: {
+    ...plain,
+    role: 'read',
+    method: 'POST',
+    path: '/backup/blocks',
+    body: 'frames',
+    answer: { kind: 'bytes' }
+  },
+  backupStored: {
+    ...plain,
+    role: 'admin',
+    method: 'POST',
+    path: '/backup/stored',
+    body: 'frames',
+    answer: objectOf(storedCodec)
+  },
+  // It sets what the role `pin` cannot, such as the time and the type of a pin.
+  backupRestore: {
+    ...plain,
+    role: 'admin',
+    method: 'POST',
+    path: '/backup/pins',
+    query: restoreQuery,
+    body: 'frames',
+    answer: streamOf(restoredPinCodec)
+  },
+  backupExtra: {
+    ...plain,
+    role: 'admin',
+    method: 'GET',
+    path: '/backup/extras/:kind',
+    params: extraParams,
+    answer: objectOf(extraCodec)
+  },
+  backupRestoreExtra: {
+    ...plain,
+    role: 'admin',
+    method: 'POST',
+    path: '/backup/extras/:kind',
+    params: extraParams,
+    body: 'json',
+    bodyCodec: extraCodec,
+    maxBodyBytes: backupLimits.extraBytes,
+    answer: objectOf(notesCodec)
+  },
   content: {
     ...plain,
     role: 'read',

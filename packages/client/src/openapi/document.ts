@@ -5,6 +5,7 @@
  * @see https://spec.openapis.org/oas/v3.1.0
  */
 
+import { blockFramesType } from '../api/block-frames.ts'
 import type { Codec, JsonValue } from '../api/json.ts'
 import { ndjsonType } from '../api/ndjson.ts'
 import type { Answer } from '../api/route.ts'
@@ -24,6 +25,7 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
   ),
   ...Object.fromEntries(
     [
+      'allow-incomplete',
       'local',
       'merge',
       'protected',
@@ -74,7 +76,8 @@ const bodies = {
   none: undefined,
   json: 'application/json',
   multipart: 'multipart/form-data',
-  ndjson: ndjsonType
+  ndjson: ndjsonType,
+  frames: blockFramesType
 } as const
 
 function operationOf(name: keyof Routes): Json {

@@ -153,5 +153,9 @@ export const examples = {
   recoverAll: status,
   statusCount: count,
   healthAlerts: [alert],
-  events: event
+  events: event,
+  backupPins: { cluster: '5f0c1e9a7b3d4c62a8e1f04b9d7c3a25', index: 42, count: 1, version: 'a hash of the pins' },
+  backupStored: [true],
+  backupRestore: { outcome: 'refused', note: 'the reason' },
+  backupRestoreExtra: ['what was left out']
 } as const

@@ -183,6 +183,18 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: none
   },
   tokenRevoke: { meaning: 'Revokes the access token with this ID.', parameters: none },
+  backupPins: {
+    meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.',
+    parameters: none
+  },
+  backupBlocks: { meaning: 'The blocks of the CIDs in the body, from whichever peer has them.', parameters: none },
+  backupStored: { meaning: 'Which CIDs of the body are pinned and have a copy.', parameters: none },
+  backupRestore: {
+    meaning: 'Stores the blocks of the body, restores its pins, and waits for their copies.',
+    parameters: ['allow-incomplete']
+  },
+  backupExtra: { meaning: 'The registered `services` of all nodes, or the hashes of the `tokens`.', parameters: none },
+  backupRestoreExtra: { meaning: 'Adds the `services` or `tokens` of the body that are missing.', parameters: none },
   content: {
     meaning: 'The content of a file, from the IPFS node of this peer. Not part of IPFS Cluster’s API.',
     parameters: none

@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 
-export { returnPiece } from './block-buffers.ts'
+export { markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
 export * from './cid-text.ts'
 export * from './cids.ts'

@@ -9,6 +9,7 @@ import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } f
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ClusterPeer } from '../ports.ts'
+import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
@@ -17,6 +18,7 @@ import type { Workers } from './workers.ts'
 
 export interface ClusterPeerComponents
   extends ClusterStatusComponents,
+    Pick<BackupOperationsComponents, 'backupState' | 'services' | 'ipfsNodeOf' | 'logger'>,
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector
   readonly copies: Copies
@@ -49,6 +51,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower }),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
     content: new ContentOperations({ pins, connector, copies, sharded, status, holders, refuseFollower }, init),
+    backup: new BackupOperations({ ...components, refuseFollower }, init.id),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
 }

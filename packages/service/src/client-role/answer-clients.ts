@@ -16,7 +16,7 @@ import { isInviteOnlyIn, requireStoringLevel } from '../members/admissions.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
-import type { ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
+import type { BackupState, ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
@@ -24,6 +24,7 @@ import type { OpResult, PeerRecord } from '../state/ops.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { createFollow } from './follow-stream.ts'
+import { answerBackupState } from './remote-backup-state.ts'
 import { StoringJoins } from './storing-joins.ts'
 
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
@@ -37,6 +38,7 @@ export interface AnswerClientsComponents {
   readonly members: Members
   readonly servers: Servers
   readonly pins: LocalPins
+  readonly backupState: BackupState
   readonly records: PeerRecords
   readonly pinRecords: PinsetState['records']
   readonly tokens: PinsetState['tokens']
@@ -56,6 +58,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerPins(components, checks)
   answerServers(components)
   answerTokens(components)
+  answerBackupState(components.rpc, components.backupState)
 }
 
 interface Checks {

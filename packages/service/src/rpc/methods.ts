@@ -6,7 +6,7 @@
  * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
-import { rebalanceSteps } from '@quorate/client/api'
+import { backupLimits, rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
@@ -54,6 +54,11 @@ import {
 
 /** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
 const after = count
+
+/** In one call of a backup. */
+export const MAX_CIDS = 1024
+
+const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
 
 export type TrustLevel = 'open' | 'member' | 'server'
 
@@ -282,6 +287,34 @@ export const rpcMethods = {
     create: unary('Tokens.create', 'member', z.object({ record: tokenRecord }), nothing),
     revoke: unary('Tokens.revoke', 'member', z.object({ id: z.string().max(64) }), nothing)
   },
+  /** `BackupState`, for clients (`client-role/remote-backup-state.ts`), and the services of each node. */
+  backup: {
+    /** The head, then the records. */
+    pinset: stream(
+      'Backup.pinset',
+      'member',
+      nothing,
+      z.array(z.union([pinRecord, z.object({ cluster: z.string(), index: count, count, version: z.string() })]))
+    ),
+    /** Those of the pins that exist. */
+    pins: stream('Backup.pins', 'member', z.object({ cids: z.array(cid).max(MAX_CIDS) }), z.array(pinRecord)),
+    /** For each pin, the one that the cluster has or why it was refused. Safe to repeat. */
+    restorePins: stream(
+      'Backup.restorePins',
+      'member',
+      z.object({ pins: z.array(pinRecord).max(backupLimits.pins) }),
+      z.array(z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()]))
+    ),
+    tokens: stream('Backup.tokens', 'member', nothing, z.array(tokenRecord)),
+    restoreToken: unary(
+      'Backup.restoreToken',
+      'member',
+      z.object({ record: tokenRecord }),
+      z.enum(['restored', 'present', 'revoked'])
+    ),
+    services: unary('Backup.services', 'member', nothing, savedServices),
+    restoreServices: unary('Backup.restoreServices', 'member', savedServices, z.array(z.string()))
+  },
   /** A migration from IPFS Cluster (`move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
   migration: {
     /** Tells a server which peers the caller waits for, and whether its own pins are in the pinset. */
@@ -390,6 +423,20 @@ export const rpcMethods = {
   ipfs: {
     repoGc: stream('Ipfs.repoGc', 'member', nothing, z.array(z.object({ cid }))),
     repoStat: unary('Ipfs.repoStat', 'member', nothing, z.object({ repoSizeBytes: count, storageMaxBytes: count })),
+    /** Those of the blocks that the IPFS node of the called peer has, each after its position in the request. */
+    blocks: stream(
+      'Ipfs.blocks',
+      'member',
+      z.object({ cids: z.array(encoded).max(MAX_CIDS) }),
+      z.array(z.tuple([count, encoded]))
+    ),
+    /** Which of the pins the IPFS node has whole, a letter for each: `r` recursive, `d` direct, `-` not. `retry`: the peer tries the others at once. */
+    pinned: unary(
+      'Ipfs.pinned',
+      'member',
+      z.object({ cids: z.array(cid).max(MAX_CIDS), retry: z.boolean() }),
+      z.string().max(MAX_CIDS)
+    ),
     /** The sizes of pins that the called peer holds; 0 for unknown ones. */
     pinSizes: unary(
       'Ipfs.pinSizes',

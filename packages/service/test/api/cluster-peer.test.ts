@@ -23,7 +23,14 @@ import type { PeerDirectory } from '../../src/members/peer-directory.ts'
 import { type AllocatePin, LocalPins, type LocalPinsComponents } from '../../src/pins/requests/local-pins.ts'
 import { listedCopyOf, packPage } from '../../src/pins/status/status-pages.ts'
 import { Copies } from '../../src/pins/upload/copies.ts'
-import type { ClusterHealth, PinTracker, ReplicatedPinset, Servers } from '../../src/ports.ts'
+import type {
+  BackupState,
+  ClusterHealth,
+  PinTracker,
+  ReplicatedPinset,
+  SavedServices,
+  Servers
+} from '../../src/ports.ts'
 import { ChangeFeed } from '../../src/state/change-feed.ts'
 import { cidToBytes, decodePin, encodePin, idOfCid } from '../../src/state/pin-codec.ts'
 import { FakeRpc, hang, named, silent } from '../consensus/fakes.ts'
@@ -146,6 +153,10 @@ function setUp({
       ...parts,
       pinset,
       workers: { list: () => [] },
+      backupState: {} as BackupState,
+      services: {} as SavedServices,
+      ipfsNodeOf,
+      logger: silent,
       mover: () => assert.fail('not used'),
       copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
       servers: { ...servers } as Servers,

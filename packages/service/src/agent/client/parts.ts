@@ -12,6 +12,7 @@ import { ClientMembers, type FollowedMember } from '../../client-role/client-mem
 import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { Follower } from '../../client-role/follower.ts'
+import { RemoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { RemoteServers } from '../../client-role/remote-servers.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
@@ -110,6 +111,7 @@ export async function openClientParts(
       isRemoved: () => wasRemoved,
       pins,
       ownPins: holdsPins ? pins.own() : noPins,
+      backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
       report,

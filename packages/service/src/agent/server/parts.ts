@@ -131,6 +131,7 @@ export async function openServerParts(
       servers: server.servers,
       pins: server.pins,
       ownPins: server.ownPins,
+      backupState: server.backupState,
       holdsPins: true,
       pinset: server.pinset,
       isRemoved: () => isRemoved,

@@ -23,9 +23,10 @@ import { MembershipWatch } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
 import { RaftMembers } from '../../members/raft-members.ts'
 import { knowNames } from '../../peer-names.ts'
+import { LocalBackupState } from '../../pins/backup/local-state.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
-import type { AccessTokens, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
+import type { AccessTokens, BackupState, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -61,6 +62,7 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly pins: Pins
   readonly ownPins: PinRecordReader
   readonly pinset: ReplicatedPinset
+  readonly backupState: BackupState
   readonly tokens: AccessTokens
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
@@ -148,6 +150,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { consensus, state, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
+  const backupState = new LocalBackupState({ raft, consensus, state, pins, allocate: init.allocate }, group.clusterId)
   const readiness = new Readiness(
     { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
@@ -171,6 +174,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
         }
       }
     },
+    backupState,
     tokens: new ClusterTokens({
       records: () => state.tokens(),
       create: (record, options) => consensus.createToken(record, options),
@@ -201,6 +205,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           members,
           servers,
           pins,
+          backupState,
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),

@@ -9,6 +9,7 @@ import { Workers } from '../../api/workers.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
+import { savedServicesOf } from '../../discovery/catalog/saved-services.ts'
 import { EventHub, type EventHubComponents } from '../../events/event-hub.ts'
 import { PeerDirectory } from '../../members/peer-directory.ts'
 import { MetricsExchange } from '../../monitor/exchange.ts'
@@ -28,6 +29,7 @@ import { createWantedPins, noteCluster } from '../../pins/placement/wanted-pins.
 import { Copies } from '../../pins/upload/copies.ts'
 import type {
   Agent,
+  BackupState,
   ClusterEvents,
   ClusterHealth,
   ClusterPeer,
@@ -74,6 +76,7 @@ export interface PeerSources {
   readonly pins: Pins
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
+  readonly backupState: BackupState
   readonly holdsPins: boolean
   /** Missing on a client. */
   readonly pinset?: ReplicatedPinset | undefined
@@ -214,6 +217,10 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       rpc,
       directory,
       copies,
+      backupState: sources.backupState,
+      services: savedServicesOf(registry),
+      ipfsNodeOf,
+      logger: logger('cluster'),
       mover: sources.mover,
       workers
     },

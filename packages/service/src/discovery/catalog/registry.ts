@@ -107,6 +107,11 @@ export class ServiceRegistry implements LocalServices, Startable {
     }
   }
 
+  /** What clients have registered. */
+  registered(): Definitions {
+    return this.#registered
+  }
+
   ttlCheckCount(): number {
     return [...this.#running.values()].filter(({ definition }) => definition.probe.type === 'ttl').length
   }

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { ApiError, ndjsonType, staleHeader } from '@quorate/client/api'
+import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
@@ -18,6 +18,7 @@ import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
+import { backupRoutes } from './routes/backup.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
@@ -90,7 +91,7 @@ function register(
   // Only some routes read the body. As in IPFS Cluster, the others ignore it.
   app.removeAllContentTypeParsers()
   // These routes read the stream themselves.
-  for (const type of ['multipart/form-data', ndjsonType])
+  for (const type of ['multipart/form-data', ndjsonType, blockFramesType])
     app.addContentTypeParser(type, (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
   app.addContentTypeParser('*', { parseAs: 'string' }, (request, body, done) => {
     if (!readsJson(request)) return done(null)
@@ -140,6 +141,7 @@ function register(
   pinManyRoute(server, parts.peer)
   addRoute(server, parts.peer)
   ipfsRoutes(server, parts.peer)
+  backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)

@@ -204,6 +204,7 @@ export class RouteServer {
       method: route.method,
       url: route.path,
       handler,
+      ...(route.maxBodyBytes !== undefined && { bodyLimit: route.maxBodyBytes }),
       config: { role: route.role, readsJson: route.body === 'json' } satisfies RouteConfig
     })
   }

@@ -34,6 +34,8 @@ export type AllocatePin = (request: {
   readonly pin: Pin
   readonly existing: Pin | undefined
   readonly userAllocations: readonly PeerIdString[]
+  /** The minimum of the pin, if `pin` has a lower one to get whatever is available. */
+  readonly wantedMin?: number
 }) => readonly PeerIdString[]
 
 export interface LocalPinsComponents {
@@ -57,7 +59,7 @@ export interface LocalPinsInit {
   readonly readTimeoutMs: number
 }
 
-const isExpired = (pin: Pin): boolean => pin.protected !== true && (pin.expireAtMs ?? Infinity) <= Date.now()
+export const isExpired = (pin: Pin): boolean => pin.protected !== true && (pin.expireAtMs ?? Infinity) <= Date.now()
 
 export class LocalPins implements Pins {
   readonly #parts: LocalPinsComponents

@@ -71,7 +71,7 @@ export class Copies {
     const { members, pins, ipfsNodeOf } = this.#components
     const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
     const pin = await pins.plan(pinOptions, call)
-    const holders = holdersOf(pin, ids(members))
+    const holders = holdersOf(pin, holderIds(members))
     const others = holders.filter((peer) => peer !== this.#self)
     return {
       holders,
@@ -94,7 +94,7 @@ export class Copies {
     const { cid } = pin
     const count = leastCopies(pin, members)
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
-    const holders = holdersOf(pin, ids(members)).filter((peer) => storing.get(peer) !== 'uncounted')
+    const holders = holdersOf(pin, holderIds(members)).filter((peer) => storing.get(peer) !== 'uncounted')
     const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
     /** Why a holder has no copy, by peer. */
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
@@ -142,15 +142,15 @@ export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Short
 /** The members that hold pins. A client may hold none. */
 export const holdersIn = (members: Members): readonly Member[] => members.list().filter(({ holdsPins }) => holdsPins)
 
-const ids = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
+export const holderIds = (members: Members): readonly PeerIdString[] => holdersIn(members).map(({ id }) => id)
 
 /** The peers that should hold a pin. */
-function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
+export function holdersOf(pin: Pin, members: readonly PeerIdString[]): readonly PeerIdString[] {
   return isEverywhere(pin) ? members : pin.allocations
 }
 
 /** The minimum number of copies: `replication_factor_min`, or a majority of the members whose copies count if every peer holds the pin. */
-function leastCopies(pin: Pin, members: Members): number {
+export function leastCopies(pin: Pin, members: Members): number {
   if (!isEverywhere(pin)) return pin.replicationFactorMin
   return Math.floor(holdersIn(members).filter(({ storing }) => storing !== 'uncounted').length / 2) + 1
 }

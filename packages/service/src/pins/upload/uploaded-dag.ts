@@ -1,10 +1,10 @@
 /**
- * Checks that an upload has all blocks below its root. Only a CAR file can lack some. If it is pinned in one piece, the pin waits for the missing blocks. But
- * shards list only the blocks that were uploaded, so `sharded-uploads.ts` calls this.
+ * Checks that an upload has all blocks below its root. Only a CAR file or a backup can lack some. If a CAR file is pinned in one piece, the pin waits for
+ * the missing blocks. But shards list only the blocks that were uploaded, so `sharded-uploads.ts` calls this, and so does a restore.
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
+import type { CidString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { inlineBytes, isLeafCodec, MultihashSet, mayHaveLinks, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import { AddError } from '@quorate/ipfs/import'
@@ -21,23 +21,35 @@ export class UploadedDag {
   }
 
   /** @throws {AddError} `invalid-content` if a block is missing */
-  async assertComplete(
-    root: CidString,
+  async assertComplete(root: CidString, connector: Pick<IpfsConnector, 'getBlock'>, call: AbortOptions): Promise<void> {
+    const missing = await this.findMissing({ cid: root, mode: 'recursive' }, connector, call)
+    if (missing !== undefined)
+      throw new AddError('invalid-content', `the CAR file is not complete: it lacks block ${missing}`)
+  }
+
+  /** @returns a block that the pin needs and the upload lacks; undefined if there is none */
+  async findMissing(
+    { cid: text, mode }: Pick<Pin, 'cid' | 'mode'>,
     connector: Pick<IpfsConnector, 'getBlock'>,
     { signal }: AbortOptions
-  ): Promise<void> {
+  ): Promise<CID | undefined> {
+    const root = parseCid(text)
+    const lacks = (cid: CID): boolean => inlineBytes(cid) === undefined && !this.#blocks.has(cid)
+    const isLeaf = (cid: CID): boolean => isLeafCodec(cid) || this.#leaves.has(cid)
+    if (mode === 'direct' || isLeaf(root)) return lacks(root) ? root : undefined
     const read = async (cid: CID, readSignal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal: readSignal }))
+    let missing: CID | undefined
     await walkDag({
-      root: parseCid(root),
+      root,
       seen: new NodeSet(),
       visit: async (cid, visitSignal) => {
-        if (inlineBytes(cid) === undefined && !this.#blocks.has(cid))
-          throw new AddError('invalid-content', `the CAR file is not complete: it lacks block ${cid}`)
-        return isLeafCodec(cid) || this.#leaves.has(cid) ? undefined : await read(cid, visitSignal)
+        if (lacks(cid)) missing ??= cid
+        return missing !== undefined || isLeaf(cid) ? undefined : await read(cid, visitSignal)
       },
       reread: read,
       signal
     })
+    return missing
   }
 }

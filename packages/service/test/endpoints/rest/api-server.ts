@@ -166,6 +166,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     repoStat: async () => ({ repoSizeBytes: 10, storageMaxBytes: 100 }),
     cat: () => listOf(Buffer.from('con'), Buffer.from('tent')),
     workers: async () => [],
+    backup: {} as ClusterPeer['backup'],
     ...overrides
   }
   const flat = new Proxy(usual, {
@@ -189,8 +190,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers } = flat
-  return { id, version, health, workers, pins: flat, content: flat, peers }
+  const { id, version, health, workers, backup } = flat
+  return { id, version, health, workers, backup, pins: flat, content: flat, peers }
 }
 
 const isCallOptions = (argument: unknown): boolean =>

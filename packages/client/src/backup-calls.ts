@@ -1,0 +1,135 @@
+/** The methods of `QuorateClient.backup`: the routes through which a backup reads and restores a cluster. */
+
+import { type Exchange, readObjectAnswer, readStreamAnswer } from './answers.ts'
+import {
+  type BackupExtra,
+  type PinsetHead,
+  pinsetHeadCodec,
+  type RestoredPin,
+  type RestoreQuery
+} from './api/backup-codec.ts'
+import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames, textFrame } from './api/block-frames.ts'
+import { classifyError, errorCodeHeader, streamErrorTrailer } from './api/error-codes.ts'
+import { createApiError } from './api/errors.ts'
+import { DecodeError, parseJson, readObject, readString } from './api/json.ts'
+import { maxLineBytes, splitLines } from './api/ndjson.ts'
+import { routes } from './api/routes.ts'
+import type { Payload } from './payloads.ts'
+import type { AbortOptions, Requester } from './requester.ts'
+
+/** The pinset at one index of the log. Its user must call `close`. */
+export interface PinsetStream extends PinsetHead {
+  /** Each pin as a line of `state export` without the line feed, many at a time. They can be read once. */
+  lines(): AsyncGenerator<readonly string[]>
+  close(): Promise<void>
+}
+
+function cidsPayload(cids: readonly Uint8Array[]): Payload {
+  const again = () => encodeFrames(cids.map((cid) => ({ cid, bytes: undefined })))
+  return { contentType: blockFramesType, stream: again(), again }
+}
+
+/** A peer of a release before 0.6.0 answers each method with the error `route-not-found`. */
+export class BackupCalls {
+  readonly #send: Requester
+
+  constructor(send: Requester) {
+    this.#send = send
+  }
+
+  /** Reads the pinset with all changes that were committed before the call. */
+  async pinset(options: AbortOptions = {}): Promise<PinsetStream> {
+    const pages = linePages(await this.#send.exchange(routes.backupPins, {}, {}, options))
+    const close = async (): Promise<void> => void (await pages.return(undefined))
+    try {
+      const [first = '', ...rest] = (await pages.next()).value ?? []
+      const head = pinsetHeadCodec.decode(parseJson(first, 'the head of the pinset'))
+      async function* lines(): AsyncGenerator<readonly string[]> {
+        let count = rest.length
+        if (count > 0) yield rest
+        for await (const page of pages) {
+          count += page.length
+          yield page
+        }
+        if (count !== head.count) throw new DecodeError('the pinset', `it has ${count} of ${head.count} pins`)
+      }
+      return { ...head, lines, close }
+    } catch (error) {
+      await close()
+      throw error
+    }
+  }
+
+  /**
+   * Reads blocks from whichever peer has them. Yields them many at a time, in any order, and without bytes if the cluster lacks them. The bytes are not
+   * verified.
+   *
+   * @param cids - binary, at most `backupLimits.cids`
+   */
+  async *blocks(cids: readonly Uint8Array[], options: AbortOptions = {}): AsyncGenerator<readonly BlockFrame[]> {
+    const exchange = await this.#send.exchange(routes.backupBlocks, {}, {}, options, cidsPayload(cids))
+    try {
+      for await (const frames of decodeFrames(exchange.response.body)) {
+        const failure = frames.find(({ cid }) => cid.length === 0)
+        yield failure === undefined ? frames : frames.slice(0, frames.indexOf(failure))
+        if (failure === undefined) continue
+        const json = readObject(parseJson(new TextDecoder().decode(failure.bytes), 'the error'), 'the error')
+        throw lateError(readString(json, 'message', 'the error'), readString(json, 'code', 'the error'))
+      }
+    } finally {
+      exchange.close()
+    }
+  }
+
+  /** For each CID, whether it is pinned and a peer has all of its content. @param cids - binary, at most `backupLimits.cids` */
+  async stored(cids: readonly Uint8Array[], options: AbortOptions = {}): Promise<readonly boolean[]> {
+    const exchange = await this.#send.exchange(routes.backupStored, {}, {}, options, cidsPayload(cids))
+    return await readObjectAnswer(exchange, routes.backupStored.answer.codec)
+  }
+
+  /**
+   * Stores blocks, pins with new allocations, and resolves when the pins have their copies. Nothing is pinned if `blocks` throws.
+   *
+   * @param lines - pins as `pinset` has yielded them, at most `backupLimits.pins`
+   * @returns the outcome for each line
+   */
+  async restore(
+    lines: readonly string[],
+    blocks: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
+    { allowIncomplete = false, ...options }: AbortOptions & Partial<RestoreQuery> = {}
+  ): Promise<readonly RestoredPin[]> {
+    async function* body(): AsyncGenerator<Uint8Array> {
+      yield* encodeFrames(lines.map(textFrame))
+      yield* encodeFrames(blocks)
+    }
+    const payload = { contentType: blockFramesType, stream: body() }
+    const exchange = await this.#send.exchange(routes.backupRestore, {}, { allowIncomplete }, options, payload)
+    const answers: RestoredPin[] = []
+    for await (const answer of readStreamAnswer(exchange, routes.backupRestore.answer.codec)) answers.push(answer)
+    if (answers.length === lines.length) return answers
+    throw new DecodeError('the answer', `it has the outcomes of ${answers.length} of ${lines.length} pins`)
+  }
+
+  /** The registered services of all nodes, or the hashes of the access tokens, as JSON for `restoreExtra`. */
+  async extra(kind: BackupExtra, options: AbortOptions = {}): Promise<unknown> {
+    return await this.#send.object(routes.backupExtra, { kind }, {}, options)
+  }
+
+  /** Adds the services or tokens that the cluster lacks. @returns a sentence for each that was left out, such as a revoked token */
+  async restoreExtra(kind: BackupExtra, value: unknown, options: AbortOptions = {}): Promise<readonly string[]> {
+    return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
+  }
+}
+
+const lateError = (message: string, code: string | undefined): Error =>
+  createApiError(classifyError(500, message, code ?? null), message, { status: 500 })
+
+async function* linePages({ response, close }: Exchange): AsyncGenerator<readonly string[], undefined> {
+  try {
+    yield* splitLines(response.body, maxLineBytes)
+    const message = response.trailer(streamErrorTrailer) ?? ''
+    if (message !== '') throw lateError(message, response.trailer(errorCodeHeader))
+  } finally {
+    close()
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Reads blocks from whichever member has them. Each member is asked for what its IPFS node has on disk, so nothing is fetched or stored, and no
+ * stranger learns a CID. A block is missing when every member has said that it lacks it, or has been away for some time.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage, type Logger, threadTurns } from '@quorate/base'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import { nameOfPeer } from '../../peer-names.ts'
+import type { Member, Members } from '../../ports.ts'
+import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
+import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+
+/** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
+const ABSENCE_MS = 30_000
+const RETRY_MS = 250
+/** The size of a block is unknown before it is read, so this limits the memory of a request to 32 MiB. */
+const CONCURRENT_READS = 16
+const LOOKUPS_AT_ONCE = 256
+
+export interface ClusterBlocksComponents {
+  readonly members: Members
+  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock'>
+  readonly rpc: PeerRpc
+  readonly logger: Logger
+}
+
+/** A block after its position in the request. */
+type Found = [at: number, bytes: Uint8Array]
+
+/** The failures of a member since its last answer, by `performance.now()`. */
+interface Absence {
+  readonly sinceMs: number
+  /** When a request has last needed the member. */
+  neededAtMs: number
+  isGivenUp: boolean
+}
+
+export class ClusterBlocks {
+  readonly #parts: ClusterBlocksComponents
+  readonly #self: PeerIdString
+  readonly #absenceMs: number
+  /** Shared by all requests, so that a backup waits only once for each member. */
+  readonly #absences = new Map<PeerIdString, Absence>()
+  /** The member that has sent the last block. It probably has the next ones too. */
+  #lastSender: PeerIdString | undefined
+
+  constructor(components: ClusterBlocksComponents, self: PeerIdString, absenceMs = ABSENCE_MS) {
+    this.#parts = components
+    this.#self = self
+    this.#absenceMs = absenceMs
+    components.rpc.handleStream(rpcMethods.ipfs.blocks, ({ cids }, { signal }) =>
+      this.#readHere(
+        cids.map((bytes) => CID.decode(bytes)),
+        signal
+      )
+    )
+  }
+
+  async *read(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<{ cid: CID; bytes: Uint8Array | undefined }> {
+    for (let from = 0; from < cids.length; from += MAX_CIDS) {
+      const wanted = new Set<{ readonly cid: CID }>()
+      for (const cid of cids.slice(from, from + MAX_CIDS)) {
+        const bytes = inlineBytes(cid)
+        if (bytes === undefined) wanted.add({ cid })
+        else yield { cid, bytes }
+      }
+      for (let open = this.#order(); wanted.size > 0 && open.length > 0; ) {
+        const awaited: Member[] = []
+        for (const member of open) {
+          if (wanted.size === 0) break
+          const asked = [...wanted]
+          try {
+            for await (const [at, bytes] of this.#ask(member, asked, signal))
+              if (wanted.delete(asked[at]!)) yield { cid: asked[at]!.cid, bytes }
+            this.#absences.delete(member.id)
+            if (wanted.size < asked.length && member.id !== this.#self) this.#lastSender = member.id
+          } catch (error) {
+            signal.throwIfAborted()
+            if (wanted.size < asked.length) this.#absences.delete(member.id)
+            if (this.#isAwaited(member, error)) awaited.push(member)
+          }
+        }
+        open = this.#order().filter(({ id }) => awaited.some((member) => member.id === id))
+        if (wanted.size > 0 && open.length > 0) await delay(RETRY_MS, undefined, { signal })
+      }
+      for (const { cid } of wanted) yield { cid, bytes: undefined }
+    }
+  }
+
+  /** This peer comes first, and members that have failed come last. */
+  #order(): readonly Member[] {
+    const rank = ({ id, status }: Member): number =>
+      id === this.#self ? 0 : this.#absences.has(id) || status !== 'alive' ? 3 : id === this.#lastSender ? 1 : 2
+    const members = this.#parts.members.list()
+    for (const id of this.#absences.keys()) if (!members.some((member) => member.id === id)) this.#absences.delete(id)
+    // A client that holds no pins any more may still have the only copy of one.
+    return members.toSorted((a, b) => rank(a) - rank(b) || Number(b.holdsPins) - Number(a.holdsPins))
+  }
+
+  /** Notes a failure. @throws {ApiError} if a member keeps refusing the call, because it may have the blocks */
+  #isAwaited({ id, storing, holdsPins }: Member, error: unknown): boolean {
+    const nowMs = performance.now()
+    const known = this.#absences.get(id)
+    // The member may have been back since an earlier backup.
+    const isCurrent = known !== undefined && nowMs - known.neededAtMs < 10 * this.#absenceMs
+    const absence = isCurrent ? known : { sinceMs: nowMs, neededAtMs: nowMs, isGivenUp: false }
+    absence.neededAtMs = nowMs
+    this.#absences.set(id, absence)
+    if (!holdsPins) return false
+    if (nowMs - absence.sinceMs < this.#absenceMs) return true
+    const { name, code } = error as Error & { code?: unknown }
+    if (name === 'RpcRefusedError' && code === 'forbidden' && storing === undefined) {
+      const message = `${nameOfPeer(id)} refuses to send blocks. If it runs a release without backups, upgrade it`
+      throw new ApiError('bad-request', message, { cause: error })
+    }
+    if (!absence.isGivenUp) {
+      const fields = { peer: id, error: errorMessage(error) }
+      this.#parts.logger.warn(fields, 'a backup continues without the blocks of a peer that does not send them')
+    }
+    absence.isGivenUp = true
+    return false
+  }
+
+  async *#ask(member: Member, asked: readonly { readonly cid: CID }[], signal: AbortSignal): AsyncGenerator<Found> {
+    const cids = asked.map(({ cid }) => cid)
+    if (member.id === this.#self) return yield* this.#readHere(cids, signal)
+    const isGivenUp = this.#absences.get(member.id)?.isGivenUp === true
+    // Each attempt would cost a timeout.
+    if (isGivenUp && member.status !== 'alive') throw new Error(`it has ${member.status}`)
+    const request = { cids: cids.map(({ bytes }) => bytes) }
+    const call = { signal, timeoutMs: this.#absenceMs }
+    for await (const [at, bytes] of this.#parts.rpc.stream(member.id, rpcMethods.ipfs.blocks, request, call)) {
+      const cid = cids[at]
+      // A member that only stores may lie, and its answer would hide the right one.
+      if (cid === undefined || bytes.length > MAX_BLOCK_BYTES || (member.storing && !matchesCid(cid, bytes)))
+        throw new Error('it has sent a wrong block')
+      yield [at, bytes]
+    }
+  }
+
+  async *#readHere(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
+    const { embedded } = this.#parts.connector
+    const reads: Promise<Uint8Array | undefined>[] = []
+    let isStored: readonly (boolean | undefined)[] = []
+    for (let [at, next] = [0, 0]; at < cids.length; at++) {
+      for (; next < cids.length && reads.length < CONCURRENT_READS; next++) {
+        if (next % LOOKUPS_AT_ONCE === 0) {
+          await threadTurns.next()
+          signal.throwIfAborted()
+          // One message to the IPFS node finds them all, and `readStored` remembers their places.
+          isStored = await Promise.all(
+            cids.slice(next, next + LOOKUPS_AT_ONCE).map((cid) => embedded?.hasStored?.(cid))
+          )
+        }
+        const read = this.#readOne(cids[next]!, isStored[next % LOOKUPS_AT_ONCE] === true, signal)
+        read.catch(() => undefined)
+        reads.push(read)
+      }
+      const bytes = await reads.shift()
+      if (bytes !== undefined) yield [at, bytes]
+    }
+  }
+
+  async #readOne(cid: CID, isStored: boolean, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const { connector } = this.#parts
+    const stored = isStored ? await connector.embedded?.readStored(cid) : undefined
+    try {
+      return stored ?? (await connector.getBlock(cid.toString(), { signal, isLocal: true }))
+    } catch (error) {
+      // The node has answered, and lacks the block or has a damaged one. Kubo tells this only in words.
+      if (error instanceof IpfsRequestError && (connector.embedded || /not found|not find|hash/.test(error.message)))
+        return undefined
+      throw error
+    }
+  }
+}

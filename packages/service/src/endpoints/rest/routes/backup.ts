@@ -1,0 +1,178 @@
+/** `/backup/…`: the routes through which a backup reads and restores the cluster. `client/src/api/block-frames.ts` defines their binary bodies. */
+
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { errorMessage, threadTurns } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type BlockFrame,
+  backupLimits,
+  blockFramesType,
+  cidFromBytes,
+  DecodeError,
+  decodeFrames,
+  encodeFrames,
+  encodeLine,
+  pinsetHeadCodec,
+  routes,
+  textFrame
+} from '@quorate/client/api'
+import { markOnlyUse, returnPiece } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
+import { checkStillAdmitted, type Sender, whileAdmitted } from '../../../http/authenticate.ts'
+import { codeOf } from '../../../http/error-response.ts'
+import type { BackupApi, ClusterPeer } from '../../../ports.ts'
+import { headersOf, type RouteServer } from '../route-server.ts'
+import { answerLines, linesOfPages } from '../stream-answer.ts'
+
+/** A reader of blocks that takes nothing for this time loses its connection, because the number of such requests is limited. */
+const STALL_MS = 60_000
+/** An answer with blocks waits for its reader when so much is not sent yet. */
+const UNSENT_BYTES = 1024 * 1024
+
+export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
+  server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
+    await using pinset = await peer.backup.pinset(signal)
+    async function* texts(): AsyncGenerator<string> {
+      yield encodeLine(pinsetHeadCodec, pinset)
+      for await (const lines of pinset.lines()) if (lines.length > 0) yield `${lines.join('\n')}\n`
+    }
+    const failed = await answerLines(reply.raw, headersOf(reply), whileAdmitted(sender, texts()), signal)
+    if (failed !== undefined) server.report(request, failed.error)
+  })
+
+  server.raw(routes.backupBlocks, async ({ sender, signal }, request, reply) => {
+    const cids = await readCids(request.raw, sender, (bytes) => CID.decode(bytes))
+    const response = reply.raw
+    const start = (): void => {
+      if (!response.headersSent) response.writeHead(200, { ...headersOf(reply), 'Content-Type': blockFramesType })
+    }
+    async function* frames(): AsyncGenerator<BlockFrame> {
+      try {
+        for await (const { cid, bytes } of peer.backup.blocks(cids, signal)) yield { cid: cid.bytes, bytes }
+      } catch (error) {
+        if (!response.headersSent || signal.aborted) throw error
+        server.report(request, error)
+        // Not a trailer, because proxies drop those.
+        yield textFrame(JSON.stringify({ code: codeOf(error), message: errorMessage(error) }))
+      }
+    }
+    for await (const part of encodeFrames(frames())) {
+      checkStillAdmitted(sender)
+      start()
+      await send(response, part, signal)
+    }
+    start()
+    response.end()
+  })
+
+  server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
+    const stored = await peer.backup.stored(await readCids(request.raw, sender, cidFromBytes), signal)
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
+  })
+
+  server.raw(routes.backupRestore, async ({ sender, query, signal }, request, reply) => {
+    async function* outcomes() {
+      yield await peer.backup.restore(() => readRestore(request.raw, sender), query, signal)
+    }
+    try {
+      const lines = linesOfPages(routes.backupRestore.answer.codec, outcomes())
+      await answerLines(reply.raw, headersOf(reply), lines, signal)
+    } finally {
+      discardRest(request.raw)
+    }
+  })
+
+  server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
+  server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
+    peer.backup.restoreExtra(params.kind, body, signal)
+  )
+}
+
+/** Lets the next reads use the memory of a block once it is sent. */
+async function send(response: ServerResponse, part: Uint8Array, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted()
+  markOnlyUse(part)
+  response.write(part, (error) => error ?? returnPiece(part))
+  if (response.writableNeedDrain && response.writableLength >= UNSENT_BYTES) {
+    const stalled = setTimeout(() => response.destroy(), STALL_MS)
+    await once(response, 'drain', { signal }).finally(() => clearTimeout(stalled))
+  }
+  await threadTurns.next()
+}
+
+/** The client would otherwise block while it sends. */
+const discardRest = (request: IncomingMessage): void => void request.resume()
+
+async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
+  const type = request.headers['content-type']
+  if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
+    throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
+  try {
+    const chunks = whileAdmitted(sender, threadTurns.pace(request.iterator({ destroyOnReturn: false })))
+    for await (const frames of decodeFrames(chunks)) yield* frames
+  } catch (error) {
+    throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
+  }
+}
+
+function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
+  try {
+    return decode(bytes)
+  } catch (cause) {
+    const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
+    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
+  }
+}
+
+async function readCids<T>(
+  request: IncomingMessage,
+  sender: Sender | undefined,
+  decode: (bytes: Uint8Array) => T
+): Promise<readonly T[]> {
+  const cids: T[] = []
+  try {
+    for await (const { cid, bytes } of readFrames(request, sender)) {
+      if (bytes !== undefined) throw new BadRequestError('a frame has content, but this route takes only CIDs')
+      if (cids.push(readCid(cid, decode)) > backupLimits.cids)
+        throw new ApiError('too-large', `a request may have ${backupLimits.cids} CIDs`)
+    }
+  } finally {
+    discardRest(request)
+  }
+  return cids
+}
+
+/** Reads the pins, which precede the blocks. */
+async function readRestore(
+  request: IncomingMessage,
+  sender: Sender | undefined
+): ReturnType<Parameters<BackupApi['restore']>[0]> {
+  const frames = readFrames(request, sender)
+  const decoder = new TextDecoder()
+  const lines: string[] = []
+  let lineBytes = 0
+  let step = await frames.next()
+  for (; step.done !== true && step.value.cid.length === 0; step = await frames.next()) {
+    lineBytes += step.value.bytes?.length ?? 0
+    if (lines.push(decoder.decode(step.value.bytes)) <= backupLimits.pins && lineBytes <= backupLimits.pinBytes)
+      continue
+    await frames.return(undefined)
+    throw new ApiError('too-large', `a request may have ${backupLimits.pins} pins of ${backupLimits.pinBytes} bytes`)
+  }
+  async function* blocks(): AsyncGenerator<{ cid: CID; bytes: Uint8Array }> {
+    try {
+      for (; step.done !== true; step = await frames.next()) {
+        const { cid, bytes } = step.value
+        if (cid.length === 0 || bytes === undefined)
+          throw new BadRequestError('after the first block, each frame must have a CID and content')
+        yield { cid: readCid(cid, (binary) => CID.decode(binary)), bytes }
+      }
+    } finally {
+      await frames.return(undefined)
+    }
+  }
+  return { lines, blocks: blocks() }
+}
