@@ -5,6 +5,8 @@
  * @packageDocumentation
  */
 
+export { clusterDestination } from './cluster/destination.ts'
+export { clusterSource } from './cluster/source.ts'
 export { type CreateOptions, type CreateProgress, type CreateResult, createBackup } from './create/create-backup.ts'
 export { BackupError, type BackupErrorCode } from './errors.ts'
 export type { LockOptions } from './format/lock.ts'

@@ -1,0 +1,37 @@
+/** What the source and the destination do when a call to the cluster fails. */
+
+import { retry } from '@quorate/base'
+import { ApiError, errorCodes, TransportError } from '@quorate/client'
+
+/** Longer than an election, or the restart of a peer. */
+const PATIENCE_MS = 30_000
+
+/** A peer that has never answered is not awaited, because its address is probably wrong. */
+export class ClusterCalls {
+  #hasAnswered = false
+
+  /** For calls that are safe to repeat. */
+  repeated<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const isTemporary = (error: unknown): boolean => this.isTemporary(error)
+    const init = { signal, firstPauseMs: 100, longestPauseMs: 2000, timeoutMs: PATIENCE_MS, isTemporary }
+    return retry(() => this.once(call), init)
+  }
+
+  async once<T>(call: () => Promise<T>): Promise<T> {
+    try {
+      const answer = await call()
+      this.#hasAnswered = true
+      return answer
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.code !== 'route-not-found') throw error
+      const message =
+        'the peer has no routes for backups, because it runs an older release. Upgrade it, or ask another peer'
+      throw new ApiError('route-not-found', message, { cause: error })
+    }
+  }
+
+  isTemporary(error: unknown): boolean {
+    if (error instanceof ApiError) return errorCodes[error.code].retryable
+    return error instanceof TransportError && this.#hasAnswered
+  }
+}

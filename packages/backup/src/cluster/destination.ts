@@ -1,0 +1,46 @@
+/** Restores into a cluster, through the HTTP API of one of its peers. */
+
+import { type BlockFrame, backupLimits, cidToBytes, type QuorateClient } from '@quorate/client'
+import { inlineBytes } from '@quorate/ipfs/dag'
+import type { Block, RestoreDestination } from '../ports.ts'
+import { ClusterCalls } from './calls.ts'
+
+/** @param client - without a time limit, because the streams may be long. It needs the role `admin` */
+export function clusterDestination(client: QuorateClient): RestoreDestination {
+  const calls = new ClusterCalls()
+  return {
+    async has(lines, signal) {
+      const answers: boolean[] = []
+      for (let from = 0; from < lines.length; from += backupLimits.cids) {
+        const cids = lines.slice(from, from + backupLimits.cids).map(cidOf)
+        const readable = cids.filter((cid) => cid !== undefined)
+        const stored = (await calls.repeated(() => client.backup.stored(readable, { signal }), signal)).values()
+        answers.push(...cids.map((cid) => cid !== undefined && stored.next().value === true))
+      }
+      return answers
+    },
+    async restore(lines, blocks, signal, { allowIncomplete = false, onNote } = {}) {
+      const pins = await calls.once(() => client.backup.restore(lines, framesOf(blocks), { signal, allowIncomplete }))
+      return pins.map(({ outcome, note }) => {
+        if (outcome === 'refused') return { refused: note }
+        if (note !== '') onNote?.(note)
+        return outcome
+      })
+    },
+    restoreExtra: (kind, value, signal) =>
+      calls.repeated(() => client.backup.restoreExtra(kind, value, { signal }), signal)
+  }
+}
+
+/** Undefined if the line cannot be read. The peer says why when it gets the line. */
+function cidOf(line: string): Uint8Array | undefined {
+  try {
+    return cidToBytes((JSON.parse(line) as { cid: string }).cid)
+  } catch {
+    return undefined
+  }
+}
+
+async function* framesOf(blocks: AsyncIterable<Block>): AsyncGenerator<BlockFrame> {
+  for await (const { cid, bytes } of blocks) if (inlineBytes(cid) === undefined) yield { cid: cid.bytes, bytes }
+}

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { decodeFrames, encodeFrames, QuorateClient, type Transport, TransportError } from '@quorate/client'
+import { CID } from 'multiformats/cid'
+import { clusterSource } from '../../src/cluster/source.ts'
+
+const { signal } = new AbortController()
+
+function sourceOf(status: number, body: (request: Parameters<Transport>[0]) => AsyncIterable<Uint8Array>) {
+  const none = () => undefined
+  const transport: Transport = async (request) => ({ status, header: none, trailer: none, body: body(request) })
+  const endpoints = [{ origin: 'http://peer', socketPath: undefined, verifyCertificate: true }]
+  return clusterSource(new QuorateClient({ endpoints, transport, headers: {}, timeoutMs: 0, log: undefined }))
+}
+
+const text = (content: string) =>
+  async function* (): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(content)
+  }
+
+describe('a cluster as the source of a backup', () => {
+  it('asks again for the blocks that a broken connection has not brought', async () => {
+    const asked: number[] = []
+    const source = sourceOf(200, async function* ({ body }) {
+      const frames = (await Array.fromAsync(decodeFrames(body as AsyncIterable<Uint8Array>))).flat()
+      asked.push(frames.length)
+      yield* encodeFrames([{ cid: frames[0]!.cid, bytes: Uint8Array.of(frames.length) }])
+      if (frames.length === 3) throw new TransportError('broken-off', 'the answer broke off')
+    })
+    const cids = [1, 2, 3].map((fill) => CID.decode(Uint8Array.of(1, 0x55, 0x12, 32, ...Buffer.alloc(32, fill))))
+    const answers = await Array.fromAsync(source.blocks(cids, signal))
+    assert.deepEqual(
+      answers.map(({ cid }) => cid),
+      cids
+    )
+    assert.deepEqual(asked, [3, 2, 1])
+  })
+
+  it('notices a pinset that ends early', async () => {
+    await using pinset = await sourceOf(200, text('{"count":2,"version":"v"}\n{}\n')).pinset(signal)
+    await assert.rejects(Array.fromAsync(pinset.lines()), /1 of 2 pins/)
+  })
+
+  it('says that a peer is too old', async () => {
+    await assert.rejects(sourceOf(404, text('{"code":404,"message":"not found"}')).pinset(signal), /older release/)
+  })
+})
