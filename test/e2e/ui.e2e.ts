@@ -30,7 +30,7 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   let files = ''
   const errors: string[] = []
 
-  const visit = async (title: 'Overview' | 'Pins' | 'Cluster'): Promise<void> =>
+  const visit = async (title: 'Overview' | 'Pins' | 'Trash' | 'Cluster'): Promise<void> =>
     page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: title }).click()
   const check = async (name: string): Promise<void> => assert.deepEqual(await problemsOf(page), [], name)
   const photograph = async (name: string): Promise<void> => {
@@ -129,6 +129,18 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       await details.getByRole('button', { name: 'Unpin' }).click()
       await dialog.getByRole('button', { name: 'Unpin' }).click()
       await until('the pin is gone', async () => (await firstPin(peers[0]!, `renamed ${size}`, false)) === undefined)
+
+      await peers[0]!.client.unpin((await firstPin(peers[0]!, script)).cid)
+      await visit('Trash')
+      await page.getByRole('cell', { name: script, exact: true }).waitFor()
+      await check(`the trash on a ${size}`)
+      await page.getByRole('button', { name: `Restore ${script}` }).click()
+      await page.getByText('1 pin restored.').waitFor()
+      await page.getByText('1 pin', { exact: true }).waitFor()
+      await page.getByRole('button', { name: 'Restore all of these' }).click()
+      await dialog.getByRole('button', { name: 'Restore' }).click()
+      await page.getByRole('heading', { name: 'No removed pins' }).waitFor()
+      assert.equal((await firstPin(peers[0]!, `renamed ${size}`)).cid, cid)
       // For the other screen.
       await peers[0]!.client.pin(cid, { name: 'website' })
     })

@@ -33,6 +33,7 @@ import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
 import type { AdmitQuery, InviteStoringQuery, LogQuery, PinManyQuery } from './api/route-parameters.ts'
 import { routes } from './api/routes.ts'
+import type { RemovedPin, TrashOutcome, TrashSelection } from './api/trash-codec.ts'
 import type {
   AddedOutput,
   AddOptions,
@@ -348,6 +349,21 @@ export class QuorateClient {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 
+  /** Yields the pins in the trash, or those that the options select. */
+  async *removedPins(options: AbortOptions & Partial<TrashSelection> = {}): AsyncGenerator<RemovedPin> {
+    yield* this.#send.stream(routes.removedPins, {}, selectionOf(options), options)
+  }
+
+  /** Pins the selected pins of the trash again while the results are read. A pin that cannot be restored has an `error`. */
+  async *restorePins(options: AbortOptions & Partial<TrashSelection>): AsyncGenerator<TrashOutcome> {
+    yield* this.#send.stream(routes.restorePins, {}, selectionOf(options), options)
+  }
+
+  /** Deletes the selected pins from the trash while they are read, and lets the peers release their content. */
+  async *purgePins(options: AbortOptions & Partial<TrashSelection>): AsyncGenerator<RemovedPin> {
+    yield* this.#send.stream(routes.purgePins, {}, selectionOf(options), options)
+  }
+
   /** Returns the pin of one CID. `stale` is true if the peer reached no quorum. @throws {PinNotFoundError} */
   async allocation(
     cid: string,
@@ -475,3 +491,10 @@ function pathOf(content: string): { namespace: 'ipfs' | 'ipns' | 'ipld'; path: s
   // Normalized here, because a URL parser would interpret `..`.
   return { namespace: parts.namespace, path: formatContentPath(parts) }
 }
+
+const selectionOf = ({ cids = [], sinceMs, by, all }: Partial<TrashSelection>): TrashSelection => ({
+  cids: cids.map(parseCid),
+  sinceMs,
+  by,
+  all
+})

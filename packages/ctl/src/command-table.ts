@@ -149,6 +149,16 @@ export const commandTable: readonly CommandEntry[] = [
     load: async () => (await import('./commands/pin-rm.ts')).pinRm
   },
   {
+    name: 'pin restore',
+    describe: 'Bring removed pins back from the trash',
+    load: async () => (await import('./commands/pin-trash.ts')).pinRestore
+  },
+  {
+    name: 'pin purge',
+    describe: 'Delete pins from the trash, and release their content',
+    load: async () => (await import('./commands/pin-trash.ts')).pinPurge
+  },
+  {
     name: 'pin search',
     describe: 'Find pins by name, metadata or status',
     load: async () => (await import('./commands/pin-search.ts')).pinSearch

@@ -11,11 +11,13 @@ import { connection, overview, refusal, startEvents, summary } from './live.ts'
 import { Overview } from './overview.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
+import { Trash } from './trash.tsx'
 import { DropZone, Uploads } from './uploads.tsx'
 
 const pages: Readonly<Record<PageRoute['page'], { readonly title: string; readonly Page: ComponentType }>> = {
   overview: { title: 'Overview', Page: Overview },
   pins: { title: 'Pins', Page: Pins },
+  trash: { title: 'Trash', Page: Trash },
   cluster: { title: 'Cluster', Page: Cluster }
 }
 

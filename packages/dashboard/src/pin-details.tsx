@@ -105,8 +105,8 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           onClose={() => setUnpinning(false)}
         >
           <p>
-            The cluster no longer keeps <strong class="name">{title}</strong>. The peers delete their copies with the
-            next garbage collection.
+            The cluster no longer keeps <strong class="name">{title}</strong>. The pin goes to the trash. Unless the
+            cluster keeps removed content, the peers delete their copies with the next garbage collection.
           </p>
         </Dialog>
       )}

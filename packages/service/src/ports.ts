@@ -39,6 +39,7 @@ import type {
   PinAnswer,
   PinInfo,
   PinInfoShort,
+  PinMode,
   PinOptions,
   PinPage,
   PinRequest,
@@ -47,12 +48,15 @@ import type {
   RaftPeer,
   RebalanceProgress,
   ReloadOutcome,
+  RemovedPin,
   RestoredPin,
   RestoreQuery,
   ServerReach,
   StatusCounts,
   StoringCopies,
-  TrackerStatus
+  TrackerStatus,
+  TrashOutcome,
+  TrashSelection
 } from '@quorate/client/api'
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
@@ -201,7 +205,7 @@ export interface Pins extends PinsetReader {
   /** Validates and allocates a pin of content that is not there yet. Commits nothing; the CID is empty. */
   plan(options: PinOptions, call?: AbortOptions): Promise<Pin>
   /** @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
-  unpin(cid: CidString, call?: AbortOptions): Promise<Pin>
+  unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
   /** Protects a pin against removal, or removes the protection. @returns the pin. @throws {PinNotFoundError} */
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   /**
@@ -219,6 +223,44 @@ export interface Pins extends PinsetReader {
    * @returns stops the calls
    */
   follow(listener: PinsetListener, after?: number): () => void
+}
+
+// --- trash ------------------------------------------------------------------------------------------------------------------
+
+export interface RemovalOptions extends AbortOptions {
+  /** Who removes the pin, for the trash. Never a secret. */
+  readonly by?: string | undefined
+}
+
+export type TrashEntry = RemovedPin
+/** What the trash records besides the pin. */
+export type Removal = Omit<RemovedPin, 'pin'>
+
+/** The peers keep this much of the content of a removed pin, until this time. */
+export interface Kept {
+  readonly untilMs: number
+  readonly mode: PinMode
+}
+
+/** Reads the pin of a CID together with what must be kept of it, so that a removal between two reads cannot be missed. */
+export type KeptLookUp = (
+  cid: CidString,
+  call?: AbortOptions
+) => Promise<{ readonly pin: Pin | undefined; readonly kept: Kept | undefined }>
+
+/** The removed pins, many at a time. Each method throws the {@link ApiError} `not-ready` while a server runs a release without the trash. */
+export interface TrashApi {
+  /** In the order of the CIDs' bytes, unless the selection names CIDs. */
+  list(selection: TrashSelection, call?: PageOptions): AsyncIterable<readonly TrashEntry[]>
+  /** Yields each result once it is committed. Each CID that the selection names has one. */
+  restore(selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashOutcome[]>
+  /** Deletes entries, and lets the peers release their content. */
+  purge(selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashEntry[]>
+}
+
+/** `pins/trash/local-trash.ts` is the one of a server. */
+export interface Trash extends TrashApi {
+  readonly lookUp: KeptLookUp
 }
 
 // --- tracker ----------------------------------------------------------------------------------------------------------------
@@ -477,6 +519,7 @@ export interface ClusterPeer {
   readonly id: PeerIdString
   readonly version: string
   readonly pins: PinsApi
+  readonly trash: TrashApi
   readonly peers: PeersApi
   readonly content: ContentApi
   readonly backup: BackupApi
@@ -492,8 +535,8 @@ export interface PinsApi {
   /** Pins many CIDs while their lines arrive. Yields the answers in the order of the lines. */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
   pinPath(path: string, options: PinOptions, call?: AbortOptions): Promise<Pin>
-  unpin(cid: CidString, call?: AbortOptions): Promise<Pin>
-  unpinPath(path: string, call?: AbortOptions): Promise<Pin>
+  unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
+  unpinPath(path: string, call?: RemovalOptions): Promise<Pin>
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   allocation(cid: CidString, consistency: ReadConsistency, call?: AbortOptions): Promise<{ pin: Pin; stale: boolean }>
   allocations(consistency: ReadConsistency, call?: AbortOptions): AsyncIterable<Pin>

@@ -118,6 +118,14 @@ import {
   transferQuery
 } from './route-parameters.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from './status-codec.ts'
+import {
+  type RemovedPin,
+  removedPinCodec,
+  type TrashOutcome,
+  type TrashSelection,
+  trashOutcomeCodec,
+  trashQuery
+} from './trash-codec.ts'
 import type {
   AddOptions,
   GlobalPinInfo,
@@ -237,6 +245,10 @@ export interface Routes {
   readonly protect: Route<CidParams, None, undefined, ObjectAnswer<Pin>>
   /** Lets the pin be removed again. Not part of IPFS Cluster's API. */
   readonly unprotect: Route<CidParams, None, undefined, ObjectAnswer<Pin>>
+  /** The trash. These three routes are not part of IPFS Cluster's API. */
+  readonly removedPins: Route<None, TrashSelection, undefined, StreamAnswer<RemovedPin>>
+  readonly restorePins: Route<None, TrashSelection, undefined, StreamAnswer<TrashOutcome>>
+  readonly purgePins: Route<None, TrashSelection, undefined, StreamAnswer<RemovedPin>>
   readonly unpinIpfs: UnpinPath
   readonly unpinIpns: UnpinPath
   readonly unpinIpld: UnpinPath
@@ -503,6 +515,30 @@ export const routes: Routes = {
     path: '/pins/:cid/protection',
     params: cidParams,
     answer: objectOf(pinCodec)
+  },
+  removedPins: {
+    ...plain,
+    role: 'read',
+    method: 'GET',
+    path: '/trash',
+    query: trashQuery,
+    answer: streamOf(removedPinCodec)
+  },
+  restorePins: {
+    ...plain,
+    role: 'pin',
+    method: 'POST',
+    path: '/trash/restore',
+    query: trashQuery,
+    answer: streamOf(trashOutcomeCodec)
+  },
+  purgePins: {
+    ...plain,
+    role: 'admin',
+    method: 'DELETE',
+    path: '/trash',
+    query: trashQuery,
+    answer: streamOf(removedPinCodec)
   },
   unpinIpfs: unpinPath('ipfs'),
   unpinIpns: unpinPath('ipns'),

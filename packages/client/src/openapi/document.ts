@@ -26,6 +26,7 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
   ...Object.fromEntries(
     [
       'allow-incomplete',
+      'all',
       'local',
       'merge',
       'protected',

@@ -37,6 +37,8 @@ const pin: Pin = {
   protected: true
 }
 
+const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
+
 const copy: PinInfoShort = {
   peername: 'machine1',
   ipfsPeerId: peer,
@@ -145,6 +147,9 @@ export const examples = {
   unpinIpld: pin,
   protect: pin,
   unprotect: pin,
+  removedPins: removed,
+  restorePins: { cid: pin.cid, name: pin.name, content: 'present', hadExpired: false, error: 'it is not in the trash' },
+  purgePins: removed,
   search: page,
   pinMany: answer,
   status,

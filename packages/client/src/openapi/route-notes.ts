@@ -149,6 +149,18 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: none
   },
   unprotect: { meaning: 'Removes the protection. Not part of IPFS Cluster’s API.', parameters: none },
+  removedPins: {
+    meaning: 'The pins in the [trash](#trash). Not part of IPFS Cluster’s API.',
+    parameters: ['cids', 'since', 'by', 'all']
+  },
+  restorePins: {
+    meaning: 'Restores the selected pins of the trash.',
+    parameters: ['cids', 'since', 'by', 'all']
+  },
+  purgePins: {
+    meaning: 'Deletes the selected pins from the trash, and releases their content.',
+    parameters: ['cids', 'since', 'by', 'all']
+  },
   unpinIpfs: { meaning: 'Resolves a path and unpins the content.', parameters: none },
   unpinIpns: { meaning: 'The same for a path below `/ipns/`. Only Kubo can resolve it.', parameters: none },
   unpinIpld: { meaning: 'The same for a path below `/ipld/`.', parameters: none },

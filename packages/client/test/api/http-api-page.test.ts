@@ -9,6 +9,7 @@ import { assertPrinted } from './printed-page.ts'
 /** For each parameter, a value with a different meaning than the default. */
 const samples: Readonly<Record<string, string>> = {
   storing: 'counted',
+  since: '2026-01-31T14:00:00Z',
   cids: 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   chunker: 'size-1048576',
   'cid-version': '1',

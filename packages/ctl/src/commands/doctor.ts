@@ -168,7 +168,7 @@ function disk(facts: Facts): Finding[] {
       problem(
         'disk',
         `${nameOf(facts, peer)} has ${layoutBytes(free)} left of ${layoutBytes(free + used)}`,
-        'delete unpinned blocks: quorate-ctl ipfs gc. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
+        'delete unpinned blocks: quorate-ctl ipfs gc, with cluster.keep_removed after quorate-ctl pin purge. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
       )
     ]
   })

@@ -1,9 +1,11 @@
-/** `pin ls`: lists the pinset, or prints one pin. */
+/** `pin ls`: lists the pinset or the trash, or prints one pin. */
 
 import { parseCid, parsePinTypeFilter, pinCodec } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
+import { CtlError } from '../io.ts'
 import { layoutPin } from '../layout.ts'
+import { listRemoved, selectionFlags } from './pin-trash.ts'
 
 export const pinLs: Command = {
   options: {
@@ -11,10 +13,17 @@ export const pinLs: Command = {
       type: 'string',
       default: 'all',
       describe: 'Only pins of these types, separated by commas: all, pin, meta-pin, clusterdag-pin, shard-pin'
-    }
+    },
+    removed: { type: 'boolean', describe: 'List the trash: the pins that "pin restore" can bring back' },
+    ...selectionFlags
   },
   operands: { usage: '[CID]', min: 0, max: 1 },
   run: async (args, context) => {
+    if (args.flag('removed')) {
+      if (args.text('filter') !== 'all') throw new CtlError('option --filter cannot be used with --removed')
+      return await listRemoved(args, context)
+    }
+    if (args.has('since') || args.has('by')) throw new CtlError('options --since and --by need --removed')
     const { client, signal } = context
     const [cid] = args.operands
     if (cid !== undefined) {

@@ -8,7 +8,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { ClusterPeer } from '../ports.ts'
+import type { ClusterPeer, TrashApi } from '../ports.ts'
 import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
@@ -22,6 +22,7 @@ export interface ClusterPeerComponents
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector
   readonly copies: Copies
+  readonly trash: TrashApi
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -31,6 +32,8 @@ export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOpe
   readonly followerMode: boolean
   /** Whether this member only stores. The servers refuse its writes, and this says so before an upload is read. */
   readonly onlyStores?: () => boolean
+  /** Adds a remedy to the message of a failed pin or upload. @default none */
+  readonly advise?: (message: string) => string
 }
 
 /** Also registers the RPC methods that the same operations of other peers call. */
@@ -44,13 +47,33 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       throw new ApiError('forbidden', 'this member only stores, and cannot change the cluster. Ask another member')
     if (init.followerMode) throw new ApiError('read-only', errorCodes['read-only'].message)
   }
+  const advised = (error: unknown): unknown => {
+    const message = error instanceof Error ? init.advise?.(error.message) : undefined
+    // The message of a `DOMException` cannot be assigned.
+    if (message !== undefined) Reflect.set(error as Error, 'message', message)
+    return error
+  }
   return {
     id: init.id,
     version: init.version,
     health,
-    pins: new PinOperations({ pins, status, sharded, connector, refuseFollower }),
+    trash: {
+      list: (selection, call) => components.trash.list(selection, call),
+      async *restore(selection, call) {
+        refuseFollower()
+        yield* components.trash.restore(selection, call)
+      },
+      async *purge(selection, call) {
+        refuseFollower()
+        yield* components.trash.purge(selection, call)
+      }
+    },
+    pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
-    content: new ContentOperations({ pins, connector, copies, sharded, status, holders, refuseFollower }, init),
+    content: new ContentOperations(
+      { pins, connector, copies, sharded, status, holders, refuseFollower, advised },
+      init
+    ),
     backup: new BackupOperations({ ...components, refuseFollower }, init.id),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }

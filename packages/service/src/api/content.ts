@@ -36,6 +36,8 @@ export interface ContentOperationsComponents {
   readonly holders: Holders
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
+  /** Returns the error, with a remedy in its message if there is one. */
+  readonly advised: (error: unknown) => unknown
 }
 
 export interface ContentOperationsInit {
@@ -61,6 +63,14 @@ export class ContentOperations implements ContentApi {
    * before the first item if the IPFS node or the leader is unavailable.
    */
   async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions = {}): AsyncIterable<AddedOutput> {
+    try {
+      yield* this.#add(entries, asked, call)
+    } catch (error) {
+      throw this.#parts.advised(error)
+    }
+  }
+
+  async *#add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions): AsyncIterable<AddedOutput> {
     this.#parts.refuseFollower()
     // `local`: this peer is the first choice for a copy.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked

@@ -18,7 +18,7 @@ import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'
 import { rootOf } from '../pins/requests/pin-request.ts'
 import type { ClusterStatus, StatusQuery } from '../pins/status/cluster-status.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { PinLine, Pins, PinsApi, ReadConsistency } from '../ports.ts'
+import type { PinLine, Pins, PinsApi, ReadConsistency, RemovalOptions } from '../ports.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
 import { approximateBytes } from '../state/recent-list.ts'
@@ -36,6 +36,8 @@ export interface PinOperationsComponents {
   readonly connector: Pick<IpfsConnector, 'resolve'>
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
+  /** Returns the error, with a remedy in its message if there is one. */
+  readonly advised: (error: unknown) => unknown
 }
 
 export class PinOperations implements PinsApi {
@@ -48,7 +50,11 @@ export class PinOperations implements PinsApi {
 
   async pin(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
     this.#parts.refuseFollower()
-    return await this.#parts.pins.pin(cid, options, call)
+    try {
+      return await this.#parts.pins.pin(cid, options, call)
+    } catch (error) {
+      throw this.#parts.advised(error)
+    }
   }
 
   async *pinMany(
@@ -63,7 +69,7 @@ export class PinOperations implements PinsApi {
     return await this.pin(await resolvePath(this.#parts.connector, path, call), options, call)
   }
 
-  async unpin(cid: CidString, call: AbortOptions = {}): Promise<Pin> {
+  async unpin(cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
     this.#parts.refuseFollower()
     const { pins } = this.#parts
     const part = await pins.get(cid)
@@ -73,7 +79,7 @@ export class PinOperations implements PinsApi {
     return pin
   }
 
-  async unpinPath(path: string, call: AbortOptions = {}): Promise<Pin> {
+  async unpinPath(path: string, call: RemovalOptions = {}): Promise<Pin> {
     return await this.unpin(await resolvePath(this.#parts.connector, path, call), call)
   }
 

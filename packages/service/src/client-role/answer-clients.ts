@@ -16,13 +16,14 @@ import { isInviteOnlyIn, requireStoringLevel } from '../members/admissions.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
-import type { BackupState, ClusterPeer, Members, PeerMonitor, Servers } from '../ports.ts'
+import type { BackupState, ClusterPeer, Members, PeerMonitor, Servers, Trash } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
 import type { OpResult, PeerRecord } from '../state/ops.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
+import { answerTrash } from './answer-trash.ts'
 import { createFollow } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
 import { StoringJoins } from './storing-joins.ts'
@@ -39,6 +40,7 @@ export interface AnswerClientsComponents {
   readonly servers: Servers
   readonly pins: LocalPins
   readonly backupState: BackupState
+  readonly trash: Trash
   readonly records: PeerRecords
   readonly pinRecords: PinsetState['records']
   readonly tokens: PinsetState['tokens']
@@ -56,6 +58,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   const checks = createChecks(components, self)
   answerJoins(components, self, checks)
   answerPins(components, checks)
+  answerTrash(components, checks.caughtUp)
   answerServers(components)
   answerTokens(components)
   answerBackupState(components.rpc, components.backupState)
@@ -165,8 +168,8 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
   const { rpc, raft, pins } = components
   rpc.handle(rpcMethods.pins.get, async ({ cid, after }, { signal }) => {
     await caughtUp(after, signal)
-    const pin = await pins.get(cid)
-    return pin === undefined ? {} : { pin: encodePin(pin) }
+    const { pin, kept } = await components.trash.lookUp(cid)
+    return { pin: pin && encodePin(pin), kept }
   })
   rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own }, { peer, signal }) {
     await caughtUp(after, signal)
@@ -207,10 +210,10 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     )
     return { refusals, index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after }, context) => {
+  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after, by }, context) => {
     await caughtUp(after, context.signal)
     await checkSession(stamp, context)
-    const pin = await pins.unpin(cid, { signal: context.signal, stamp })
+    const pin = await pins.unpin(cid, { signal: context.signal, stamp, by: by ?? `peer ${nameOfPeer(context.peer)}` })
     return { pin: encodePin(pin), index: raft.status().appliedIndex }
   })
   rpc.handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp, after }, context) => {

@@ -18,7 +18,15 @@ import {
 } from '@quorate/client/api'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import type { WriteSession } from '../consensus/write-session.ts'
-import type { PinRecord, PinRecordReader, Pins, PinsetListener, PinsetRequest, ReadConsistency } from '../ports.ts'
+import type {
+  PinRecord,
+  PinRecordReader,
+  Pins,
+  PinsetListener,
+  PinsetRequest,
+  ReadConsistency,
+  RemovalOptions
+} from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
@@ -152,10 +160,10 @@ export class RemotePins implements Pins {
     return { ...options, ...planned, cid: '', type: 'pin', maxDepth: -1, reference: undefined, timestampMs: Date.now() }
   }
 
-  async unpin(cid: CidString, call: AbortOptions = {}): Promise<Pin> {
+  async unpin(cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
     const { pin } = await this.#write('unpin', call, (server, stamp, _again, limits) =>
-      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index }, limits)
+      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index, by: call.by }, limits)
     )
     return decodePin(pin).pin
   }

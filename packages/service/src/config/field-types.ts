@@ -27,14 +27,19 @@ const LONGEST_MS = 24 * 24 * 3_600_000
 export function duration(
   fallback: string,
   meaning: string,
-  { zero = false, minMs, ...options }: FieldOptions & { readonly zero?: boolean; readonly minMs?: number } = {}
+  {
+    zero = false,
+    minMs,
+    longestMs = LONGEST_MS,
+    ...options
+  }: FieldOptions & { readonly zero?: boolean; readonly minMs?: number; readonly longestMs?: number } = {}
 ): Field<number> {
   const limit = minMs === undefined ? (zero ? '0s or more' : 'more than 0s') : `${formatDuration(minMs)} or more`
   const schema = z.string().transform((text, context) => {
     let reason: string | undefined
     try {
       const value = parseDuration(text)
-      if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(value, LONGEST_MS)
+      if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(value, longestMs)
     } catch (error) {
       reason = errorMessage(error)
     }

@@ -7,8 +7,12 @@ export const FEATURE_LEVELS = {
   protectedPins: 2,
   conditionalUnpins: 3,
   conditionalBatches: 4,
-  storingMembers: 5
+  storingMembers: 5,
+  trash: 6,
+  revokedTokens: 6
 } as const
 
+export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
+
 /** The highest level that this version knows. */
-export const SUPPORTED_LEVEL = 5
+export const SUPPORTED_LEVEL = 6

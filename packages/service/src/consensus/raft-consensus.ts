@@ -28,7 +28,7 @@ import {
   type SessionCommand,
   type SessionStamp
 } from '@quorate/raft'
-import type { StoredToken } from '../ports.ts'
+import type { Removal, RemovalOptions, StoredToken } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
@@ -42,7 +42,8 @@ import {
   splitBatch
 } from '../state/ops.ts'
 import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
-import { FEATURE_LEVELS } from './feature-levels.ts'
+import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
+import { FEATURE_LEVELS, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
@@ -67,6 +68,8 @@ export interface RaftConsensusInit {
   readonly id: PeerIdString
   /** How long a write waits for a leader, from `raft.wait_for_leader_timeout`. */
   readonly waitForLeaderTimeoutMs: number
+  /** `cluster.keep_removed`. @default 0 */
+  readonly keepRemovedMs?: number
 }
 
 export interface WriteOptions extends AbortOptions {
@@ -142,6 +145,7 @@ export class RaftConsensus {
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #session = new WriteSession()
   readonly #forwarder: Forwarder
+  #hasWarnedOfTrash = false
   /** Each command has a time limit, a number in a session, a log entry and a stored result, which together cost more than one pin. */
   readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
     maxItems: batchLimits.changes,
@@ -203,8 +207,8 @@ export class RaftConsensus {
   }
 
   /** @returns the removed pin. @throws {PinNotFoundError} */
-  async logUnpin(cid: CidString, options: WriteOptions = {}): Promise<Pin> {
-    const { result } = await this.commit({ kind: 'unpin', cid }, options)
+  async logUnpin(cid: CidString, options: WriteOptions & RemovalOptions = {}): Promise<Pin> {
+    const { result } = await this.#commit(() => ({ kind: 'unpin', cid, removal: this.#removal(options) }), options)
     if (result.ok && result.kind === 'unpin') return result.pin
     if (!result.ok && result.code === 'PIN_NOT_FOUND') throw new PinNotFoundError()
     if (!result.ok && result.code === 'PIN_PROTECTED') throw new ApiError('pin-protected', result.message)
@@ -217,11 +221,11 @@ export class RaftConsensus {
    *
    * @returns whether it was removed
    */
-  async logUnpinUnchanged(pin: Pin, options: AbortOptions = {}): Promise<boolean> {
+  async logUnpinUnchanged(pin: Pin, options: RemovalOptions = {}): Promise<boolean> {
     // A member of an older version would apply the log differently.
     const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalUnpins
     const { result } = await this.commit(
-      isKnown ? { kind: 'unpin-unchanged', pin } : { kind: 'unpin', cid: pin.cid },
+      isKnown ? { kind: 'unpin-unchanged', pin, removal: this.#removal(options) } : { kind: 'unpin', cid: pin.cid },
       options
     )
     if (result.ok || result.code === 'RESULT_GONE') return true
@@ -231,10 +235,33 @@ export class RaftConsensus {
   }
 
   /** Commits a part of an import. Pins that callers have changed since it was read stay as they are. */
-  async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: AbortOptions = {}): Promise<void> {
+  async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     // A member of an older version would apply the log differently.
     const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
-    await this.commit(isKnown ? batch : { kind: 'batch', pins: batch.pins, unpins: batch.unpins }, options)
+    const removal = batch.unpins.length === 0 ? undefined : this.#removal(options)
+    await this.commit(
+      isKnown ? { ...batch, removal } : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
+      options
+    )
+  }
+
+  /** False while a member does not know the trash, because it would apply the log differently. */
+  hasTrash(): boolean {
+    return this.#components.raft.status().level >= FEATURE_LEVELS.trash
+  }
+
+  /** What the trash records of a removal that is proposed now. */
+  #removal({ by = '' }: RemovalOptions): Removal | undefined {
+    const { keepRemovedMs = 0 } = this.#init
+    if (!this.hasTrash()) {
+      if (keepRemovedMs > 0 && !this.#hasWarnedOfTrash)
+        this.#components.logger.warn(`cluster.keep_removed has no effect, because ${TRASH_IS_OFF}`)
+      this.#hasWarnedOfTrash = true
+      return undefined
+    }
+    const removedAtMs = Date.now()
+    const keptUntilMs = keepRemovedMs === 0 ? undefined : removedAtMs + Math.ceil(keepRemovedMs)
+    return { removedAtMs, keptUntilMs, by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
   }
 
   /** Protects a pin against removal, or removes the protection. @throws {PinNotFoundError} */
@@ -293,7 +320,25 @@ export class RaftConsensus {
   }
 
   async revokeToken(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.commit({ kind: 'token-revoke', id }, options)
+    await this.commit({ kind: 'token-revoke', id, isRemembered: this.#remembersRevocations() }, options)
+  }
+
+  /** Creates a token of a backup, unless it exists or was revoked. @throws {ApiError} */
+  async restoreToken(record: StoredToken, options: AbortOptions = {}): Promise<'restored' | 'present' | 'revoked'> {
+    if (!this.#remembersRevocations())
+      throw new ApiError(
+        'not-ready',
+        'tokens cannot be restored yet: upgrade all servers, and start those that are down'
+      )
+    const { result } = await this.commit({ kind: 'token-restore', record }, options)
+    if (result.ok) return 'restored'
+    if (result.code === 'TOKEN_PRESENT') return 'present'
+    if (result.code === 'TOKEN_REVOKED') return 'revoked'
+    throw new ApiError('bad-request', result.message)
+  }
+
+  #remembersRevocations(): boolean {
+    return this.#components.raft.status().level >= FEATURE_LEVELS.revokedTokens
   }
 
   /** Does nothing if the peer is not a member. @throws {LastPeerError} */

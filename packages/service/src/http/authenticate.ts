@@ -11,6 +11,7 @@ import { type AccessRole, ApiError, accessRoles, UnauthorizedError } from '@quor
 import type { HttpApiSection } from '../config/sections/api.ts'
 import type { AccessTokens } from '../ports.ts'
 import { idOfToken, isTokenOf } from '../state/access-token.ts'
+import { clientOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
 
 const REALM = 'realm="Restricted IPFS Cluster API"'
@@ -49,6 +50,10 @@ export function rememberSender(request: IncomingMessage, sender: Sender): void {
 
 /** Who sent a request that the listener has admitted. Undefined if the request needs no credentials. */
 export const senderOf = (request: IncomingMessage): Sender | undefined => (request as Admitted)[SENDER]
+
+/** For the trash: the user, token or datacenter that sent a request, or else its address. */
+export const nameOfSender = (request: IncomingMessage): string =>
+  senderOf(request)?.name || clientOf(request).address || 'local socket'
 
 /** @throws {ApiError} if the role of the sender does not include `needed` */
 export function checkRole({ name, role }: Sender, needed: AccessRole): void {

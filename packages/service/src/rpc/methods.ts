@@ -6,7 +6,7 @@
  * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
-import { backupLimits, rebalanceSteps } from '@quorate/client/api'
+import { backupLimits, contentStates, maxTrashCids, rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
@@ -59,6 +59,12 @@ const after = count
 export const MAX_CIDS = 1024
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
+const pinMode = z.enum(['recursive', 'direct'])
+const contentState = z.enum(contentStates)
+const trashRequest = z.object({
+  selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
+  after
+})
 
 export type TrustLevel = 'open' | 'member' | 'server'
 
@@ -183,7 +189,13 @@ export const rpcMethods = {
   },
   /** The pinset, for clients (`client-role/remote-pins.ts`). */
   pins: {
-    get: unary('Pins.get', 'member', z.object({ cid, after }), z.object({ pin: pinRecord.optional() })),
+    /** `kept`: the peers keep content of a removed pin of this CID. */
+    get: unary(
+      'Pins.get',
+      'member',
+      z.object({ cid, after }),
+      z.object({ pin: pinRecord.optional(), kept: z.object({ untilMs: count, mode: pinMode }).optional() })
+    ),
     /** In the order of the CIDs' bytes. `own`: only the pins that the caller holds. */
     list: stream('Pins.list', 'member', z.object({ after, own: z.boolean() }), z.array(pinRecord)),
     search: unary(
@@ -243,7 +255,12 @@ export const rpcMethods = {
         index: count
       })
     ),
-    unpin: unary('Pins.unpin', 'member', z.object({ cid, stamp, after }), z.object({ pin: pinRecord, index: count })),
+    unpin: unary(
+      'Pins.unpin',
+      'member',
+      z.object({ cid, stamp, after, by: z.string().optional() }),
+      z.object({ pin: pinRecord, index: count })
+    ),
     /** Protects a pin against removal, or removes the protection. */
     protect: unary(
       'Pins.protect',
@@ -251,6 +268,27 @@ export const rpcMethods = {
       z.object({ cid, protected: z.boolean(), stamp, after }),
       z.object({ pin: pinRecord, index: count })
     )
+  },
+  /** The removed pins, for clients (`client-role/remote-trash.ts`). Entries are encoded as in `state/removed-pin.ts`. */
+  trash: {
+    /** `last`: only the entries after this ID. */
+    list: stream('Trash.list', 'member', trashRequest.extend({ last: z.string().optional() }), z.array(encoded)),
+    restore: stream(
+      'Trash.restore',
+      'member',
+      trashRequest,
+      z.array(
+        z.object({
+          cid,
+          name: z.string(),
+          content: contentState,
+          hadExpired: z.boolean(),
+          error: z.string(),
+          index: count
+        })
+      )
+    ),
+    purge: stream('Trash.purge', 'member', trashRequest, z.array(encoded))
   },
   /** The operations of `Servers`, for clients. */
   servers: {
@@ -377,6 +415,8 @@ export const rpcMethods = {
       z.object({ filter: z.array(status).optional(), index: count.optional(), after: z.string().optional() }),
       z.array(statusPage)
     ),
+    /** Queues the unpins of kept content whose entries were purged from the trash. */
+    releaseKept: unary('Tracker.releaseKept', 'member', nothing, nothing),
     recover: unary('Tracker.recover', 'member', z.object({ cid }), pinInfo),
     recoverAll: stream('Tracker.recoverAll', 'member', nothing, z.array(listedPinInfo))
   },
@@ -436,6 +476,13 @@ export const rpcMethods = {
       'member',
       z.object({ cids: z.array(cid).max(MAX_CIDS), retry: z.boolean() }),
       z.string().max(MAX_CIDS)
+    ),
+    /** Whether the called peer has all blocks of each root. */
+    checkContent: unary(
+      'Ipfs.checkContent',
+      'member',
+      z.object({ roots: z.array(z.object({ cid, mode: pinMode })).max(512) }),
+      z.object({ states: z.array(contentState).max(512) })
     ),
     /** The sizes of pins that the called peer holds; 0 for unknown ones. */
     pinSizes: unary(

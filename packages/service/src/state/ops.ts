@@ -2,7 +2,7 @@
  * Defines the commands in the log and their results. `consensus/` proposes them, and `pinset-state.ts` applies them.
  *
  * A command has a version byte, a kind byte and the data of its kind. A command in a session has a version byte, the kind "in a session",
- * the stamp, and then the kind byte and the data of the actual command. A command that this release cannot read gets a result like any
+ * the stamp, and then the kind byte and the data of the actual command. The kind "with a removal" precedes a command in the same way. A command that this release cannot read gets a result like any
  * other (`MALFORMED`, `UNSUPPORTED`) and changes nothing. An exception would stop every peer at the same entry forever. Peers of different
  * releases would apply a new kind differently, so a new kind may be proposed only once every member knows it.
  */
@@ -18,9 +18,10 @@ import {
   type StoringCopies
 } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
-import type { StoredToken } from '../ports.ts'
+import type { Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
+import { readRemoval, writeRemoval } from './removed-pin.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
 export interface PeerRecord {
@@ -43,12 +44,25 @@ export interface PeerRecord {
 type PinRecord = Uint8Array
 type CidBytes = Uint8Array
 
+/** The pins that the command removes go to the trash. Only for groups of feature level 6. */
+interface WithRemoval {
+  readonly removal?: Removal | undefined
+}
+
+/** Names an entry of the trash. A later removal of the same CID is another entry. */
+export interface PurgedEntry {
+  readonly cidBytes: CidBytes
+  readonly removedAtMs: number
+}
+
 export type Operation =
   /** Adds or replaces a pin. */
   | { readonly kind: 'pin'; readonly pin: Pin }
-  | { readonly kind: 'unpin'; readonly cid: CidString }
+  | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
   /** Removes a pin, unless it has changed. Only for groups of feature level 3. */
-  | { readonly kind: 'unpin-unchanged'; readonly pin: Pin }
+  | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
+  /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. */
+  | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   /** Moves a pin to other peers, unless its allocations are no longer `from`. */
   | {
       readonly kind: 'reallocate'
@@ -59,13 +73,13 @@ export type Operation =
   /** Protects a pin against removal, or removes the protection. Only for groups of feature level 2. */
   | { readonly kind: 'protect'; readonly cid: CidString; readonly protected: boolean }
   /** Many changes in one command, for an import. Their order has no meaning. Unpins CIDs that are not in the pinset without an error. */
-  | {
+  | ({
       readonly kind: 'batch'
       readonly pins: readonly PinRecord[]
       readonly unpins: readonly CidBytes[]
       /** Pins that were added or changed after this time stay as they are. Only for groups of feature level 4. */
       readonly untilMs?: number
-    }
+    } & WithRemoval)
   /** Adds or replaces the record of a server. */
   | { readonly kind: 'peer-record'; readonly record: PeerRecord }
   /**
@@ -80,8 +94,10 @@ export type Operation =
   /** Deletes the record of a removed peer. Does nothing if there is none. */
   | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
   | { readonly kind: 'token-create'; readonly record: StoredToken }
-  /** Does nothing if there is no such token. */
-  | { readonly kind: 'token-revoke'; readonly id: string }
+  /** Creates a token of a backup, unless it exists or was revoked. Only for groups of feature level 6. */
+  | { readonly kind: 'token-restore'; readonly record: StoredToken }
+  /** Does nothing if there is no such token. `isRemembered`: it cannot be restored. Only for groups of feature level 6. */
+  | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
   | { readonly kind: 'session-open' }
 
@@ -136,6 +152,10 @@ export type OpErrorCode =
   | 'TOO_MANY_PEERS'
   /** There would be more than `MAX_TOKENS` access tokens. */
   | 'TOO_MANY_TOKENS'
+  /** The token to restore exists. */
+  | 'TOKEN_PRESENT'
+  /** The token to restore was revoked. */
+  | 'TOKEN_REVOKED'
   /** The command cannot be decoded. */
   | 'MALFORMED'
   /** This release does not know the kind or version of the command. */
@@ -170,17 +190,22 @@ const KIND = {
   protect: 13,
   unpinUnchanged: 14,
   batchUntil: 15,
-  peerAdmit: 16
+  peerAdmit: 16,
+  withRemoval: 17,
+  purge: 18,
+  tokenRevokeRemembered: 19,
+  tokenRestore: 20
 } as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
 const STAMP_LIMIT = 2 ** 48
 
 /** A command as read from the log. `record` contains the encoded pin, which the state stores without encoding it again. */
-export type DecodedOperation = DecodedKind & {
-  /** Undefined if the command is not part of a session. */
-  readonly stamp?: SessionStamp
-}
+export type DecodedOperation = DecodedKind &
+  WithRemoval & {
+    /** Undefined if the command is not part of a session. */
+    readonly stamp?: SessionStamp
+  }
 
 export type DecodedPinChange =
   | { readonly kind: 'pin'; readonly pin: Pin; readonly cidBytes: CidBytes; readonly record: PinRecord }
@@ -188,6 +213,7 @@ export type DecodedPinChange =
 
 type DecodedKind =
   | DecodedPinChange
+  | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
   | {
       readonly kind: 'unpin-unchanged'
@@ -206,8 +232,8 @@ type DecodedKind =
   | { readonly kind: 'peer-record' | 'client-join' | 'peer-admit'; readonly record: PeerRecord }
   | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
   | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
-  | { readonly kind: 'token-create'; readonly record: StoredToken }
-  | { readonly kind: 'token-revoke'; readonly id: string }
+  | { readonly kind: 'token-create' | 'token-restore'; readonly record: StoredToken }
+  | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: true }
   | { readonly kind: 'session-open' }
   | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
@@ -226,6 +252,10 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     writer.varint(stamp.sequence)
     writer.varint(stamp.answeredThrough)
   }
+  if ('removal' in operation && operation.removal !== undefined) {
+    writer.u8(KIND.withRemoval)
+    writeRemoval(writer, operation.removal)
+  }
   switch (operation.kind) {
     case 'pin':
       writer.u8(KIND.pin)
@@ -238,6 +268,14 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     case 'unpin-unchanged':
       writer.u8(KIND.unpinUnchanged)
       writer.raw(encodePin(operation.pin))
+      break
+    case 'purge':
+      writer.u8(KIND.purge)
+      writer.varint(operation.entries.length)
+      for (const { cidBytes, removedAtMs } of operation.entries) {
+        writer.bytes(cidBytes)
+        writer.varint(removedAtMs)
+      }
       break
     case 'reallocate':
       writer.u8(KIND.reallocate)
@@ -282,11 +320,12 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
       writer.string(operation.peerId)
       break
     case 'token-create':
-      writer.u8(KIND.tokenCreate)
+    case 'token-restore':
+      writer.u8(operation.kind === 'token-create' ? KIND.tokenCreate : KIND.tokenRestore)
       writer.raw(encodeTokenRecord(operation.record))
       break
     case 'token-revoke':
-      writer.u8(KIND.tokenRevoke)
+      writer.u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
       writer.string(operation.id)
       break
     case 'session-open':
@@ -326,7 +365,9 @@ function orError(decode: () => DecodedOperation): DecodedOperation {
 
 const unsupported = (message: string): DecodedKind => ({ kind: 'error', code: 'UNSUPPORTED', message })
 
-function decodeInSession(reader: ByteReader): DecodedKind {
+const REMOVING_KINDS: readonly number[] = [KIND.unpin, KIND.unpinUnchanged, KIND.batch, KIND.batchUntil]
+
+function decodeInSession(reader: ByteReader): DecodedOperation {
   const kind = reader.u8()
   if (kind === KIND.sessionOpen || kind === KIND.clientJoin) {
     throw new MalformedError('it opens a session, and is itself part of one')
@@ -334,8 +375,20 @@ function decodeInSession(reader: ByteReader): DecodedKind {
   return decodeKind(kind, reader)
 }
 
-function decodeKind(kind: number, reader: ByteReader): DecodedKind {
+function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
   switch (kind) {
+    case KIND.withRemoval: {
+      const removal = readRemoval(reader)
+      const inner = reader.u8()
+      if (!REMOVING_KINDS.includes(inner)) throw new MalformedError(`a command of kind ${inner} removes no pins`)
+      return { ...decodeKind(inner, reader), removal }
+    }
+    case KIND.purge: {
+      const length = reader.count(2)
+      const entries = Array.from({ length }, () => ({ cidBytes: reader.bytes(), removedAtMs: reader.varint() }))
+      reader.end()
+      return { kind: 'purge', entries }
+    }
     case KIND.pin:
       return decodePinned(reader.raw(reader.remaining))
     case KIND.unpin:
@@ -385,10 +438,13 @@ function decodeKind(kind: number, reader: ByteReader): DecodedKind {
     }
     case KIND.tokenCreate:
       return { kind: 'token-create', record: decodeTokenRecord(reader.raw(reader.remaining)) }
-    case KIND.tokenRevoke: {
+    case KIND.tokenRestore:
+      return { kind: 'token-restore', record: decodeTokenRecord(reader.raw(reader.remaining)) }
+    case KIND.tokenRevoke:
+    case KIND.tokenRevokeRemembered: {
       const id = reader.string()
       reader.end()
-      return { kind: 'token-revoke', id }
+      return { kind: 'token-revoke', id, ...(kind === KIND.tokenRevokeRemembered && { isRemembered: true }) }
     }
     case KIND.sessionOpen:
       reader.end()

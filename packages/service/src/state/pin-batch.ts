@@ -23,19 +23,24 @@ import {
 } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
 import { decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
+import { decodeEntry, nextEntry } from './removed-pin.ts'
 import {
   PEER_PREFIX,
   PIN_PREFIX,
+  REVOKED_PREFIX,
   SESSION_PREFIX,
   type StateStore,
   type StoreWrite,
   TOKEN_PREFIX,
-  type Totals
+  type Totals,
+  TRASH_PREFIX
 } from './state-store.ts'
 
 export function pinKey(cidBytes: Uint8Array): string {
   return PIN_PREFIX + idOfCid(cidBytes)
 }
+
+export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
 
 /** How a command ended, as part of the digest. These values must never change, because peers of different releases compare digests. */
 const OUTCOME = {
@@ -49,7 +54,11 @@ const OUTCOME = {
   repeated: 6,
   /** Added after the outcomes of the individual changes. */
   batch: 7,
-  token: 8
+  token: 8,
+  /** Added before the outcome of the unpin. */
+  trashed: 9,
+  purged: 10,
+  revoked: 11
 } as const
 
 const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
@@ -70,8 +79,8 @@ export class PinBatch {
   peers: Map<PeerIdString, PeerRecord>
   tokens: ReadonlyMap<string, StoredToken>
   readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
-  /** The current value of each pin that a command names; undefined if there is none. `load` reads them. */
-  readonly #pins = new Map<string, Uint8Array | undefined>()
+  /** The current value of each pin, entry of the trash and revoked token that a command names; undefined if there is none. `load` reads them. */
+  readonly #values = new Map<string, Uint8Array | undefined>()
   readonly #touched = new Set<string>()
   readonly #touchedPeers = new Set<PeerIdString>()
   readonly #touchedTokens = new Set<string>()
@@ -96,12 +105,17 @@ export class PinBatch {
   async load(store: StateStore, operations: readonly DecodedOperation[]): Promise<void> {
     const keys = new Set<string>()
     for (const operation of operations) {
-      if ('cidBytes' in operation) keys.add(pinKey(operation.cidBytes))
-      else if (operation.kind === 'batch') for (const { cidBytes } of operation.changes) keys.add(pinKey(cidBytes))
+      if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
+      if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) keys.add(trashKey(cidBytes))
+      for (const change of operation.kind === 'batch' ? operation.changes : [operation]) {
+        if (!('cidBytes' in change)) continue
+        keys.add(pinKey(change.cidBytes))
+        if (operation.removal !== undefined && change.kind !== 'pin') keys.add(trashKey(change.cidBytes))
+      }
     }
     const list = [...keys]
     const values = await store.getMany(list)
-    for (const [position, key] of list.entries()) this.#pins.set(key, values[position])
+    for (const [position, key] of list.entries()) this.#values.set(key, values[position])
   }
 
   /** Applies the command at `index`. If its session has already applied or rejected the command, this returns that result instead. */
@@ -154,7 +168,8 @@ export class PinBatch {
 
   #perform(
     index: number,
-    operation: Exclude<DecodedOperation, { kind: 'session-open' }>
+    operation: Exclude<DecodedOperation, { kind: 'session-open' }>,
+    removal = operation.removal
   ): { result: SessionResult; record: Uint8Array | undefined } {
     const failed = (code: OpErrorCode, message: string) => ({
       result: this.#failed(index, refusal(code, message)),
@@ -163,7 +178,7 @@ export class PinBatch {
     switch (operation.kind) {
       case 'pin': {
         const key = pinKey(operation.cidBytes)
-        const before = this.#pins.get(key)
+        const before = this.#values.get(key)
         if (before === undefined) this.pinCount++
         let { pin, record } = operation
         // Only `protect` removes a protection.
@@ -171,8 +186,7 @@ export class PinBatch {
           pin = { ...pin, protected: true }
           record = encodePin(pin)
         }
-        this.#pins.set(key, record)
-        this.#touched.add(key)
+        this.#set(key, record)
         this.changes.push({
           change: before === undefined ? { type: 'pin', pin } : { type: 'pin', pin, before: decodePin(before).pin },
           index
@@ -183,7 +197,7 @@ export class PinBatch {
       case 'unpin-unchanged': {
         const { cid } = operation
         const key = pinKey(operation.cidBytes)
-        const record = this.#pins.get(key)
+        const record = this.#values.get(key)
         if (record === undefined) return failed('PIN_NOT_FOUND', `cannot unpin ${cid}: it is not part of the pinset`)
         if (operation.kind === 'unpin-unchanged' && Buffer.compare(record, operation.record) !== 0)
           return failed('PIN_CHANGED', `cannot unpin ${cid}: it has changed`)
@@ -192,44 +206,56 @@ export class PinBatch {
           return failed('PIN_PROTECTED', `cannot unpin ${cid}: it is protected. ${advice}`)
         }
         const { pin } = decodePin(record)
+        if (removal !== undefined) {
+          const entryKey = trashKey(operation.cidBytes)
+          const entry = nextEntry(removal, pin, record, this.#values.get(entryKey))
+          this.#set(entryKey, entry)
+          this.#chain(index, OUTCOME.trashed, entry)
+        }
         this.pinCount--
-        this.#pins.set(key, undefined)
-        this.#touched.add(key)
+        this.#set(key, undefined)
         this.changes.push({ change: { type: 'unpin', cid, pin }, index })
         return this.#done(index, { ok: true, kind: 'unpin', pin }, record)
       }
+      case 'purge':
+        for (const { cidBytes, removedAtMs } of operation.entries) {
+          const key = trashKey(cidBytes)
+          const entry = this.#values.get(key)
+          if (entry === undefined || decodeEntry(entry).removedAtMs !== removedAtMs) continue
+          this.#set(key, undefined)
+          this.#chain(index, OUTCOME.purged, entry)
+        }
+        return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       case 'reallocate': {
         const { cid, from, to } = operation
         const key = pinKey(operation.cidBytes)
-        const stored = this.#pins.get(key)
+        const stored = this.#values.get(key)
         if (stored === undefined) return failed('PIN_NOT_FOUND', `cannot move ${cid}: it is not part of the pinset`)
         const { pin: before } = decodePin(stored)
         if (before.allocations.join() !== from.join())
           return failed('PIN_CHANGED', `cannot move ${cid}: its allocations have changed`)
         const pin = { ...before, allocations: [...to] }
         const record = encodePin(pin)
-        this.#pins.set(key, record)
-        this.#touched.add(key)
+        this.#set(key, record)
         this.changes.push({ change: { type: 'pin', pin, before }, index })
         return this.#done(index, { ok: true, kind: 'pin' }, record)
       }
       case 'protect': {
         const { cid } = operation
         const key = pinKey(operation.cidBytes)
-        const stored = this.#pins.get(key)
+        const stored = this.#values.get(key)
         if (stored === undefined) return failed('PIN_NOT_FOUND', `cannot protect ${cid}: it is not part of the pinset`)
         const { pin: before } = decodePin(stored)
         const { protected: _before, ...rest } = before
         const pin = operation.protected ? { ...rest, protected: true } : rest
         const record = encodePin(pin)
-        this.#pins.set(key, record)
-        this.#touched.add(key)
+        this.#set(key, record)
         this.changes.push({ change: { type: 'pin', pin, before }, index })
         return this.#done(index, { ok: true, kind: 'pin' }, record)
       }
       case 'batch':
         for (const change of operation.changes) {
-          if (!this.#isNewer(change.cidBytes, operation.untilMs)) this.#perform(index, change)
+          if (!this.#isNewer(change.cidBytes, operation.untilMs)) this.#perform(index, change, removal)
         }
         return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       case 'peer-record':
@@ -272,8 +298,14 @@ export class PinBatch {
         }
         return this.#done(index, { ok: true, kind: 'peer-forget' }, Buffer.from(operation.peerId))
       }
-      case 'token-create': {
+      case 'token-create':
+      case 'token-restore': {
         const { record } = operation
+        if (operation.kind === 'token-restore') {
+          if (this.tokens.has(record.id)) return failed('TOKEN_PRESENT', `the token ${record.id} exists`)
+          if (this.#values.get(REVOKED_PREFIX + record.id) !== undefined)
+            return failed('TOKEN_REVOKED', `the token ${record.id} was revoked`)
+        }
         if (this.tokens.size >= MAX_TOKENS)
           return failed('TOO_MANY_TOKENS', `cannot create a token: there are already ${MAX_TOKENS}. Revoke some first`)
         // Readers use the old map until the batch is written.
@@ -286,6 +318,10 @@ export class PinBatch {
         if (this.tokens.has(id)) {
           this.tokens = new Map([...this.tokens].filter(([other]) => other !== id))
           this.#touchedTokens.add(id)
+          if (operation.isRemembered === true) {
+            this.#set(REVOKED_PREFIX + id, Buffer.from(id))
+            this.#chain(index, OUTCOME.revoked)
+          }
         }
         return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
       }
@@ -294,13 +330,18 @@ export class PinBatch {
     }
   }
 
+  #set(key: string, value: Uint8Array | undefined): void {
+    this.#values.set(key, value)
+    this.#touched.add(key)
+  }
+
   #isNewer(cidBytes: Uint8Array, untilMs: number | undefined): boolean {
-    const record = untilMs === undefined ? undefined : this.#pins.get(pinKey(cidBytes))
+    const record = untilMs === undefined ? undefined : this.#values.get(pinKey(cidBytes))
     return record !== undefined && decodePin(record).pin.timestampMs > untilMs!
   }
 
   *writes(): Generator<StoreWrite> {
-    for (const key of this.#touched) yield { key, value: this.#pins.get(key) }
+    for (const key of this.#touched) yield { key, value: this.#values.get(key) }
     for (const peerId of this.#touchedPeers) {
       const record = this.peers.get(peerId)
       yield { key: PEER_PREFIX + peerId, value: record === undefined ? undefined : encodePeerRecord(record) }

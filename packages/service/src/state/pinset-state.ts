@@ -1,5 +1,5 @@
 /**
- * The replicated state of a peer, in LevelDB: the pinset, the addresses of the peers, and the sessions of writers. Consensus calls `apply`
+ * The replicated state of a peer, in LevelDB: the pinset, the trash, the addresses of the peers, and the sessions of writers. Consensus calls `apply`
  * with committed commands, and the tracker receives the changes (step 7 of `docs/design/architecture.md`).
  *
  * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of `apply` writes one LevelDB
@@ -17,24 +17,35 @@ import { type AbortOptions, MalformedError } from '@quorate/base'
 import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
-import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, StoredToken } from '../ports.ts'
+import type {
+  PageOptions,
+  PinRecord,
+  PinRecordReader,
+  PinsetListener,
+  PinsetView,
+  StoredToken,
+  TrashEntry
+} from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { type LevelSnapshot, scan, scanPages } from './level-store.ts'
 import { decodeOperation, decodePeerRecord, type OpResult, type PeerRecord } from './ops.ts'
-import { PinBatch, pinKey } from './pin-batch.ts'
+import { PinBatch, pinKey, trashKey } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
 import { searchPins } from './pin-search.ts'
+import { decodeEntry } from './removed-pin.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
 import {
   type OnDamagedTable,
   PEER_PREFIX,
   PIN_PREFIX,
+  REVOKED_PREFIX,
   SESSION_PREFIX,
   StateStore,
   type StoreWrite,
-  TOKEN_PREFIX
+  TOKEN_PREFIX,
+  TRASH_PREFIX
 } from './state-store.ts'
 
 /** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
@@ -49,11 +60,20 @@ export interface PeerRecords {
   get(peer: PeerIdString): PeerRecord | undefined
 }
 
+/** The pin of a CID, and its entry of the trash. */
+export interface PinAndEntry {
+  readonly pin: Pin | undefined
+  readonly entry: TrashEntry | undefined
+}
+
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
   /** The stored pins with their keys, in the order of `list`. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<PinsetView>
+  withEntry(cid: CidString): Promise<PinAndEntry>
+  /** All entries of the trash, also those that a pin hides, in the order of `list`. */
+  trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
   readonly peerRecords: PeerRecords
   /** The access tokens by ID. Another map after each change. */
   tokens(): ReadonlyMap<string, StoredToken>
@@ -210,13 +230,31 @@ class LevelPinsetState implements PinsetState {
     return await searchPins(this.#pages({ ...options, ...after }), query)
   }
 
+  async withEntry(cid: CidString): Promise<PinAndEntry> {
+    const cidBytes = cidToBytes(cid)
+    const done = this.#store.use()
+    try {
+      // In this order, because a batch may be written between the reads: if the pin is gone, its entry is there.
+      const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
+      return { pin: record && decodePin(record).pin, entry: entry && decodeEntry(entry) }
+    } finally {
+      done()
+    }
+  }
+
+  async *trashPages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
+    const range = after === undefined ? options : { ...options, after: TRASH_PREFIX + after }
+    for await (const page of this.#pages(range, TRASH_PREFIX)) yield page.map(([, entry]) => decodeEntry(entry))
+  }
+
   async *#pages(
-    options: AbortOptions & { readonly after?: string }
+    options: AbortOptions & { readonly after?: string },
+    prefix = PIN_PREFIX
   ): AsyncGenerator<[key: string, record: Uint8Array][]> {
     const store = this.#store
     const done = store.use()
     try {
-      yield* scanPages(store.store, PIN_PREFIX, options)
+      yield* scanPages(store.store, prefix, options)
     } finally {
       done()
     }
@@ -369,6 +407,9 @@ async function* records(store: StateStore, snapshot: LevelSnapshot, signal: Abor
     yield { kind: 'session', key: key.slice(SESSION_PREFIX.length), value }
   }
   for await (const [, value] of scan(store.store, TOKEN_PREFIX, { snapshot, signal })) yield { kind: 'token', value }
+  for await (const [, value] of scan(store.store, TRASH_PREFIX, { snapshot, signal })) yield { kind: 'removed', value }
+  for await (const [, value] of scan(store.store, REVOKED_PREFIX, { snapshot, signal }))
+    yield { kind: 'revoked', value }
 }
 
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
@@ -431,6 +472,12 @@ class Filling {
         break
       case 'token':
         this.#write(TOKEN_PREFIX + decodeTokenRecord(record.value).id, record.value)
+        break
+      case 'revoked':
+        this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
+        break
+      case 'removed':
+        this.#write(trashKey(decodeEntry(record.value).cidBytes), record.value)
         break
       case 'session':
         this.#write(SESSION_PREFIX + record.key, record.value)

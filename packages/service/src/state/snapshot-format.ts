@@ -4,8 +4,9 @@
  *
  *   magic `QSNP`, version byte, varint index, varint digest
  *   records: kind byte, length-prefixed bytes. First the pins by the bytes of their CIDs, then the peer records by peer ID, then the
- *   session records by key: length-prefixed key, value. Then the access tokens by ID
- *   kind 0, varint number of pins, of peer records, and of session records; of access tokens, if there are any
+ *   session records by key: length-prefixed key, value. Then the access tokens by ID, the entries of the trash by CID,
+ *   and the IDs of revoked tokens
+ *   kind 0, varint number of pins, of peer records, and of session records; of each further kind, if there are any
  *
  * The snapshot of a state at an index has the same bytes on every peer. A chunk may end in the middle of a record. Raft's manifest has the
  * checksums of the chunks. The counts at the end reveal a truncated stream.
@@ -21,8 +22,8 @@ const MAGIC = Buffer.from('QSNP')
 const SNAPSHOT_VERSION = storeFormats.snapshots.version
 /** The same layout, but the digest cannot be used (`consensus/digest-reset.ts`). */
 const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
-const RECORD = { end: 0, pin: 1, peer: 2, session: 3, token: 4 } as const
-const RECORD_NAMES = [undefined, 'pin', 'peer', 'session', 'token'] as const
+const RECORD = { end: 0, pin: 1, peer: 2, session: 3, token: 4, removed: 5, revoked: 6 } as const
+const RECORD_NAMES = [undefined, 'pin', 'peer', 'session', 'token', 'removed', 'revoked'] as const
 
 /** Half of what Raft's store accepts, so that a record of the maximum size still fits into the buffer. */
 const CHUNK_BYTES = 512 * 1024
@@ -36,7 +37,7 @@ const MAX_RECORD_BYTES = 2 * 1024 * 1024
 const RECORDS_PER_TURN = 256
 
 export type StoredRecord =
-  | { readonly kind: 'pin' | 'peer' | 'token'; readonly value: Uint8Array }
+  | { readonly kind: 'pin' | 'peer' | 'token' | 'removed' | 'revoked'; readonly value: Uint8Array }
   | { readonly kind: 'session'; readonly key: string; readonly value: Uint8Array }
 
 export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number | undefined }
@@ -51,7 +52,7 @@ export async function* writeSnapshot(
   writer.u8(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
   writer.varint(digest ?? 0)
-  const counts = { pin: 0, peer: 0, session: 0, token: 0 }
+  const counts = { pin: 0, peer: 0, session: 0, token: 0, removed: 0, revoked: 0 }
   for await (const record of records) {
     counts[record.kind]++
     writer.u8(RECORD[record.kind])
@@ -65,7 +66,7 @@ export async function* writeSnapshot(
   writer.varint(counts.pin)
   writer.varint(counts.peer)
   writer.varint(counts.session)
-  if (counts.token > 0) writer.varint(counts.token)
+  for (const count of [counts.token, counts.removed, counts.revoked]) if (count > 0) writer.varint(count)
   yield* cut(writer.finish())
 }
 
@@ -123,7 +124,7 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   const digest = version === VERSION_WITHOUT_DIGEST ? undefined : written
   if (digest !== undefined && digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
   yield { kind: 'digest', digest }
-  const counts = { pin: 0, peer: 0, session: 0, token: 0 }
+  const counts = { pin: 0, peer: 0, session: 0, token: 0, removed: 0, revoked: 0 }
   for (let read = 1; ; read++) {
     if (read % RECORDS_PER_TURN === 0) await turn()
     const [kind] = await source.take(1)
@@ -140,13 +141,14 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   }
   const announced = [await source.varint(), await source.varint(), await source.varint()]
   const held = [counts.pin, counts.peer, counts.session]
-  if (counts.token > 0) {
+  for (const count of [counts.token, counts.removed, counts.revoked]) {
+    if (count === 0) continue
     announced.push(await source.varint())
-    held.push(counts.token)
+    held.push(count)
   }
   if (announced.some((count, kind) => count !== held[kind])) {
     throw new MalformedError(
-      `it should have ${announced.join(', ')} pins, peer records, session records and tokens, and has ${held.join(', ')}`
+      `it should have ${announced.join(', ')} pins, peer records, session records and further records, and has ${held.join(', ')}`
     )
   }
   if (!(await source.atEnd())) throw new MalformedError('there are bytes after its end')

@@ -6,6 +6,8 @@
  *   /r/<peer id>                   a peer record
  *   /s/<session>[/<page>]          a session of a writer and its results (`SessionTable` of `@quorate/raft`)
  *   /t/<token id>                  an access token (`access-token.ts`)
+ *   /v/<token id>                  the ID of a revoked token, so that no backup brings it back
+ *   /x/<hex of the CID>            an entry of the trash (`removed-pin.ts`)
  *   /m/books                       the totals: format version, applied index, number of pins, digest
  *   /m/durable                     everything up to this index is on disk
  *   /b/<index, 14 hex digits>      one batch: the index of the state after it, and before it
@@ -36,6 +38,8 @@ export const PIN_PREFIX = '/p/'
 export const PEER_PREFIX = '/r/'
 export const SESSION_PREFIX = '/s/'
 export const TOKEN_PREFIX = '/t/'
+export const REVOKED_PREFIX = '/v/'
+export const TRASH_PREFIX = '/x/'
 const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'

@@ -7,6 +7,7 @@
  *   /m/schedule             the settings that the schedule was made with, and whether all of it is on the disk
  *   /m/counts               the numbers of operations and held CIDs, written with each batch
  *   /h/<cid>                held: this peer has pinned the CID for the cluster, or has begun to. Only held CIDs are ever unpinned
+ *   /k/<cid>                kept: the pin was removed, and the IPFS node keeps its content until a time (`kept-copies.ts`)
  *
  * Writes are not synced, because every start compares the pinset with the IPFS node and queues lost operations again. After a crash of the process
  * nothing is missing, because the kernel has all written data. After a crash of the system, some writes may be missing, and the schedule is rebuilt.
@@ -17,7 +18,7 @@
 
 import { readFile } from 'node:fs/promises'
 import type { LevelDatastore } from 'datastore-level'
-import type { PageOptions } from '../ports.ts'
+import type { Kept, PageOptions } from '../ports.ts'
 import { beginBatch, makeDurable, ShortReads, scanPages } from '../state/level-store.ts'
 import { openVerifiedStore } from '../state/level-tables.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
@@ -34,6 +35,7 @@ import {
 
 const OPERATION_PREFIX = '/o/'
 const HELD_PREFIX = '/h/'
+const KEPT_PREFIX = '/k/'
 const SCHEDULE_KEY = '/m/schedule'
 const COUNTS_KEY = '/m/counts'
 /** A random ID of this start of the system, on Linux. */
@@ -71,6 +73,8 @@ export interface Entry {
 
 /** The entry of a CID before and after a change. */
 export interface Update {
+  /** Notes that the IPFS node keeps removed content. `false` deletes the note. @default it stays as it is */
+  readonly kept?: Kept | false | undefined
   readonly id: string
   readonly before: Entry
   readonly after: Entry
@@ -229,7 +233,9 @@ export class OperationStore {
     const batch = beginBatch(this.#store)
     const moved: Move[] = []
     const countsBefore = { held: this.#counts.held, operations: { ...this.#counts.operations } }
-    for (const { id, before, after } of updates) {
+    for (const { id, before, after, kept } of updates) {
+      if (kept === false) batch.del(KEPT_PREFIX + id)
+      else if (kept !== undefined) batch.put(KEPT_PREFIX + id, Buffer.from(JSON.stringify(kept)))
       if (before.operation !== after.operation) {
         const oldKey = before.operation === undefined ? undefined : this.#scheduleKey(id, before.operation)
         const newKey = after.operation === undefined ? undefined : this.#scheduleKey(id, after.operation)
@@ -331,6 +337,15 @@ export class OperationStore {
   async *held(signal?: AbortSignal): AsyncGenerator<readonly { readonly id: string }[]> {
     for await (const page of scanPages(this.#store, HELD_PREFIX, signal === undefined ? {} : { signal }))
       yield page.map(([key]) => ({ id: key.slice(HELD_PREFIX.length) }))
+  }
+
+  /** The CIDs whose removed content the IPFS node keeps, many at a time. */
+  async *kept(signal: AbortSignal): AsyncGenerator<readonly (Kept & { readonly id: string })[]> {
+    for await (const page of scanPages(this.#store, KEPT_PREFIX, { signal }))
+      yield page.map(([key, value]) => ({
+        ...(JSON.parse(Buffer.from(value).toString()) as Kept),
+        id: key.slice(KEPT_PREFIX.length)
+      }))
   }
 
   async close(): Promise<void> {

@@ -74,7 +74,7 @@ async function settle(
 }
 
 /** A pin of which only the CID is known. */
-function placeholderPin(id: string): Pin {
+export function placeholderPin(id: string): Pin {
   return {
     cid: cidFromBytes(Buffer.from(id, 'hex')),
     type: 'pin',

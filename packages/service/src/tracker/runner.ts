@@ -19,6 +19,7 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, StalledPin } from '@quorate/client/api'
 import type { IpfsConnector, PinProgress } from '@quorate/ipfs'
+import type { Kept, KeptLookUp } from '../ports.ts'
 import { MIRRORED_FROM } from '../state/mirror-markers.ts'
 import type { TrackerClock } from './clock.ts'
 import type { Attempt } from './next-step.ts'
@@ -66,6 +67,8 @@ interface Run {
   blocks: number
   bytes: number
   ended: EndReason | undefined
+  /** The IPFS node was left as it is, because it keeps removed content. */
+  kept?: Kept | undefined
   /** The call has ended, and its result is being written. */
   settling: boolean
   cancelTimer: () => void
@@ -82,8 +85,11 @@ export interface RunnerComponents {
   readonly onIpfsBack: () => void
   /** Called when a pin is completed. */
   readonly onPinned: (id: string) => void
-  /** Returns why a copy must stay for now; undefined if it may be removed. */
-  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | undefined>
+  /** Returns why a copy must stay for now, or for how long; undefined if it may be removed. */
+  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  readonly lookUp: KeptLookUp
+  /** Adds a remedy to the message of a failure. */
+  readonly advise: (message: string) => string
 }
 
 /** A copy must stay until other peers have theirs. The unpin is postponed and not counted as failed. */
@@ -504,11 +510,11 @@ export class Runner {
       const runs = this.#completed.filter(({ ended }) => ended !== 'superseded' && ended !== 'stopped')
       this.#completed = []
       const entries = await store.entries(runs.map(({ id }) => id))
-      const updates = runs.flatMap(({ id, operation: { kind } }, at) => {
+      const updates = runs.flatMap(({ id, operation: { kind }, kept }, at) => {
         const before = entries[at]!
         return before.operation === undefined
           ? []
-          : [{ id, before, after: { operation: undefined, held: kind === 'pin' } }]
+          : [{ id, before, after: { operation: undefined, held: kind === 'pin' }, kept }]
       })
       await store.write(updates)
       for (const { id, after } of updates) if (after.held) this.#components.onPinned(id)
@@ -516,12 +522,13 @@ export class Runner {
     return this.#completing
   }
 
-  #call(run: Run): Promise<void> {
+  async #call(run: Run): Promise<void> {
     const { connector } = this.#components
     const { pin, kind } = run.operation
     const { signal } = run.controller
-    if (kind === 'unpin') return this.#unpin(pin.cid, signal)
-    return connector.pin(pin.cid, {
+    if (kind === 'unpin') return await this.#unpin(run)
+    if (pin.mode === 'direct' && (await this.#staysRecursive(run))) return
+    await connector.pin(pin.cid, {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
@@ -531,10 +538,24 @@ export class Runner {
     })
   }
 
-  async #unpin(cid: CidString, signal: AbortSignal): Promise<void> {
+  async #unpin(run: Run): Promise<void> {
+    const { cid } = run.operation.pin
+    const { signal } = run.controller
     const reason = await this.#components.reasonToKeep(cid, signal)
-    if (reason !== undefined) throw new CopyNeededError(reason)
-    await this.#components.connector.unpin(cid, { signal })
+    if (typeof reason === 'string') throw new CopyNeededError(reason)
+    run.kept = reason
+    if (reason === undefined) await this.#components.connector.unpin(cid, { signal })
+  }
+
+  /** The embedded node replaces a recursive pin by a direct one, which would release content that is still needed. Kubo keeps the recursive pin. */
+  async #staysRecursive(run: Run): Promise<boolean> {
+    const { connector, lookUp } = this.#components
+    const { cid } = run.operation.pin
+    const { signal } = run.controller
+    if (connector.embedded === undefined || (await connector.pinLsCid(cid, { signal })) !== 'recursive') return false
+    const { pin, kept } = await lookUp(cid, { signal })
+    run.kept = kept?.mode === 'recursive' ? kept : undefined
+    return run.kept !== undefined || pin?.mode === 'recursive'
   }
 
   /** Resolves like `call`. Rejects if an aborted call does not end within `ABORT_GRACE_MS`. */
@@ -554,7 +575,7 @@ export class Runner {
       return `the IPFS node did not unpin it within ${formatSeconds(this.#config.unpinTimeoutMs)}`
     }
     if (run.ended === undefined) {
-      return (errorMessage(failure) || String(failure)).slice(0, MAX_REASON_LENGTH)
+      return this.#components.advise((errorMessage(failure) || String(failure)).slice(0, MAX_REASON_LENGTH))
     }
     const found = run.blocks === 0 ? 'no provider found' : `${run.blocks} blocks were fetched before`
     return `no progress for ${idle}: ${found}${run.ended === 'stalled' ? ', and other pins waited' : ''}`

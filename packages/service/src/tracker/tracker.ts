@@ -3,7 +3,7 @@
  * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
  *
  * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,
- * `runner.ts` runs the operations, `reconcile.ts` finds missed changes, and `status.ts` reports.
+ * `runner.ts` runs the operations, `reconcile.ts` finds missed changes, `kept-copies.ts` releases removed content, and `status.ts` reports.
  *
  * Consensus never waits for the tracker's disk. Changes wait in a queue in memory with a limit. If a crash or the limit loses some of them, the
  * next comparison with the IPFS node finds them.
@@ -23,10 +23,12 @@ import {
   type StatusCounts,
   type TrackerStatus
 } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
+import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
+  Kept,
+  KeptLookUp,
   ListedCopy,
   PageOptions,
   PinRecordReader,
@@ -41,6 +43,7 @@ import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
+import { KeptCopies } from './kept-copies.ts'
 import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
@@ -72,8 +75,12 @@ export interface TrackerComponents {
   readonly logger: Logger
   /** The ID of the IPFS node, if known. It is part of each status. */
   readonly ipfsId?: () => IpfsId | undefined
-  /** Called before a copy is removed. Returns the reason if the copy must stay for now. @default it may always be removed */
-  readonly reasonToKeep?: (cid: CidString, signal: AbortSignal) => Promise<string | undefined>
+  /** Called before a copy is removed. Returns why it must stay for now, or for how long. @default it may always be removed */
+  readonly reasonToKeep?: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  /** @default no removed content is kept */
+  readonly lookUp?: KeptLookUp
+  /** Adds a remedy to the message of a failed pin. @default none */
+  readonly advise?: (message: string) => string
   /** Called when the first pin fails, when the last one is repaired, and after a comparison has queued operations. */
   readonly onProblemsChanged?: () => void
   /** @default the system's */
@@ -90,6 +97,10 @@ export interface LocalPinTracker extends PinTracker {
   follow(listener: (copy: CopyChange) => void): () => void
   /** Compares the pinset with the IPFS node now. */
   compare(): void
+  /** The removed pins whose content the IPFS node keeps, many at a time. */
+  keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]>
+  /** Queues the unpins of removed content whose entries were purged from the trash. */
+  releaseKept(): Promise<void>
   /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
   queuedPinCount(): number
   /** The number of pins that failed on this peer and wait for a retry. */
@@ -111,6 +122,7 @@ interface Parts {
   readonly runner: Runner
   readonly availability: AvailabilityProbe
   readonly status: StatusReader
+  readonly kept: KeptCopies
 }
 
 class DurableTracker implements LocalPinTracker {
@@ -165,6 +177,7 @@ class DurableTracker implements LocalPinTracker {
         )
     }
     const now = (): number => this.#clock.now()
+    const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
     const runner = new Runner(
       {
         store,
@@ -174,7 +187,9 @@ class DurableTracker implements LocalPinTracker {
         random: this.#components.random ?? Math.random,
         onIpfsBack: () => this.#compare(),
         onPinned: (id) => this.#listings.pinned(id),
-        reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined)
+        reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
+        lookUp,
+        advise: this.#components.advise ?? ((message) => message)
       },
       this.#config
     )
@@ -193,6 +208,12 @@ class DurableTracker implements LocalPinTracker {
       now
     })
     const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
+    const write = async (updates: readonly Update[]): Promise<void> => {
+      await this.#write(store, runner, updates)
+      runner.poke()
+    }
+    const stopping = this.#stopping.signal
+    const kept = new KeptCopies({ peerId, store, lookUp, write, clock: this.#clock, logger, stopping })
     let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
       if (hasFailed !== store.failedPinCount > 0) {
@@ -200,11 +221,13 @@ class DurableTracker implements LocalPinTracker {
         this.#components.onProblemsChanged?.()
       }
       availability.written(updates)
+      kept.written(updates)
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
-    this.#parts = { store, runner, availability, status }
+    this.#parts = { store, runner, availability, status, kept }
     runner.start()
+    void kept.releaseAll()
     availability.start()
     this.#drain()
     this.#compare()
@@ -219,6 +242,7 @@ class DurableTracker implements LocalPinTracker {
     await this.#draining
     this.#cancelCompare?.()
     await this.#comparing
+    await parts.kept.stop()
     await parts.availability.stop()
     await parts.runner.stop()
     await parts.store.close()
@@ -245,6 +269,15 @@ class DurableTracker implements LocalPinTracker {
 
   compare(): void {
     if (this.#parts !== undefined) this.#compare()
+  }
+
+  async *keptPins(signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
+    for await (const page of this.#started().store.kept(signal))
+      yield page.map(({ id, mode }) => ({ cid: cidFromBytes(Buffer.from(id, 'hex')), mode }))
+  }
+
+  async releaseKept(): Promise<void> {
+    await this.#started().kept.releaseAll()
   }
 
   queuedPinCount(): number {

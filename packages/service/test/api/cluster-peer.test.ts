@@ -157,6 +157,7 @@ function setUp({
       services: {} as SavedServices,
       ipfsNodeOf,
       logger: silent,
+      trash: {} as ReturnType<typeof createClusterPeer>['trash'],
       mover: () => assert.fail('not used'),
       copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
       servers: { ...servers } as Servers,

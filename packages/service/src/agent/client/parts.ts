@@ -15,6 +15,7 @@ import { Follower } from '../../client-role/follower.ts'
 import { RemoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { RemoteServers } from '../../client-role/remote-servers.ts'
+import { RemoteTrash } from '../../client-role/remote-trash.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
@@ -110,6 +111,7 @@ export async function openClientParts(
       servers: managed,
       isRemoved: () => wasRemoved,
       pins,
+      trash: new RemoteTrash({ rpc, link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
       holdsPins,

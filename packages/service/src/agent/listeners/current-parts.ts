@@ -35,6 +35,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       version,
       health: forwardTo(() => role().peer.health),
       pins: forwardTo(() => role().peer.pins),
+      trash: forwardTo(() => role().peer.trash),
       content: forwardTo(() => role().peer.content),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {

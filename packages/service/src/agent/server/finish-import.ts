@@ -25,7 +25,7 @@ export async function finishImport(
     for (;;) {
       signal.throwIfAborted()
       try {
-        await consensus.logImport(batch, { signal })
+        await consensus.logImport(batch, { signal, by: 'state import' })
         return
       } catch (error) {
         if (!(error instanceof ApiError && error.retryable)) throw error

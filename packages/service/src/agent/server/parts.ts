@@ -20,6 +20,9 @@ import { type Migration, openMigration } from '../../move-in/ipfs-cluster/migrat
 import type { Network } from '../../network/network.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
 import { Repair } from '../../pins/placement/repair.ts'
+import { KeptContent } from '../../pins/trash/kept-content.ts'
+import { LocalTrash } from '../../pins/trash/local-trash.ts'
+import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
@@ -111,7 +114,7 @@ export async function openServerParts(
       raft: server.raft,
       monitor,
       datacenters: agent.datacenters,
-      unpinUnchanged: (pin, options) => server.consensus.logUnpinUnchanged(pin, options),
+      unpinUnchanged: (pin, options) => server.consensus.logUnpinUnchanged(pin, { ...options, by: 'mirror' }),
       logger: logger('mirrors')
     },
     config.cluster.mirrors
@@ -122,14 +125,38 @@ export async function openServerParts(
     mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
     known: ipfs.swarm
   })
+  // The tracker releases purged content by itself when it starts.
+  let tracker: LocalPinTracker | undefined
+  const trash = new LocalTrash({
+    state: server.stored,
+    consensus: server.consensus,
+    pins: server.pins,
+    allocate: (request) => candidates.allocate(request),
+    connector: ipfs.connector,
+    content: new KeptContent({
+      id: network.id,
+      members,
+      rpc: network.rpc,
+      connector: ipfs.connector,
+      releaseHere: async () => await tracker?.releaseKept(),
+      logger: logger('cluster')
+    })
+  })
   // The background workers of a server. `quorate-ctl workers` lists them.
-  const workers: readonly BackgroundWorker[] = [repair, server.expiry, mirrors, ...(migration ? [migration] : [])]
+  const workers: readonly BackgroundWorker[] = [
+    repair,
+    server.expiry,
+    server.oldEntries,
+    mirrors,
+    ...(migration ? [migration] : [])
+  ]
   return {
     sources: {
       clusterId: group.clusterId,
       members,
       servers: server.servers,
       pins: server.pins,
+      trash,
       ownPins: server.ownPins,
       backupState: server.backupState,
       holdsPins: true,
@@ -168,10 +195,11 @@ export async function openServerParts(
     serverIds: () => server.consensus.peers(),
     stateComplete: () => server.stateComplete(),
     start(peer) {
+      tracker = peer.tracker
       alerts.start()
       parts.defer(() => alerts.stop())
       server.announce()
-      server.answerClients({ monitor, peer: peer.api })
+      server.answerClients({ monitor, peer: peer.api, trash })
       for (const worker of workers) parts.use(peer.workers.run(worker))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())

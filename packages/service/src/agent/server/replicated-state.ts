@@ -26,6 +26,7 @@ import { knowNames } from '../../peer-names.ts'
 import { LocalBackupState } from '../../pins/backup/local-state.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
+import { OldEntries } from '../../pins/trash/old-entries.ts'
 import type { AccessTokens, BackupState, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
@@ -63,12 +64,16 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly ownPins: PinRecordReader
   readonly pinset: ReplicatedPinset
   readonly backupState: BackupState
+  /** The pinset together with the trash. */
+  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get'>
   readonly tokens: AccessTokens
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly readiness: Readiness
   /** Not started yet. */
   readonly expiry: Expiry
+  /** Not started yet. */
+  readonly oldEntries: OldEntries
   /** Resolves once the state holds what was committed before the start. Until then pins are missing in it, and the tracker must not see it. */
   stateComplete(): Promise<void>
   /** Brings the pins of `state import` into the cluster, if there are any. To be called once the node is ready. */
@@ -76,7 +81,7 @@ export interface ReplicatedState extends AsyncDisposable {
   /** Tells the members where this node listens, from now on. */
   announce(): void
   /** Lets clients join, read and write through this server, from now on. */
-  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer'>): void
+  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash'>): void
 }
 
 /** What was started is stopped again if a part fails. */
@@ -146,6 +151,16 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     },
     config.cluster.stateSyncIntervalMs
   )
+  const oldEntries = new OldEntries(
+    {
+      state,
+      consensus,
+      isLeader: () => raft.status().role === 'leader',
+      commonTime: (options) => servers.commonTime(options),
+      logger: logger('cluster')
+    },
+    config.cluster.stateSyncIntervalMs
+  )
   const pins = new LocalPins(
     { consensus, state, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
@@ -161,6 +176,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     servers,
     pins,
     ownPins: state,
+    stored: state,
     pinset: {
       view: () => state.view(),
       reaches: async (index, { signal } = {}) => {
@@ -184,6 +200,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     consensus,
     readiness,
     expiry,
+    oldEntries,
     stateComplete: async () => {
       if (isRebuilt) await stateCaughtUp(raft, node.starting)
     },
@@ -193,11 +210,12 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
         signal
       ),
     announce: () => records.start(),
-    answerClients: ({ monitor, peer }) =>
+    answerClients: ({ monitor, peer, trash }) =>
       answerClients(
         {
           monitor,
           peer,
+          trash,
           rpc: network.rpc,
           raft,
           consensus,
@@ -243,7 +261,11 @@ function startConsensus(
   )
   const consensus = new RaftConsensus(
     { raft, rpc, membership, logger: logger('consensus'), connected: () => network.answering() },
-    { id, waitForLeaderTimeoutMs: config.consensus.raft.waitForLeaderTimeoutMs }
+    {
+      id,
+      waitForLeaderTimeoutMs: config.consensus.raft.waitForLeaderTimeoutMs,
+      keepRemovedMs: config.cluster.keepRemovedMs
+    }
   )
   const isServer = (peer: PeerIdString): boolean => transport.admits(peer)
   network.setMembershipTest((peer) => isServer(peer) || isClientIn(state, peer), isServer)

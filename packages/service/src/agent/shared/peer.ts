@@ -26,6 +26,8 @@ import type { Network } from '../../network/network.ts'
 import { knowNames } from '../../peer-names.ts'
 import { reasonToKeep } from '../../pins/placement/copies-confirmed.ts'
 import { createWantedPins, noteCluster } from '../../pins/placement/wanted-pins.ts'
+import { checkContent } from '../../pins/trash/check-content.ts'
+import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
 import { Copies } from '../../pins/upload/copies.ts'
 import type {
   Agent,
@@ -34,11 +36,13 @@ import type {
   ClusterHealth,
   ClusterPeer,
   Informer,
+  Kept,
   Members,
   PinRecordReader,
   Pins,
   ReplicatedPinset,
-  Servers
+  Servers,
+  Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
@@ -74,6 +78,7 @@ export interface PeerSources {
   /** Why no copy may be moved or removed at the moment. @default never */
   readonly pausedFor?: () => string | undefined
   readonly pins: Pins
+  readonly trash: Trash
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState
@@ -107,7 +112,7 @@ export interface Peer {
 export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSources): Peer {
   const { config, network, logger, version } = node
   const { registry } = node.endpoints
-  const { clusterId, members, pins, holdsPins, monitor } = sources
+  const { clusterId, members, pins, trash, holdsPins, monitor } = sources
   const { id, libp2p, rpc } = network
   const { peername } = config.cluster
   const { connector, swarm } = ipfs
@@ -122,13 +127,13 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     isCaughtUp = true
   }
   const folders = folderLayout(config.folder)
-  const keepsCopy = async (cid: CidString, signal: AbortSignal): Promise<string | undefined> =>
+  const keepsCopy = async (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
     sources.pausedFor?.() ??
     (await reasonToKeep(
       {
         id,
         holdsPins,
-        pinset: pins,
+        lookUp: trash.lookUp,
         caughtUp,
         storingOf,
         statusAt: (peer, cid, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
@@ -144,11 +149,13 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       folders,
       pinset: pins,
       caughtUp,
-      reasonToKeep: keepsCopy
+      reasonToKeep: keepsCopy,
+      keptPins: (signal) => tracker.keptPins(signal)
     }),
     onPinsLost: () => tracker.compare()
   })
-  const tracker = createTracker(
+  const advice = config.cluster.keepRemovedMs > 0 ? { advise: withSpaceAdvice } : {}
+  const tracker: LocalPinTracker = createTracker(
     {
       peerId: id,
       peername: () => peername,
@@ -158,6 +165,11 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),
       reasonToKeep: keepsCopy,
+      lookUp: async (cid, options = {}) => {
+        await caughtUp(options)
+        return await trash.lookUp(cid, options)
+      },
+      ...advice,
       onProblemsChanged: () => exchange.refresh('pin_problems')
     },
     {
@@ -167,6 +179,14 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
     }
   )
+  rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
+    await pins.refresh('linearizable', { signal })
+    await tracker.releaseKept()
+    return null
+  })
+  rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
+    states: await checkContent(connector, roots, { signal })
+  }))
   const exchange = new MetricsExchange(
     {
       rpc,
@@ -212,6 +232,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       servers: sources.servers,
       pins,
       pinset: sources.pinset,
+      trash,
       tracker,
       connector,
       rpc,
@@ -230,6 +251,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       version,
       isRemoved: sources.isRemoved,
       pausedFor: sources.pausedFor,
+      ...advice,
       followerMode: config.cluster.followerMode,
       onlyStores: () => storingOf(id) !== undefined,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,

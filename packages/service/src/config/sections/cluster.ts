@@ -254,6 +254,12 @@ export const clusterShape = {
     'Do not replace the copies of a peer that is removed or stays down. The pins that it held then have too few copies.'
   ),
   repinGracePeriodMs: duration('5m0s', 'How long a peer may be down before other peers take over its pins.'),
+  keepRemovedMs: duration(
+    '0s',
+    'How long the peers keep the content of a removed pin, so that `pin restore` gets it back. Set it on every server. 0s: until the next garbage collection.',
+    // No timer runs for this time.
+    { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
+  ),
   followerMode: boolean(false, 'Refuse writes through this peer.', { omit: true }),
   peerstoreFile: requiredPath('peerstore', 'The file in which this peer stores the addresses of other peers.', {
     omit: true

@@ -13,6 +13,7 @@ import {
   readAddOptions
 } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
+import { nameOfSender } from '../../http/authenticate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { ClusterPeer } from '../../ports.ts'
 import { isMultipart, readUpload } from '../rest/upload.ts'
@@ -43,13 +44,13 @@ export function clusterCommands({ peer, connector }: CommandParts): Commands {
       for (const path of needed(args, 'ipfs-path')) pins.push((await pinPath(peer, path, options, signal)).cid)
       return { Pins: pins }
     },
-    'pin/rm': async ({ args, signal }) => {
+    'pin/rm': async ({ args, request, signal }) => {
       const pins: CidString[] = []
       for (const path of needed(args, 'ipfs-path'))
-        pins.push((await peer.pins.unpinPath(ipfsPath(path), { signal })).cid)
+        pins.push((await peer.pins.unpinPath(ipfsPath(path), { signal, by: nameOfSender(request) })).cid)
       return { Pins: pins }
     },
-    'pin/update': async ({ args: [from, to], query, signal }) => {
+    'pin/update': async ({ args: [from, to], query, request, signal }) => {
       if (from === undefined) throw new BadRequestError('argument "from-path" is required')
       if (to === undefined) throw new BadRequestError('argument "to-path" is required')
       const old = await cidAt(from, signal)
@@ -58,7 +59,7 @@ export function clusterCommands({ peer, connector }: CommandParts): Commands {
       const replaces = query.get('unpin') !== 'false' && cid !== old
       if (replaces) refuseProtected(pin)
       await pinPath(peer, cid, { ...defaultPinOptions, name: pin.name, pinUpdate: old }, signal)
-      if (replaces) await peer.pins.unpin(old, { signal })
+      if (replaces) await peer.pins.unpin(old, { signal, by: nameOfSender(request) })
       return { Pins: [old, cid] }
     },
     'pin/ls': (call) => listPins(peer, cidAt, call),

@@ -18,7 +18,7 @@ import {
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection } from '../../config/sections/api.ts'
-import { senderOf } from '../../http/authenticate.ts'
+import { nameOfSender, senderOf } from '../../http/authenticate.ts'
 import { cleanLocation } from '../../http/clean-path.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
@@ -158,12 +158,12 @@ class PinRoutes {
     const { pin: replaced } = await this.#peer.pins.allocation(old, 'default', { signal })
     if (cid !== old) refuseProtected(replaced)
     const pin = await this.#peer.pins.pin(cid, cid === old ? options : { ...options, pinUpdate: old }, { signal })
-    if (cid !== old) await this.#peer.pins.unpin(old, { signal })
+    if (cid !== old) await this.#peer.pins.unpin(old, { signal, by: nameOfSender(request.raw) })
     return { status: 202, body: await this.#describe(pin, signal) }
   }
 
   async remove({ request, signal }: Call): Promise<Answer> {
-    await this.#peer.pins.unpin(requestIdOf(request), { signal })
+    await this.#peer.pins.unpin(requestIdOf(request), { signal, by: nameOfSender(request.raw) })
     return { status: 202 }
   }
 

@@ -26,6 +26,7 @@ import { peerRoutes } from './routes/peers.ts'
 import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
+import { trashRoutes } from './routes/trash.ts'
 
 /** The paths that need less than the pinset. Undefined: nothing. */
 const NEEDS = new Map<string, Need | undefined>([
@@ -139,6 +140,7 @@ function register(
   peerRoutes(server, parts.peer)
   pinRoutes(server, parts.peer)
   pinManyRoute(server, parts.peer)
+  trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
   ipfsRoutes(server, parts.peer)
   backupRoutes(server, parts.peer)

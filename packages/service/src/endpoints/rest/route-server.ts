@@ -16,7 +16,7 @@ import {
   type StreamAnswer
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { type Sender, senderOf } from '../../http/authenticate.ts'
+import { nameOfSender, type Sender, senderOf } from '../../http/authenticate.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
@@ -28,6 +28,8 @@ export interface Call<Params, Query, Body> {
   readonly body: Body
   /** Undefined if the route needs no credentials. */
   readonly sender: Sender | undefined
+  /** The name of the sender, or else its address. */
+  readonly by: string
   /** Aborts when the client disconnects or the peer stops. */
   readonly signal: AbortSignal
   setHeader(name: string, value: string): void
@@ -248,6 +250,7 @@ export class RouteServer {
         query,
         body,
         sender: senderOf(request.raw),
+        by: nameOfSender(request.raw),
         signal: gone.signal,
         setHeader: (name, value) => void reply.header(name, value)
       },

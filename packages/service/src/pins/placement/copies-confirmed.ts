@@ -1,12 +1,12 @@
 /**
  * Decides whether this peer may remove its copy of a pin that was unpinned, or moved to other peers. It must wait until they have their copies, because
- * its own may be the only one. The tracker calls this before each removal.
+ * its own may be the only one. With `cluster.keep_removed`, it also keeps removed content, whether or not the pin was allocated to it. The tracker calls this before each removal.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo, StoringCopies } from '@quorate/client/api'
 import { nameOfPeer } from '../../peer-names.ts'
-import type { PinsetReader } from '../../ports.ts'
+import type { Kept, KeptLookUp } from '../../ports.ts'
 import { concerns } from '../../tracker/decide.ts'
 
 const ASK_TIMEOUT_MS = 5_000
@@ -15,8 +15,8 @@ export interface CopiesConfirmedComponents {
   readonly id: PeerIdString
   /** False on a client that has `pin_content` turned off. */
   readonly holdsPins: boolean
-  readonly pinset: Pick<PinsetReader, 'get'>
-  /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
+  readonly lookUp: KeptLookUp
+  /** Resolves once `lookUp` has all changes that were committed before this peer started. @throws if no leader answers */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
   /** See `Member`. @default no member only stores */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
@@ -24,12 +24,12 @@ export interface CopiesConfirmedComponents {
   readonly statusAt: (peer: PeerIdString, cid: CidString, options: AbortOptions) => Promise<Pick<PinInfo, 'status'>>
 }
 
-/** @returns why the copy must stay for now; undefined if it may be removed */
+/** @returns why the copy must stay for now, or for how long; undefined if it may be removed */
 export async function reasonToKeep(
-  { id, holdsPins, pinset, caughtUp, statusAt, storingOf = () => undefined }: CopiesConfirmedComponents,
+  { id, holdsPins, lookUp, caughtUp, statusAt, storingOf = () => undefined }: CopiesConfirmedComponents,
   cid: CidString,
   signal: AbortSignal
-): Promise<string | undefined> {
+): Promise<string | Kept | undefined> {
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // A peer that has joined again, or lost its state, holds pins that are not in its pinset yet.
@@ -37,8 +37,8 @@ export async function reasonToKeep(
   } catch {
     return 'this copy is kept until a leader confirms that it is not needed'
   }
-  const pin = await pinset.get(cid)
-  if (pin === undefined) return undefined
+  const { pin, kept } = await lookUp(cid, { signal })
+  if (pin === undefined || kept !== undefined) return kept
   // Either the pin has moved back, and the tracker learns of it soon, or the leader still has to move it away.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'

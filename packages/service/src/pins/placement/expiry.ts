@@ -118,7 +118,7 @@ export class Expiry implements BackgroundWorker {
       // It may have been pinned again while the list was read.
       const pin = await pinset.get(listed.cid)
       const reason = pin && (await this.#reasonToUnpin(pin, sweptAtMs))
-      if (reason !== undefined && (await consensus.logUnpinUnchanged(pin!, { signal }))) {
+      if (reason !== undefined && (await consensus.logUnpinUnchanged(pin!, { signal, by: 'expiry' }))) {
         unpinned++
         logger.info({ cid: listed.cid }, `unpinned ${reason}`)
       }

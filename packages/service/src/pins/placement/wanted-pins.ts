@@ -11,7 +11,7 @@ import { exists, replaceFile } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { PinOwner, PinRoot } from '@quorate/ipfs'
 import { lostPinsNoteIn } from '@quorate/ipfs'
-import type { PinsetReader } from '../../ports.ts'
+import type { Kept, PinsetReader } from '../../ports.ts'
 import { isStaged } from '../../state/imported-pins.ts'
 import { concerns } from '../../tracker/decide.ts'
 
@@ -27,7 +27,9 @@ export interface WantedPinsComponents {
   /** Resolves once `pinset` has all changes that were committed before this peer started. @throws if no leader answers */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
   /** Why a copy that is allocated to other peers must stay; undefined if they have theirs. */
-  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | undefined>
+  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  /** The removed pins whose content this peer keeps. */
+  readonly keptPins: (signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 }
 
 /** Each line is the ID of a cluster for which the node has stored blocks. */
@@ -68,6 +70,10 @@ export function createWantedPins(components: WantedPinsComponents): PinOwner['mi
       if (pin.type !== 'meta-pin' && page.push(pin) === PAGE_PINS) await compare(page.splice(0))
     }
     await compare(page)
+    for await (const kept of components.keptPins(signal)) {
+      const answers = await lacking(kept)
+      missing.push(...kept.filter((_pin, at) => answers[at]))
+    }
     if (missing.length === 0) await rm(lostPinsNoteIn(folders.ipfs), { force: true })
     return missing
   }

@@ -16,7 +16,15 @@ import {
   type PinSearch
 } from '@quorate/client/api'
 import type { PinsWriteOptions, WriteOptions } from '../../consensus/raft-consensus.ts'
-import type { PinPart, Pins, PinsetListener, PinsetReader, PinsetRequest, ReadConsistency } from '../../ports.ts'
+import type {
+  PinPart,
+  Pins,
+  PinsetListener,
+  PinsetReader,
+  PinsetRequest,
+  ReadConsistency,
+  RemovalOptions
+} from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import {
@@ -44,7 +52,7 @@ export interface LocalPinsComponents {
     logPin(pin: Pin, options?: WriteOptions): Promise<void>
     /** The same for many pins, as `encodePin` writes them. */
     logPins(pins: readonly Uint8Array[], options?: PinsWriteOptions): Promise<void>
-    logUnpin(cid: CidString, options?: WriteOptions): Promise<Pin>
+    logUnpin(cid: CidString, options?: WriteOptions & RemovalOptions): Promise<Pin>
     logProtection(cid: CidString, isProtected: boolean, options?: WriteOptions): Promise<void>
     readBarrier(options?: AbortOptions): Promise<void>
   }
@@ -164,7 +172,7 @@ export class LocalPins implements Pins {
     return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations })] }
   }
 
-  async unpin(cid: CidString, call: WriteOptions = {}): Promise<Pin> {
+  async unpin(cid: CidString, call: WriteOptions & RemovalOptions = {}): Promise<Pin> {
     const { state } = this.#parts
     const existing = await state.get(cid)
     const root = existing && rootOf(existing)

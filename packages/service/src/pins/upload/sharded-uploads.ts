@@ -29,7 +29,7 @@ import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, linksOf, parseCid, RAW
 import { AddError, BlockQueue, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { Pins, PinsetRequest } from '../../ports.ts'
+import type { Pins, PinsetRequest, RemovalOptions } from '../../ports.ts'
 import { neededBy, rootOf, SHARD_OF } from '../requests/pin-request.ts'
 import { type Copies, worse } from './copies.ts'
 import { UploadedDag } from './uploaded-dag.ts'
@@ -104,7 +104,7 @@ export class ShardedUploads {
   }
 
   /** Removes the shards of a root that was unpinned, the first one first. If this is interrupted, the leader removes the rest (`expiry.ts`). */
-  async removeShards(root: Pin, call: AbortOptions): Promise<void> {
+  async removeShards(root: Pin, call: RemovalOptions): Promise<void> {
     await unpinAll(await shardsOf(root, this.#parts, call), this.#parts, call)
   }
 
@@ -121,7 +121,7 @@ export class ShardedUploads {
 async function unpinAll(
   shards: readonly Pin[],
   { pins }: Pick<ShardedUploadsComponents, 'pins'>,
-  call: AbortOptions
+  call: RemovalOptions
 ): Promise<void> {
   for (let from = 0; from < shards.length; from += CONCURRENT_UNPINS) {
     const removed = shards.slice(from, from + CONCURRENT_UNPINS).map(({ cid }) =>
@@ -134,9 +134,9 @@ async function unpinAll(
 }
 
 /** The shards of a root, the first one first. */
-async function shardsOf(
+export async function shardsOf(
   root: Pin,
-  { pins, connector }: Pick<ShardedUploadsComponents, 'pins' | 'connector'>,
+  { pins, connector }: { readonly pins: Pick<Pins, 'get'>; readonly connector: Pick<IpfsConnector, 'getBlock'> },
   call: AbortOptions
 ): Promise<readonly Pin[]> {
   const shards: Pin[] = []
@@ -234,7 +234,7 @@ class Upload {
           part: { type: 'shard-pin', reference }
         }))
     )
-    await unpinAll(replaced, this.#parts, { signal: this.#init.signal })
+    await unpinAll(replaced, this.#parts, { signal: this.#init.signal, by: 'upload' })
   }
 
   /** Releases everything. */

@@ -27,6 +27,8 @@ export const examplePin: Pin = {
   timestampMs: Date.UTC(2026, 4, 6, 7, 8, 9)
 }
 
+const removedPin = { pin: examplePin, removedAtMs: 1000, by: 'token ci', keptUntilMs: 2000 }
+
 export const exampleStatus: GlobalPinInfo = {
   cid: cidV0,
   name: '',
@@ -111,6 +113,11 @@ export type PeerOverrides = Partial<FlatPeer>
 /** A fake peer that returns the examples above. `calls` records the name and arguments of each call, without the signal. */
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
+    trash: {
+      list: () => listOf([removedPin]),
+      restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
+      purge: () => listOf([removedPin])
+    },
     id: peerA,
     version: '1.2.3',
     health: {
@@ -190,14 +197,14 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers, backup } = flat
-  return { id, version, health, workers, backup, pins: flat, content: flat, peers }
+  const { id, version, health, workers, backup, trash } = flat
+  return { id, version, health, workers, backup, trash, pins: flat, content: flat, peers }
 }
 
 const isCallOptions = (argument: unknown): boolean =>
   typeof argument === 'object' &&
   argument !== null &&
-  Object.keys(argument).length === 1 &&
+  Object.keys(argument).every((key) => key === 'signal' || key === 'by') &&
   (argument as { signal?: unknown }).signal instanceof AbortSignal
 
 export const section: RestApiSection = {

@@ -58,7 +58,7 @@ it('the OpenAPI document matches the answers of the API', async () => {
       )
       if (skipped.test(operationId)) continue
       const target = path.replaceAll(/{(\w+)}/g, (_text, name: string) => samples[name] ?? 'x')
-      const answer = await server.ask(method.toUpperCase(), target)
+      const answer = await server.ask(method.toUpperCase(), path.startsWith('/trash') ? `${target}?all=true` : target)
       const described = responses[String(answer.status)]
       assert.ok(described !== undefined, `${operationId} answers with ${answer.status}: ${answer.body}`)
       for (const [type, { schema = {} }] of Object.entries(described.content ?? {})) {

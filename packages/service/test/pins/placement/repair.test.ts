@@ -119,14 +119,14 @@ describe('the copy of a pin that was moved away', () => {
       {
         id: 'a',
         holdsPins,
-        pinset: { get: async () => pin },
+        lookUp: async () => ({ pin, kept: undefined }),
         caughtUp,
         ...others,
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
       },
       testCid(1),
       AbortSignal.timeout(1_000)
-    )
+    ) as Promise<string | undefined>
 
   it('stays until every new copy is confirmed', async () => {
     assert.match((await keep(pinAt(1, ['b', 'c']), ['b'])) ?? '', /pinned theirs: c$/)

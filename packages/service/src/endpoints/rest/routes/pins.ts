@@ -21,9 +21,9 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
   for (const route of [routes.pinIpfs, routes.pinIpns, routes.pinIpld]) {
     server.object(route, ({ params, query, signal }) => peer.pins.pinPath(params.path, query, { signal }))
   }
-  server.object(routes.unpin, ({ params, signal }) => peer.pins.unpin(params.cid, { signal }))
+  server.object(routes.unpin, ({ params, signal, by }) => peer.pins.unpin(params.cid, { signal, by }))
   for (const route of [routes.unpinIpfs, routes.unpinIpns, routes.unpinIpld]) {
-    server.object(route, ({ params, signal }) => peer.pins.unpinPath(params.path, { signal }))
+    server.object(route, ({ params, signal, by }) => peer.pins.unpinPath(params.path, { signal, by }))
   }
 
   server.object(routes.protect, ({ params, signal }) => peer.pins.protect(params.cid, true, { signal }))

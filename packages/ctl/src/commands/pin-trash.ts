@@ -1,0 +1,145 @@
+/** `pin restore`, `pin purge` and `pin ls --removed`: the trash. Not commands of `ipfs-cluster-ctl`. */
+
+import {
+  formatTime,
+  maxTrashCids,
+  parseCid,
+  parseDuration,
+  type RemovedPin,
+  removedPinCodec,
+  type TrashOutcome,
+  type TrashSelection,
+  trashOutcomeCodec
+} from '@quorate/client'
+import { type Arguments, parseOption } from '../arguments.ts'
+import type { Command } from '../command-table.ts'
+import type { Context } from '../context.ts'
+import { CtlError } from '../io.ts'
+import { printable } from '../layout.ts'
+
+export const selectionFlags = {
+  since: {
+    type: 'string',
+    describe: 'Only pins removed since then: a duration such as 2h or 3d, or a local time such as "2026-01-31 14:00"'
+  },
+  by: { type: 'string', describe: 'Only pins removed by this user, token or address, as "pin ls --removed" shows it' }
+} as const
+
+/** Reads a time in the past. A date without a zone is local time. @throws {SyntaxError} */
+export function parseSince(text: string, nowMs: number): number {
+  const quoted = JSON.stringify(text)
+  const date = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:\d\d)?)?$/.exec(text)
+  let sinceMs = Number.NaN
+  if (date !== null) {
+    const [, day, time = '00:00', zone = ''] = date
+    // `Date` reads the 30th of February as a day in March.
+    if (new Date(`${day}T00:00Z`).toJSON()?.startsWith(day!)) sinceMs = Date.parse(`${day}T${time}${zone}`)
+  } else if (/^(?:\d+(?:\.\d+)?(?:ms|[smhd]))+$/.test(text)) {
+    sinceMs = nowMs - parseDuration(text.replace(/([\d.]+)d/g, (_all, days) => `${Number(days) * 24}h`))
+  }
+  if (Number.isNaN(sinceMs))
+    throw new SyntaxError(`${quoted} is neither a duration such as 2h or 3d, nor a time such as "2026-01-31 14:00"`)
+  if (sinceMs > nowMs) throw new SyntaxError(`${quoted} is in the future`)
+  return Math.max(0, Math.floor(sinceMs))
+}
+
+/** One selection for each request, because a request has room for only some CIDs. */
+function selectionsOf(args: Arguments): readonly TrashSelection[] {
+  if (args.has('by') && args.text('by') === '') throw new CtlError('option --by must not be empty')
+  const conditions = {
+    sinceMs: args.has('since') ? args.parsed('since', (text) => parseSince(text, Date.now())) : undefined,
+    by: args.has('by') ? args.text('by') : undefined,
+    all: args.flag('all')
+  }
+  const cids = [...new Set(args.operands.map((cid) => parseOption('CID', cid, parseCid)))]
+  return Array.from({ length: Math.max(1, Math.ceil(cids.length / maxTrashCids)) }, (_none, at) => ({
+    ...conditions,
+    cids: cids.slice(at * maxTrashCids, (at + 1) * maxTrashCids)
+  }))
+}
+
+/** @throws {CtlError} if the command would change everything without `--all`, or only a part with it */
+function changedBy(args: Arguments, verb: string): readonly TrashSelection[] {
+  const hasCondition = args.operands.length > 0 || args.has('since') || args.has('by')
+  if (hasCondition === args.flag('all'))
+    throw new CtlError(`say which pins to ${verb}: either CIDs, --since or --by, or --all`)
+  return selectionsOf(args)
+}
+
+const secondOf = (ms: number): string => formatTime(Math.floor(ms / 1000) * 1000)
+const pinsOf = (count: number): string => (count === 1 ? '1 pin' : `${count} pins`)
+
+function layoutRemoved({ pin, removedAtMs, by, keptUntilMs = 0 }: RemovedPin): string {
+  const kept = keptUntilMs > Date.now() ? ` | Content kept until: ${secondOf(keptUntilMs)}` : ''
+  return printable(`${pin.cid} | ${pin.name} | Removed: ${secondOf(removedAtMs)} | By: ${by}${kept}`)
+}
+
+const contentTexts = {
+  present: 'restored',
+  collected: 'restored, but its content has been collected',
+  unknown: 'restored, but it is not known whether its content has been collected'
+} as const
+
+function layoutRestored({ cid, name, content, hadExpired, error }: TrashOutcome): string {
+  const outcome = error === '' ? contentTexts[content] : `not restored: ${error}`
+  return printable(`${cid} | ${name} | ${outcome}${hadExpired ? ' | It had expired, and has no expiry any more' : ''}`)
+}
+
+export async function listRemoved(args: Arguments, context: Context): Promise<void> {
+  let count = 0
+  for await (const removed of context.client.removedPins({ ...selectionsOf(args)[0], signal: context.signal })) {
+    count++
+    await context.print(removedPinCodec, removed, layoutRemoved)
+  }
+  if (count === 0 && args.operands.length > 0) throw new CtlError(`${args.operands[0]} is not in the trash`)
+}
+
+const operands = { usage: '[CID…]', min: 0, max: Number.POSITIVE_INFINITY }
+
+export const pinRestore: Command = {
+  options: { ...selectionFlags, all: { type: 'boolean', describe: 'Restore every pin in the trash' } },
+  operands,
+  run: async (args, context) => {
+    const { client, signal, io } = context
+    const counts = { present: 0, collected: 0, unknown: 0, failed: 0 }
+    for (const selection of changedBy(args, 'restore')) {
+      for await (const restored of client.restorePins({ ...selection, signal })) {
+        counts[restored.error === '' ? restored.content : 'failed']++
+        await context.print(trashOutcomeCodec, restored, layoutRestored)
+      }
+    }
+    const { present, collected, unknown, failed } = counts
+    if (present + collected + unknown + failed === 0) throw new CtlError('no pin in the trash matches')
+    await io.writeErr(`${pinsOf(present + collected + unknown)} restored\n`)
+    if (unknown > 0)
+      await context.warn(
+        `the content of ${pinsOf(unknown)} could not be checked. "quorate-ctl status" shows whether it is pinned`
+      )
+    const problems = [
+      failed > 0 && `${pinsOf(failed)} could not be restored`,
+      collected > 0 &&
+        `the content of ${pinsOf(collected)} has been collected: no peer has all blocks. Add it again, or restore it from a backup`
+    ].filter((problem) => problem !== false)
+    if (problems.length > 0) throw new CtlError(problems.join(', and '))
+  }
+}
+
+export const pinPurge: Command = {
+  options: { ...selectionFlags, all: { type: 'boolean', describe: 'Empty the trash' } },
+  operands,
+  run: async (args, context) => {
+    const { client, signal, io } = context
+    const unseen = new Set<string>()
+    let count = 0
+    for (const selection of changedBy(args, 'purge')) {
+      for (const cid of selection.cids) unseen.add(cid)
+      for await (const removed of client.purgePins({ ...selection, signal })) {
+        count++
+        unseen.delete(removed.pin.cid)
+        await context.print(removedPinCodec, removed, ({ pin }) => printable(`${pin.cid} | ${pin.name} | purged`))
+      }
+    }
+    await io.writeErr(`${pinsOf(count)} purged${count > 0 ? '. "quorate-ctl ipfs gc" frees the space' : ''}\n`)
+    if (unseen.size > 0) throw new CtlError(`no pin in the trash matches ${[...unseen].join(', ')}`)
+  }
+}

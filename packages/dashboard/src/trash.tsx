@@ -1,0 +1,174 @@
+/** The page of the removed pins, which brings them back. */
+
+import type { RemovedPin, TrashSelection } from '@quorate/client'
+import { useEffect, useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { Dialog, messageOf, tell, tellError } from './dialog.tsx'
+import { formatAgo, formatCount, formatDate, shortCid, shortName } from './format.ts'
+import { followCopies } from './live.ts'
+import { linkTo, route } from './route.ts'
+
+/** Only the newest are shown. All are counted, and can be restored. */
+const MAX_ROWS = 200
+
+const periods: readonly { readonly name: string; readonly label: string; readonly ms?: number }[] = [
+  { name: '', label: 'All' },
+  { name: 'day', label: 'Last day', ms: 86_400_000 },
+  { name: 'hour', label: 'Last hour', ms: 3_600_000 }
+]
+
+interface Listing {
+  readonly rows: readonly RemovedPin[]
+  readonly count: number
+  readonly selection: Partial<TrashSelection>
+}
+
+const pinsOf = (count: number): string => `${formatCount(count)} ${count === 1 ? 'pin' : 'pins'}`
+
+async function readTrash(periodMs: number | undefined, signal: AbortSignal): Promise<Listing> {
+  const selection = periodMs === undefined ? { all: true } : { sinceMs: Date.now() - periodMs }
+  const newest = (some: RemovedPin[]) => some.sort((a, b) => b.removedAtMs - a.removedAtMs).slice(0, MAX_ROWS)
+  let rows: RemovedPin[] = []
+  let count = 0
+  for await (const removed of client.removedPins({ ...selection, signal })) {
+    count++
+    if (rows.push(removed) === 10 * MAX_ROWS) rows = newest(rows)
+  }
+  return { rows: newest(rows), count, selection }
+}
+
+async function restore(selection: Partial<TrashSelection>): Promise<void> {
+  const counts = { present: 0, collected: 0, unknown: 0, failed: 0 }
+  let reason = ''
+  for await (const { content, error } of client.restorePins(selection)) {
+    counts[error === '' ? content : 'failed']++
+    reason ||= error
+  }
+  const { present, collected, unknown, failed } = counts
+  const sentences = [
+    `${pinsOf(present + collected + unknown)} restored.`,
+    collected > 0 ? `The content of ${pinsOf(collected)} has been collected, and must be added again.` : '',
+    unknown > 0 ? `The content of ${pinsOf(unknown)} could not be checked.` : '',
+    failed > 0 ? `${pinsOf(failed)} could not be restored: ${reason}` : ''
+  ]
+  tell(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
+}
+
+export function Trash() {
+  const period = periods.find(({ name }) => name === route.value.filter) ?? periods[0]!
+  const [listing, setListing] = useState<Listing | undefined>(undefined)
+  const [error, setError] = useState('')
+  const [restores, setRestores] = useState(0)
+  const [asked, setAsked] = useState<Listing | undefined>(undefined)
+  useEffect(
+    () =>
+      followCopies(async (signal) => {
+        try {
+          setListing(await readTrash(period.ms, signal))
+          setError('')
+        } catch (failure) {
+          if (!signal.aborted) setError(messageOf(failure))
+        }
+      }),
+    [period, restores]
+  )
+  const bringBack = (selection: Partial<TrashSelection>): Promise<void> =>
+    restore(selection).finally(() => setRestores((count) => count + 1))
+  return (
+    <main class="pins trash">
+      <h1 class="hidden">Trash</h1>
+      <div class="list">
+        <div class="toolbar">
+          <nav class="filters" aria-label="Filter">
+            {periods.map(({ name, label }) => (
+              <a
+                key={name}
+                href={linkTo({ page: 'trash', filter: name })}
+                aria-current={name === period.name ? 'true' : undefined}
+              >
+                {label}
+              </a>
+            ))}
+          </nav>
+          <div class="actions">
+            <button type="button" disabled={(listing?.count ?? 0) === 0} onClick={() => setAsked(listing)}>
+              Restore all of these
+            </button>
+          </div>
+        </div>
+        {error !== '' ? (
+          <div class="empty" role="alert">
+            <h2>The trash cannot be read</h2>
+            <p>{error}</p>
+          </div>
+        ) : listing === undefined ? (
+          <p class="empty quiet">Reading the trash…</p>
+        ) : (
+          <Removed listing={listing} onRestore={(cid) => void bringBack({ cids: [cid] }).catch(tellError)} />
+        )}
+      </div>
+      {asked !== undefined && (
+        <Dialog
+          title={`Restore ${pinsOf(asked.count)}?`}
+          action="Restore"
+          onSubmit={() => bringBack(asked.selection)}
+          onClose={() => setAsked(undefined)}
+        >
+          <p>They come back with their options. Expired pins come back without their expiry.</p>
+        </Dialog>
+      )}
+    </main>
+  )
+}
+
+function Removed({ listing, onRestore }: { readonly listing: Listing; readonly onRestore: (cid: string) => void }) {
+  const { rows, count } = listing
+  if (count === 0)
+    return (
+      <div class="empty">
+        <h2>No removed pins</h2>
+        <p>A pin that is removed or expires stays here for at least seven days.</p>
+      </div>
+    )
+  return (
+    <>
+      <div class="scroller">
+        <table aria-label="Removed pins">
+          <thead>
+            <tr>
+              <th scope="col">Name</th>
+              <th scope="col">CID</th>
+              <th scope="col">Removed</th>
+              <th scope="col">By</th>
+              <th scope="col">
+                <span class="hidden">Action</span>
+              </th>
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map(({ pin: { cid, name }, removedAtMs, by }) => (
+              <tr key={cid}>
+                <td class="name">{name === '' ? <i>No name</i> : shortName(name)}</td>
+                <td>
+                  <code title={cid}>{shortCid(cid)}</code>
+                </td>
+                <td class="quiet" title={formatDate(removedAtMs)}>
+                  {formatAgo(removedAtMs)}
+                </td>
+                <td class="name" title={by}>
+                  {by}
+                </td>
+                <td>
+                  <button type="button" aria-label={`Restore ${shortName(name || cid)}`} onClick={() => onRestore(cid)}>
+                    Restore
+                  </button>
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      <p class="count quiet">{count > rows.length ? `The newest ${rows.length} of ${pinsOf(count)}` : pinsOf(count)}</p>
+    </>
+  )
+}

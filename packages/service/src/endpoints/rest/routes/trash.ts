@@ -1,0 +1,23 @@
+/** The removed pins: `/trash`. */
+
+import { BadRequestError, routes, type TrashSelection } from '@quorate/client/api'
+import { whileAdmitted } from '../../../http/authenticate.ts'
+import type { ClusterPeer } from '../../../ports.ts'
+import type { RouteServer } from '../route-server.ts'
+
+export function trashRoutes(server: RouteServer, { trash }: ClusterPeer): void {
+  server.pages(routes.removedPins, ({ query, signal }) => trash.list(query, { signal }))
+  server.pages(routes.restorePins, ({ query, sender, signal }) =>
+    whileAdmitted(sender, trash.restore(stated(query), { signal }))
+  )
+  server.pages(routes.purgePins, ({ query, sender, signal }) =>
+    whileAdmitted(sender, trash.purge(stated(query), { signal }))
+  )
+}
+
+/** @throws {BadRequestError} if a change would apply to everything only because a parameter is missing */
+function stated(selection: TrashSelection): TrashSelection {
+  const { cids, sinceMs, by, all } = selection
+  if (all === true || cids.length > 0 || sinceMs !== undefined || by !== undefined) return selection
+  throw new BadRequestError('no removed pins are selected: give the parameter cids, since or by, or all=true')
+}

@@ -1,0 +1,102 @@
+/** Asks the members what is left of removed content, and lets them release it after a purge. Used by `local-trash.ts`. */
+
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { ContentState, PeerIdString, Pin } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { Member, Members } from '../../ports.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
+import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { concerns } from '../../tracker/decide.ts'
+import { CHECK_MS, checkContent } from './check-content.ts'
+
+/** A peer may have to ask its server about each removed pin. It continues after this time. */
+const RELEASE_MS = 20_000
+
+export interface FoundContent {
+  readonly content: ContentState
+  /** The peers that have all blocks, or else the former holders that may have them. */
+  readonly peers: readonly PeerIdString[]
+}
+
+export interface KeptContentComponents {
+  readonly id: PeerIdString
+  readonly members: Members
+  readonly rpc: PeerRpc
+  readonly connector: IpfsConnector
+  /** What `Tracker.releaseKept` does on this peer. */
+  readonly releaseHere: () => Promise<void>
+  readonly logger: Logger
+}
+
+/** The state of content that consists of two parts. */
+export const worstContent = (a: ContentState, b: ContentState): ContentState =>
+  a === 'collected' || b === 'present' ? a : b
+
+export class KeptContent {
+  readonly #parts: KeptContentComponents
+
+  constructor(components: KeptContentComponents) {
+    this.#parts = components
+  }
+
+  /** Returns a function for the pins of one restore. It does not ask a peer again that has failed, because each call would wait for it. */
+  finder(call: AbortOptions): (pins: readonly Pin[]) => Promise<readonly FoundContent[]> {
+    const silent = new Set<PeerIdString>()
+    const ask = async ({ id, status }: Member, pins: readonly Pin[]): Promise<readonly ContentState[]> => {
+      if (pins.length === 0 || status !== 'alive' || silent.has(id)) return []
+      const roots = pins.map(({ cid, mode }) => ({ cid, mode }))
+      try {
+        if (id === this.#parts.id) return await checkContent(this.#parts.connector, roots, call)
+        const options = { ...call, timeoutMs: 2 * CHECK_MS }
+        return (await this.#parts.rpc.call(id, rpcMethods.ipfs.checkContent, { roots }, options)).states
+      } catch {
+        call.signal?.throwIfAborted()
+        silent.add(id)
+        return []
+      }
+    }
+    return async (pins) => {
+      const members = this.#holders()
+      const answers = await Promise.all(members.map((member) => ask(member, pins)))
+      return pins.map((pin, at): FoundContent => {
+        const states = members.map(({ id, storing }, position) => {
+          const state = answers[position]![at] ?? (concerns(pin, id) ? 'unknown' : 'collected')
+          // A member that only stores may claim content that it does not have.
+          return storing !== undefined && state === 'present' ? 'unknown' : state
+        })
+        const having = (state: ContentState): PeerIdString[] =>
+          members.filter((_member, position) => states[position] === state).map(({ id }) => id)
+        const [present, unknown] = [having('present'), having('unknown')]
+        if (present.length > 0) return { content: 'present', peers: present }
+        return {
+          content: unknown.length > 0 ? 'unknown' : 'collected',
+          peers: unknown.filter((id) => concerns(pin, id))
+        }
+      })
+    }
+  }
+
+  /** A peer that misses this releases the content at its next start, or when the time of `cluster.keep_removed` has passed. */
+  async releaseEverywhere(call: AbortOptions): Promise<void> {
+    const { id, rpc, releaseHere, logger } = this.#parts
+    const others = this.#holders().filter((member) => member.id !== id && member.status === 'alive')
+    await Promise.all([
+      releaseHere(),
+      ...others.map(({ id: peer }) =>
+        rpc
+          .call(peer, rpcMethods.tracker.releaseKept, null, { ...call, timeoutMs: RELEASE_MS })
+          .catch((error: unknown) =>
+            logger.warn(
+              { peer, error: errorMessage(error) },
+              'a peer has not confirmed that it releases purged content'
+            )
+          )
+      )
+    ])
+  }
+
+  #holders(): readonly Member[] {
+    return this.#parts.members.list().filter(({ holdsPins }) => holdsPins)
+  }
+}

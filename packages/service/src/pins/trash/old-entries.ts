@@ -1,0 +1,90 @@
+/** Purges the entries of the trash after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
+
+import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import { Activity, errorMessage } from '@quorate/base'
+import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import type { TrashEntry } from '../../ports.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { purgeEntries } from './local-trash.ts'
+
+const TRASH_MS = 7 * 24 * 3_600_000
+/** A sweep reads every entry. */
+const SWEEP_INTERVAL_MS = 3_600_000
+
+export interface OldEntriesComponents {
+  readonly state: Pick<PinsetState, 'trashPages'>
+  readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
+  readonly isLeader: () => boolean
+  /** The time on which the members agree, because the clock of the leader alone may be days ahead. */
+  readonly commonTime: (options: AbortOptions) => Promise<number>
+  readonly logger: Logger
+}
+
+const endOf = ({ removedAtMs, keptUntilMs = 0 }: TrashEntry): number => Math.max(removedAtMs + TRASH_MS, keptUntilMs)
+
+export class OldEntries implements BackgroundWorker {
+  readonly #parts: OldEntriesComponents
+  readonly #intervalMs: number
+  readonly #stopping = new AbortController()
+  readonly #activity = new Activity('trash')
+  #timer: NodeJS.Timeout | undefined
+  #sweeping: Promise<void> | undefined
+  /** By `performance.now()`. */
+  #nextSweepMs = 0
+
+  /** @param intervalMs - how often it looks whether a sweep is due */
+  constructor(components: OldEntriesComponents, intervalMs: number) {
+    this.#parts = components
+    this.#intervalMs = intervalMs
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#sweep(), this.#intervalMs)
+    this.#timer.unref()
+  }
+
+  status(): WorkerStatus {
+    const status = this.#activity.status()
+    if (!this.#parts.consensus.hasTrash()) return { ...status, state: 'off', detail: TRASH_IS_OFF }
+    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer)
+    this.#stopping.abort()
+    await this.#sweeping
+  }
+
+  #sweep(): void {
+    const { isLeader, consensus, logger } = this.#parts
+    if (this.#sweeping !== undefined || performance.now() < this.#nextSweepMs) return
+    if (!isLeader() || !consensus.hasTrash()) return
+    this.#sweeping = this.#purgeOld()
+      .catch((error: unknown) => {
+        this.#activity.fail(error)
+        if (!this.#stopping.signal.aborted)
+          logger.warn({ error: errorMessage(error) }, 'cannot purge old entries of the trash, will try again')
+      })
+      .finally(() => {
+        this.#sweeping = undefined
+      })
+  }
+
+  async #purgeOld(): Promise<void> {
+    const { state, consensus, commonTime } = this.#parts
+    const options = { signal: this.#stopping.signal }
+    this.#activity.begin('removed pins checked')
+    let nowMs: number | undefined
+    let purged = 0
+    for await (const page of state.trashPages(options)) {
+      nowMs ??= await commonTime(options)
+      const old = page.filter((entry) => endOf(entry) <= nowMs!)
+      await purgeEntries(consensus, old, options)
+      purged += old.length
+      this.#activity.advance(page.length)
+    }
+    this.#activity.finish(`${purged} purged`)
+    this.#nextSweepMs = performance.now() + SWEEP_INTERVAL_MS
+  }
+}

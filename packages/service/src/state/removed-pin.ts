@@ -1,0 +1,69 @@
+/**
+ * An entry of the trash: a removed pin, with the time of its removal and who asked for it (decision 0051). `pin-batch.ts` writes the entries.
+ *
+ * A new pin of the same CID does not delete the entry, but hides it while it keeps as much content. So no sequence of pins and unpins releases content
+ * that the peers must keep.
+ */
+
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
+import type { Removal, TrashEntry } from '../ports.ts'
+import { decodePin } from './pin-codec.ts'
+
+const ENTRY_VERSION = 1
+/** Longer names are cut off, because each entry has one. */
+export const MAX_BY_LENGTH = 200
+
+export function writeRemoval(writer: ByteWriter, { removedAtMs, keptUntilMs, by }: Removal): void {
+  writer.varint(removedAtMs)
+  writer.varint(keptUntilMs ?? 0)
+  writer.string(by)
+}
+
+/** @throws {MalformedError} */
+export function readRemoval(reader: ByteReader): Removal {
+  const [removedAtMs, keptUntilMs, by] = [reader.varint(), reader.varint(), reader.string()]
+  if (by.length > MAX_BY_LENGTH) throw new MalformedError(`a removal has a name of ${by.length} characters`)
+  return { removedAtMs, keptUntilMs: keptUntilMs === 0 ? undefined : keptUntilMs, by }
+}
+
+/** @throws {MalformedError} if the bytes are not exactly one entry */
+export function decodeEntry(bytes: Uint8Array): TrashEntry & { cidBytes: Uint8Array; record: Uint8Array } {
+  const reader = new ByteReader(bytes)
+  const version = reader.u8()
+  if (version !== ENTRY_VERSION)
+    throw new MalformedError(`a removed pin has version ${version}, and this release reads version ${ENTRY_VERSION}`)
+  const removal = readRemoval(reader)
+  const record = reader.raw(reader.remaining)
+  return { ...removal, ...decodePin(record), record }
+}
+
+export function encodeEntry(removal: Removal, record: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(record.length + removal.by.length + 24)
+  writer.u8(ENTRY_VERSION)
+  writeRemoval(writer, removal)
+  writer.raw(record)
+  return writer.finish()
+}
+
+/** Whether `pin` keeps all content of the removed pin of the same CID. A direct pin keeps only the first block, and only a shard leads to the next one. */
+export const keepsAllOf = (pin: Pin | undefined, removed: Pin): boolean =>
+  pin !== undefined &&
+  (pin.mode === 'recursive' || removed.mode === 'direct') &&
+  (pin.type === removed.type || !isPart(removed))
+
+/** Whether it is a part of sharded content other than its root. */
+export const isPart = ({ type }: Pin): boolean => type === 'shard-pin' || type === 'clusterdag-pin'
+
+/**
+ * Returns the entry after the removal of a pin. While the content of an earlier entry is kept, the new one keeps it at least as long, and as whole.
+ *
+ * @param record - `pin` as it is stored
+ * @param earlier - the entry of the same CID, if there is one
+ */
+export function nextEntry(removal: Removal, pin: Pin, record: Uint8Array, earlier: Uint8Array | undefined): Uint8Array {
+  const old = earlier && decodeEntry(earlier)
+  if (old?.keptUntilMs === undefined || old.keptUntilMs <= removal.removedAtMs) return encodeEntry(removal, record)
+  const keptUntilMs = Math.max(old.keptUntilMs, removal.keptUntilMs ?? 0)
+  return encodeEntry({ ...removal, keptUntilMs }, keepsAllOf(pin, old.pin) ? record : old.record)
+}
