@@ -124,6 +124,16 @@ export interface EmbeddedFeatures {
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */
   readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined>
+  /**
+   * Yields those of the blocks that a connected source has, each with its position in `cids`. They are neither verified nor stored.
+   *
+   * @throws {IpfsRequestError} if the node is not connected, or is not an embedded one
+   */
+  readFrom?(
+    node: PeerIdString,
+    cids: readonly CID[],
+    options?: AbortOptions
+  ): AsyncIterable<{ at: number; bytes: Uint8Array }>
   /** `pinLsCid` for many roots. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
   /** Those of the roots whose first block this node or one of its sources has. */

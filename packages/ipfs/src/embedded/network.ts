@@ -13,6 +13,7 @@ import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
+import { IpfsRequestError } from '../errors.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
@@ -20,6 +21,7 @@ import { serveBlocks } from './exchange/block-server.ts'
 import { Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
+import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
 import { Suppliers, type Supply } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
@@ -67,6 +69,7 @@ export class Network {
   readonly #rpc: RpcEndpoint
   readonly #client: BlockClient
   readonly #pushed: PushedBlocks
+  readonly #reader: RemoteReader
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
 
@@ -93,6 +96,7 @@ export class Network {
     serveBlocks(this.#rpc, components.served)
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
+    this.#reader = new RemoteReader(this.#rpc)
     this.#client = new BlockClient({
       rpc: this.#rpc,
       sources: () => swarm.connectedSources(),
@@ -199,6 +203,12 @@ export class Network {
   /** Whether a source says that it has the block. */
   isNear(cid: CID): Promise<boolean> {
     return this.#client.isNear(cid)
+  }
+
+  /** See `EmbeddedFeatures.readFrom`. */
+  readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<RemoteReader['read']> {
+    if (!this.#swarm.connectedSources().includes(node)) throw new IpfsRequestError(`node ${node} is not connected`)
+    return this.#reader.read(node, cids, signal)
   }
 
   /** Sends the blocks of an upload to those of the given nodes that are connected sources. */

@@ -350,6 +350,11 @@ export class EmbeddedNode {
     })
   }
 
+  /** @param cids - as `packCid` makes them */
+  async *readFrom(node: PeerIdString, cids: readonly string[], signal: AbortSignal): ReturnType<Network['readFrom']> {
+    yield* this.#net.readFrom(node, cids.map(unpackCid), signal)
+  }
+
   cat(cid: CidString, signal: AbortSignal): AsyncIterable<Uint8Array> {
     return readFile(parseCid(cid), (block, readSignal) => this.#read(block, readSignal), signal)
   }

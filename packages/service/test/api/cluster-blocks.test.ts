@@ -27,6 +27,7 @@ function blocksAt(
       members: { ids: () => list.map(({ id }) => id), list: () => list },
       connector: { getBlock: () => Promise.reject(new IpfsRequestError('block not found', 'not-found')) },
       rpc: { handleStream: nothing, stream } as unknown as PeerRpc,
+      ipfsNodeOf: () => undefined,
       logger: { debug: nothing, info: nothing, warn: nothing, error: nothing }
     },
     'a',

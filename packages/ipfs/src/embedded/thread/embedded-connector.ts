@@ -90,6 +90,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   release: 'release',
   getBlock: 'getBlock',
   locate: 'locate',
+  readFrom: 'readFrom',
   cat: 'cat',
   repoGc: 'repoGc',
   repoStat: 'repoStat',
@@ -405,6 +406,11 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined> {
     return this.#packs.read(packCid(cid), options?.signal)
+  }
+
+  readFrom(node: PeerIdString, cids: readonly CID[], options?: AbortOptions) {
+    const blocks = this.#read(functions.readFrom, [node, cids.map(packCid)], options)
+    return blocks as AsyncIterable<{ at: number; bytes: Uint8Array }>
   }
 
   async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {

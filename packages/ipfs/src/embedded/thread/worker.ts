@@ -96,6 +96,7 @@ const handlers = {
   release: async ([id]) => node.release(id as number),
   getBlock: ([cid, isLocal], call) => node.getBlock(cid as CidString, isLocal === true, call.signal),
   locate: async ([cids]) => node.locate(cids as readonly string[]),
+  readFrom: ([peer, cids], call) => node.readFrom(peer as string, cids as readonly string[], call.signal),
   cat: ([cid], call) => node.cat(cid as CidString, call.signal),
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),

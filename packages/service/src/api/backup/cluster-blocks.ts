@@ -17,6 +17,7 @@ import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 /** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250
+const INDIRECT_MS = 10_000
 /** The size of a block is unknown before it is read, so this limits the memory of a request to 32 MiB. */
 const CONCURRENT_READS = 16
 const LOOKUPS_AT_ONCE = 256
@@ -25,6 +26,8 @@ export interface ClusterBlocksComponents {
   readonly members: Members
   readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock'>
   readonly rpc: PeerRpc
+  /** The ID of a member's IPFS node; undefined if unknown. */
+  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly logger: Logger
 }
 
@@ -45,6 +48,8 @@ export class ClusterBlocks {
   readonly #absenceMs: number
   /** Shared by all requests, so that a backup waits only once for each member. */
   readonly #absences = new Map<PeerIdString, Absence>()
+  /** Until then, a member is asked through the cluster network, because its IPFS node has not answered. */
+  readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that has sent the last block. It probably has the next ones too. */
   #lastSender: PeerIdString | undefined
 
@@ -55,6 +60,7 @@ export class ClusterBlocks {
     components.rpc.handleStream(rpcMethods.ipfs.blocks, ({ cids }, { signal }) =>
       this.#readHere(
         cids.map((bytes) => CID.decode(bytes)),
+        true,
         signal
       )
     )
@@ -67,6 +73,18 @@ export class ClusterBlocks {
         const bytes = inlineBytes(cid)
         if (bytes === undefined) wanted.add({ cid })
         else yield { cid, bytes }
+      }
+      const all = [...wanted]
+      try {
+        for await (const [at, bytes] of this.#readHere(
+          all.map(({ cid }) => cid),
+          false,
+          signal
+        ))
+          if (wanted.delete(all[at]!)) yield { cid: all[at]!.cid, bytes }
+      } catch {
+        // This peer is asked again below, and awaited like any other.
+        signal.throwIfAborted()
       }
       for (let open = this.#order(); wanted.size > 0 && open.length > 0; ) {
         const awaited: Member[] = []
@@ -91,12 +109,14 @@ export class ClusterBlocks {
     }
   }
 
-  /** This peer comes first, and members that have failed come last. */
+  /** Members that have failed come last. The embedded node was asked already, and may have overlooked only a few blocks. */
   #order(): readonly Member[] {
+    const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
     const rank = ({ id, status }: Member): number =>
-      id === this.#self ? 0 : this.#absences.has(id) || status !== 'alive' ? 3 : id === this.#lastSender ? 1 : 2
+      id === this.#self ? ownRank : this.#absences.has(id) || status !== 'alive' ? 3 : id === this.#lastSender ? 1 : 2
     const members = this.#parts.members.list()
-    for (const id of this.#absences.keys()) if (!members.some((member) => member.id === id)) this.#absences.delete(id)
+    for (const byPeer of [this.#absences, this.#indirectUntilMs])
+      for (const id of byPeer.keys()) if (!members.some((member) => member.id === id)) byPeer.delete(id)
     // A client that holds no pins any more may still have the only copy of one.
     return members.toSorted((a, b) => rank(a) - rank(b) || Number(b.holdsPins) - Number(a.holdsPins))
   }
@@ -127,13 +147,11 @@ export class ClusterBlocks {
 
   async *#ask(member: Member, asked: readonly { readonly cid: CID }[], signal: AbortSignal): AsyncGenerator<Found> {
     const cids = asked.map(({ cid }) => cid)
-    if (member.id === this.#self) return yield* this.#readHere(cids, signal)
-    const isGivenUp = this.#absences.get(member.id)?.isGivenUp === true
+    if (member.id === this.#self) return yield* this.#readHere(cids, true, signal)
     // Each attempt would cost a timeout.
-    if (isGivenUp && member.status !== 'alive') throw new Error(`it has ${member.status}`)
-    const request = { cids: cids.map(({ bytes }) => bytes) }
-    const call = { signal, timeoutMs: this.#absenceMs }
-    for await (const [at, bytes] of this.#parts.rpc.stream(member.id, rpcMethods.ipfs.blocks, request, call)) {
+    if (this.#absences.get(member.id)?.isGivenUp === true && member.status !== 'alive')
+      throw new Error(`it has ${member.status}`)
+    for await (const [at, bytes] of this.#readThere(member.id, cids, signal)) {
       const cid = cids[at]
       // A member that only stores may lie, and its answer would hide the right one.
       if (cid === undefined || bytes.length > MAX_BLOCK_BYTES || (member.storing && !matchesCid(cid, bytes)))
@@ -142,9 +160,26 @@ export class ClusterBlocks {
     }
   }
 
-  async *#readHere(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
+  /** Two embedded IPFS nodes are much faster than the cluster network, which also works with Kubo. A block may come twice. */
+  async *#readThere(peer: PeerIdString, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
+    const { connector, ipfsNodeOf, rpc } = this.#parts
+    const node = (this.#indirectUntilMs.get(peer) ?? 0) <= performance.now() ? ipfsNodeOf(peer) : undefined
+    const direct = node === undefined ? undefined : connector.embedded?.readFrom?.(node, cids, { signal })
+    try {
+      for await (const { at, bytes } of direct ?? []) yield [at, bytes]
+      if (direct !== undefined) return
+    } catch {
+      signal.throwIfAborted()
+      this.#indirectUntilMs.set(peer, performance.now() + INDIRECT_MS)
+    }
+    const request = { cids: cids.map(({ bytes }) => bytes) }
+    yield* rpc.stream(peer, rpcMethods.ipfs.blocks, request, { signal, timeoutMs: this.#absenceMs })
+  }
+
+  /** @param isThorough - false: may leave out blocks of the embedded node, and takes much less time for those that it lacks */
+  async *#readHere(cids: readonly CID[], isThorough: boolean, signal: AbortSignal): AsyncGenerator<Found> {
     const { embedded } = this.#parts.connector
-    const reads: Promise<Uint8Array | undefined>[] = []
+    const reads: (Promise<Uint8Array | undefined> | undefined)[] = []
     let isStored: readonly (boolean | undefined)[] = []
     for (let [at, next] = [0, 0]; at < cids.length; at++) {
       for (; next < cids.length && reads.length < CONCURRENT_READS; next++) {
@@ -156,8 +191,9 @@ export class ClusterBlocks {
             cids.slice(next, next + LOOKUPS_AT_ONCE).map((cid) => embedded?.hasStored?.(cid))
           )
         }
-        const read = this.#readOne(cids[next]!, isStored[next % LOOKUPS_AT_ONCE] === true, signal)
-        read.catch(() => undefined)
+        const isHere = isStored[next % LOOKUPS_AT_ONCE] === true
+        const read = isHere || isThorough ? this.#readOne(cids[next]!, isHere, signal) : undefined
+        read?.catch(() => undefined)
         reads.push(read)
       }
       const bytes = await reads.shift()
@@ -172,7 +208,10 @@ export class ClusterBlocks {
       return stored ?? (await connector.getBlock(cid.toString(), { signal, isLocal: true }))
     } catch (error) {
       // The node has answered, and lacks the block or has a damaged one. Kubo tells this only in words.
-      if (error instanceof IpfsRequestError && (connector.embedded || /not found|not find|hash/.test(error.message)))
+      if (
+        error instanceof IpfsRequestError &&
+        (error.code === 'corrupt' || error.code === 'not-found' || /not found|not find|hash/.test(error.message))
+      )
         return undefined
       throw error
     }
