@@ -23,7 +23,9 @@ export class ClusterCalls {
       this.#hasAnswered = true
       return answer
     } catch (error) {
-      if (!(error instanceof ApiError) || error.code !== 'route-not-found') throw error
+      const code = error instanceof ApiError ? error.code : undefined
+      // An older peer refuses a large body before it looks for the route. The first request has no body that is too large for this release.
+      if (code !== 'route-not-found' && (code !== 'too-large' || this.#hasAnswered)) throw error
       const message =
         'the peer has no routes for backups, because it runs an older release. Upgrade it, or ask another peer'
       throw new ApiError('route-not-found', message, { cause: error })

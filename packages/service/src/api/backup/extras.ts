@@ -85,7 +85,7 @@ export class Extras {
           return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
         } catch (error) {
           signal.throwIfAborted()
-          return [{ id, name, services: [], checks: [], error: errorMessage(error) }]
+          return [{ id, name, services: [], checks: [], error: reasonOf(error) }]
         }
       })
     )
@@ -109,7 +109,7 @@ export class Extras {
         notes.push(...reasons.map((reason) => `a definition of ${label} is left out: ${reason}`))
       } catch (failure) {
         signal.throwIfAborted()
-        notes.push(`the services of ${label} are left out: ${errorMessage(failure)}`)
+        notes.push(`the services of ${label} are left out: ${reasonOf(failure)}`)
       }
     }
     return notes
@@ -125,6 +125,11 @@ export class Extras {
     return this.#parts.members.list().filter(({ storing }) => storing === undefined)
   }
 }
+
+const reasonOf = (error: unknown): string =>
+  (error as { code?: unknown }).code === 'forbidden'
+    ? 'it refuses the call. If it runs a release without backups, upgrade it'
+    : errorMessage(error)
 
 /** Encodes and decodes the record, which checks it. */
 const tokenOf = (json: { readonly sha256: string }): StoredToken =>

@@ -11,7 +11,7 @@ import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 
 const FIRST_PAUSE_MS = 10
-const LONGEST_PAUSE_MS = 100
+const LONGEST_PAUSE_MS = 200
 /** If a peer completes no copy for this time, it is asked how far it is with one of them. */
 const IDLE_MS = 1000
 /** A peer is given up after so many of these copies have failed in a row. */
@@ -122,7 +122,7 @@ export class ManyCopies {
       if (first === undefined) return
       const cause = await this.#awaitOne(peer, first.pin.cid, signal)
       if (cause === undefined) {
-        this.#confirm(peer, first)
+        this.#confirm(peer, [first])
         failures = 0
         continue
       }
@@ -158,10 +158,13 @@ export class ManyCopies {
     return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
   }
 
-  #confirm(peer: PeerIdString, count: CopyCount): void {
-    count.open.delete(peer)
-    count.copies++
-    count.needsFullMember &&= this.#parts.members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+  #confirm(peer: PeerIdString, counts: readonly CopyCount[]): void {
+    const isStoring = this.#parts.members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+    for (const count of counts) {
+      count.open.delete(peer)
+      count.copies++
+      count.needsFullMember &&= isStoring
+    }
   }
 
   /** @returns the number of copies that the peer has confirmed; undefined if it does not answer */
@@ -181,11 +184,9 @@ export class ManyCopies {
           : this.#parts.rpc.call(peer, rpcMethods.ipfs.pinned, { cids, retry }, { signal, timeoutMs: CALL_TIMEOUT_MS })
       const letters = await asking.catch(() => signal.throwIfAborted())
       if (letters === undefined) return undefined
-      for (const [at, count] of some.entries()) {
-        if (letters[at] !== 'r' && letters[at] !== count.pin.mode[0]) continue
-        this.#confirm(peer, count)
-        confirmed++
-      }
+      const whole = some.filter(({ pin }, at) => letters[at] === 'r' || letters[at] === pin.mode[0])
+      this.#confirm(peer, whole)
+      confirmed += whole.length
     }
     return confirmed
   }

@@ -144,7 +144,8 @@ async function chooseReceivers(
   const all = holderIds(members)
   const [first] = entries
   let peers: readonly PeerIdString[] = []
-  if (entries.every(({ pin }, at) => isEverywhere(existing[at] ?? pin))) peers = all
+  const isOnAll = (pin: Pin): boolean => isEverywhere(pin) || pin.replicationFactorMax >= all.length
+  if (entries.every(({ pin }, at) => isOnAll(existing[at] ?? pin))) peers = all
   else if (entries.length === 1 && first?.exists === false) {
     const options = { ...first.pin, userAllocations: first.pin.allocations }
     // `restorePins` of the state deals with a pin that cannot be planned.
