@@ -38,7 +38,7 @@ export interface PinsetSnapshot extends AsyncDisposable {
   readonly count: number
   /** Two snapshots with the same version have the same pins. */
   readonly version: string
-  /** Each pin as a line of `state export`, many at a time. It can be read once. */
+  /** Each pin as a line of `state export` without the line feed, many at a time. It can be read once. */
   lines(): AsyncIterable<readonly string[]>
 }
 

@@ -18,13 +18,13 @@ export async function storePins(
   signal: AbortSignal
 ): Promise<string[]> {
   const byChecksum = new Map(usable.map((path) => [PINS_PATH.exec(path)?.[1], path]))
-  const store = async (text: string): Promise<string> => {
+  const store = async (text: Uint8Array): Promise<string> => {
     const { file, checksum, path } = await packPinFile(text)
     if (!byChecksum.has(checksum)) await target.put(path, [file], signal)
     return byChecksum.get(checksum) ?? path
   }
   const files: Promise<string>[] = []
-  const begin = async (text: string | undefined): Promise<void> => {
+  const begin = async (text: Uint8Array | undefined): Promise<void> => {
     if (text === undefined) return
     const file = store(text)
     file.catch(() => undefined)

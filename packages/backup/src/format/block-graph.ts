@@ -9,7 +9,7 @@
 
 import { randomInt } from 'node:crypto'
 import { ByteReader } from '@quorate/base'
-import { DAG_PB, isLeafCodec } from '@quorate/ipfs/dag'
+import { DAG_PB, IDENTITY, isLeafCodec } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import type { IndexEntry } from './block-index.ts'
 
@@ -100,7 +100,7 @@ export class BlockGraph {
   }
 
   cid(node: number): CID {
-    return CID.decode(this.#cids.slice(this.#cidStart(node), this.#get(node, CID_END)))
+    return CID.decode(this.#cids.subarray(this.#cidStart(node), this.#get(node, CID_END)))
   }
 
   /** True if the codec has no links. */
@@ -219,6 +219,8 @@ function multihashStart(bytes: Uint8Array, start: number): number {
   while (bytes[at]! >= 0x80) at++
   return at + 1
 }
+
+export const isIdentity = (cid: Uint8Array): boolean => cid[multihashStart(cid, 0)] === IDENTITY
 
 function codecOf(cid: Uint8Array): number {
   if (cid[0] === 0x12) return DAG_PB

@@ -6,15 +6,18 @@
 import { promisify } from 'node:util'
 import { crc32, gunzip, gzip } from 'node:zlib'
 import { errorMessage } from '@quorate/base'
-import { inlineBytes } from '@quorate/ipfs/dag'
+import { cidToBytes } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import type { Target } from '../ports.ts'
+import { isIdentity, withRoom } from './block-graph.ts'
 import { storedLinks } from './block-index.ts'
 import { damaged, PINS_PATH, randomName, readFile, sha256 } from './layout.ts'
 
+const encoder = new TextEncoder()
+const LINE_FEED = 0x0a
 const AVERAGE_LINES = 2048
 /** A file also ends at this length. */
-const FULL_CHARACTERS = 4 * 1024 * 1024
+const FULL_BYTES = 4 * 1024 * 1024
 const MAX_FILE_BYTES = 64 * 1024 * 1024
 
 /** What a line says about the content of its pin. */
@@ -36,10 +39,10 @@ export function pinRoot(line: string): PinRoot {
 /** The binary CIDs at which the stored content of a pin begins: its own, or the links in an identity CID. Undefined if those cannot be read. */
 export function rootCids({ cid: text, needs }: PinRoot): Uint8Array[] | undefined {
   if (needs === 'nothing') return []
-  const cid = CID.parse(text)
-  const inline = inlineBytes(cid)
-  if (inline === undefined) return [cid.bytes]
-  return needs === 'block' ? [] : storedLinks(cid, inline)
+  const bytes = cidToBytes(text)
+  if (!isIdentity(bytes)) return [bytes]
+  const cid = CID.decode(bytes)
+  return needs === 'block' ? [] : storedLinks(cid, cid.multihash.digest)
 }
 
 /** @throws {BackupError} `damaged` */
@@ -63,22 +66,26 @@ export async function readPinBytes(target: Target, path: string, signal: AbortSi
 
 /** Cuts lines into files. */
 export class PinFileCutter {
-  #text = ''
+  /** Not a string, because text that outlives a few collections makes the heap grow. */
+  #buffer = new Uint8Array(64 * 1024)
+  #length = 0
 
   /** @returns the text of a file, if this line ends one */
-  add(line: string, cid: string): string | undefined {
-    this.#text += line.endsWith('\n') ? line : `${line}\n`
-    return crc32(cid) % AVERAGE_LINES === 0 || this.#text.length >= FULL_CHARACTERS ? this.cut() : undefined
+  add(line: string, cid: string): Uint8Array | undefined {
+    this.#buffer = withRoom(this.#buffer, this.#length + line.length * 3 + 1)
+    this.#length += encoder.encodeInto(line, this.#buffer.subarray(this.#length)).written
+    this.#buffer[this.#length++] = LINE_FEED
+    return crc32(cid) % AVERAGE_LINES === 0 || this.#length >= FULL_BYTES ? this.cut() : undefined
   }
 
-  cut(): string | undefined {
-    const text = this.#text
-    this.#text = ''
-    return text === '' ? undefined : text
+  cut(): Uint8Array | undefined {
+    const text = this.#buffer.slice(0, this.#length)
+    this.#length = 0
+    return text.length === 0 ? undefined : text
   }
 }
 
-export async function packPinFile(text: string): Promise<{ file: Buffer; checksum: string; path: string }> {
+export async function packPinFile(text: Uint8Array): Promise<{ file: Buffer; checksum: string; path: string }> {
   // With a large chunk, the thread pool needs one turn of the event loop for a file.
   const file = await promisify(gzip)(text, { level: 1, chunkSize: 512 * 1024 })
   const checksum = sha256(file)
