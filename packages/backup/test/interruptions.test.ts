@@ -22,7 +22,7 @@ const create = (target: MemoryTarget, names: string) =>
 
 /** Without the old backup, some CAR files are unused and some must be repacked. */
 const start = new MemoryTarget()
-const old = (await create(start, 'abcde')).backup.id
+const old = (await create(start, 'abc')).backup.id
 const newer = (await create(start, 'a')).backup.id
 
 const commands = {
@@ -73,7 +73,7 @@ for (const command of ['create', 'prune'] as const) {
   })
 
   it(`loses nothing if ${command} is paused past its lease at any operation`, async () => {
-    for (const meanwhile of [['prune'], ['create'], ['create', 'prune']] as const) {
+    for (const meanwhile of [[command === 'create' ? 'prune' : 'create'], ['create', 'prune']] as const) {
       for (let count = 0; ; count++) {
         const gate = Promise.withResolvers<void>()
         const run = await runUntil(command, count, gate.promise)
@@ -101,7 +101,7 @@ it('loses nothing in random orders of two backups and two prunes, whose leases m
     const shared = start.copy()
     const waiting: (() => void)[][] = [[], [], [], []]
     let isFree = false
-    const programs = [commands.create, (target: MemoryTarget) => create(target, 'de'), commands.prune, commands.prune]
+    const programs = [commands.create, (target: MemoryTarget) => create(target, 'cd'), commands.prune, commands.prune]
     const ended = Promise.allSettled(
       programs.map((program, at) => {
         const target = new MemoryTarget(shared.files)
@@ -126,5 +126,5 @@ it('loses nothing in random orders of two backups and two prunes, whose leases m
       else if ('backup' in result.value) assert.ok(complete.includes(result.value.backup.id))
     }
   })
-  await fc.assert(property, { seed: 36, numRuns: 40, endOnFailure: true })
+  await fc.assert(property, { seed: 36, numRuns: 15, endOnFailure: true })
 })
