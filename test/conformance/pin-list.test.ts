@@ -63,6 +63,23 @@ describe('a list of pins', () => {
     }
   })
 
+  it('may be the export of a pinning service, without the rows that it marks as unpinned', async () => {
+    const row = (cid: string, more: object): string => JSON.stringify({ ipfs_pin_hash: cid, ...more })
+    for (const text of [
+      `CID,Status\n${a},pinned\n${b},Unpinned`,
+      `Pinned;Hash\nTRUE;${a}\nFALSE;${b}`,
+      `ipfs_pin_hash,Date Unpinned\n${a},null\n${b},2024-05-06`,
+      `cid,deleted_at\n${a},0001-01-01T00:00:00Z\n${b},1714953600`,
+      `{"rows": [${row(a, { date_unpinned: null })}, ${row(b, { date_unpinned: '2024-05-06T07:08:09Z' })}]}`,
+      `{"cid": "${a}", "deleted": false}\n{"cid": "${b}", "deleted": true}`,
+      `{"results": [{"status": "failed", "pin": {"cid": "${a}"}}, {"status": "unpinned", "pin": {"cid": "${b}"}}]}`
+    ]) {
+      assert.deepEqual(await pinsIn(text), [{ cid: a }], text)
+      const counted = (await read(text)).flatMap((entry) => ('note' in entry && entry.counted ? [entry.note] : []))
+      assert.deepEqual(counted, ['pins left out, because the list marks them as unpinned'], text)
+    }
+  })
+
   it('may be the output of `ipfs pin ls`, without its indirect pins', async () => {
     const pins = [
       { Cid: a, Type: 'recursive', Name: 'draft #2, final' },

@@ -175,6 +175,30 @@ serf_lan:
     assert.ok(peer.requests.includes(`DELETE /peers/${peerA}`))
   })
 
+  it('by peers rm: a warning if a peer that is down may have the only copy of a pin', async () => {
+    await using peer = await FakePeer.start({
+      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
+      'GET /pins': [
+        stream([
+          statusText('cluster_error', 'remote'),
+          statusText('cluster_error', 'pinning'),
+          statusText('cluster_error', 'pinned')
+        ]),
+        stream([statusText('cluster_error', 'pinned'), statusText('cluster_error', 'sharded')]),
+        stream([], 'the leader is gone')
+      ],
+      [`DELETE /peers/${peerA}`]: nothing
+    })
+    const remove = () => run(peer, ['peers', 'rm', peerA])
+    assert.match(
+      (await remove()).err,
+      new RegExp(`^warning: .* has a copy of 2 pins: ${cid}, ${cid}\\. Keep the folder`)
+    )
+    assertRun(await remove(), {})
+    assert.match((await remove()).err, /^warning: cannot check whether .* the leader is gone/)
+    assert.equal(peer.requests.filter((request) => request.startsWith('DELETE')).length, 3)
+  })
+
   it('by pin ls', async () => {
     const everywhere = pinText({
       cid: otherCid,

@@ -119,6 +119,7 @@ export interface Gossip {
   /**
    * Declares that a failed member has left permanently. A member that is alive contradicts and stays.
    *
+   * @param name - its name, or its peer ID
    * @param options.prune - also removes it from `members`, also if it has left already. @default false
    * @returns false if no member has this name
    */

@@ -195,7 +195,10 @@ class Libp2pGossip implements Gossip {
   }
 
   forceLeave(name: string, { prune = false }: { readonly prune?: boolean } = {}): boolean {
-    const member = this.members().find((other) => other.name.toLowerCase() === name.toLowerCase())
+    const members = this.members()
+    const member =
+      members.find(({ peerId }) => peerId === name) ??
+      members.find((other) => other.name.toLowerCase() === name.toLowerCase())
     if (member === undefined) return false
     this.#step({ type: 'force-leave', peerId: member.peerId, forced: prune ? 'pruned' : 'left' })
     return true

@@ -1,17 +1,50 @@
-/** `peers rm`: removes a member from the cluster. Prints nothing, and as in IPFS Cluster, it succeeds if there is no such member. */
+/** `peers rm`: removes a member from the cluster. Prints only warnings, and as in IPFS Cluster, it succeeds if there is no such member. */
 
+import type { PeerInfo } from '@quorate/client'
 import type { Command } from '../command-table.ts'
+import type { Context } from '../context.ts'
 import { findPeer } from '../find-peer.ts'
+import { errorMessage } from '../io.ts'
+import { printable } from '../layout.ts'
+
+const MAX_SHOWN = 5
 
 export const peersRm: Command = {
   options: {},
   operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
-    const peer = await findPeer(context, args.operands[0] ?? '')
+    const [name = ''] = args.operands
+    const peer = await findPeer(context, name)
     const { client, signal } = context
-    let isMember = false
-    for await (const { id } of client.peers({ signal })) isMember ||= id === peer
+    let member: PeerInfo | undefined
+    for await (const info of client.peers({ signal })) if (info.id === peer) member = info
+    // A member that answers gives its pins to others first.
+    if (member !== undefined && member.error !== '') await warnOfOnlyCopies(context, peer, printable(name))
     await client.peerRemove(peer, { signal })
-    if (!isMember) await context.warn(`${peer} was not a member of this cluster`)
+    if (member === undefined) await context.warn(`${peer} was not a member of this cluster`)
   }
+}
+
+/** The allocations do not tell, because the leader may have moved a pin to a peer that cannot fetch it. */
+async function warnOfOnlyCopies(context: Context, peer: string, name: string): Promise<void> {
+  const { client, signal } = context
+  const shown: string[] = []
+  let count = 0
+  try {
+    for await (const { cid, peerMap } of client.statusAll({ signal })) {
+      const others = Object.entries(peerMap).filter(([id]) => id !== peer)
+      // The root of sharded content has no copy of its own, and a pin that is being removed needs none.
+      if (others.some(([, { status }]) => /^(?:pinned|sharded|unpin)/.test(status))) continue
+      if (++count <= MAX_SHOWN) shown.push(cid)
+    }
+  } catch (error) {
+    signal.throwIfAborted()
+    return await context.warn(`cannot check whether ${name} has the only copy of a pin: ${errorMessage(error)}`)
+  }
+  if (count === 0) return
+  const list = `${shown.join(', ')}${count > MAX_SHOWN ? ` and ${count - MAX_SHOWN} more` : ''}`
+  await context.warn(
+    `${name} does not answer, and no other peer that answers has a copy of ${count} ${count === 1 ? 'pin' : 'pins'}: ${list}. ` +
+      `Keep the folder of ${name}, because it may have the only copy. Let it join again, or restore a backup`
+  )
 }

@@ -1,6 +1,7 @@
 /** The titles that other programs give to the fields of a pin, as columns of a table or as keys in JSON. Called by `table.ts` and `json-object.ts`. */
 
 import { type Entry, entryOf, type PinFields } from './entry.ts'
+import { UNPINNED, type UnpinnedTest, unpinnedTestOf } from './unpinned.ts'
 
 /** In the form of {@link plainTitle}. If a list has several titles of one field, the first one here counts. */
 const TITLES = {
@@ -19,6 +20,8 @@ export interface Columns {
   readonly titles: readonly string[]
   /** The position of each field of `TITLES` that the list has. */
   readonly columns: ReadonlyMap<string, number>
+  /** The columns that can mark a row as unpinned, by position. */
+  readonly marks: readonly (readonly [number, UnpinnedTest])[]
 }
 
 export const plainTitle = (title: string): string => title.toLowerCase().replace(/[^a-z]/g, '')
@@ -30,7 +33,11 @@ export function findColumns(titles: readonly string[]): Columns {
     const title = known.find((some) => plain.includes(some))
     if (title !== undefined) columns.set(field, plain.indexOf(title))
   }
-  return { titles, columns }
+  const marks = plain.flatMap((title, at) => {
+    const test = unpinnedTestOf(title)
+    return test === undefined ? [] : [[at, test] as const]
+  })
+  return { titles, columns, marks }
 }
 
 /** A note with the titles that are not read, if there are any. */
@@ -41,7 +48,12 @@ export function ignoredColumns({ titles, columns }: Columns): readonly Entry[] {
 }
 
 /** @param more - fields that have no column */
-export function entryOfCells(cells: readonly string[], { titles, columns }: Columns, more: PinFields = {}): Entry {
+export function entryOfCells(
+  cells: readonly string[],
+  { titles, columns, marks }: Columns,
+  more: PinFields = {}
+): Entry {
+  if (marks.some(([at, isUnpinned]) => isUnpinned(cells[at] ?? ''))) return UNPINNED
   const stated = [...columns].map(([field, at]) => [field, cells[at] ?? ''] as const).filter(([, cell]) => cell !== '')
   const { cid, mode = '', ...others } = Object.fromEntries(stated)
   if (cid === undefined) return { error: `the column ${JSON.stringify(titles[columns.get('cid')!])} is empty` }

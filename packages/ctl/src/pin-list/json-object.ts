@@ -3,6 +3,7 @@
 import { pinMembers } from '@quorate/client'
 import { entryOfCells, findColumns, ignoredColumns, plainTitle } from './columns.ts'
 import { type Entry, entryOf, named, type PinFields } from './entry.ts'
+import { isUnpinnedStatus, UNPINNED, unpinnedTestOf } from './unpinned.ts'
 
 /** Keys that show the export of another program. Without one, an unknown key is more likely a misspelled option, which the peer refuses. */
 const FOREIGN_KEY =
@@ -14,6 +15,7 @@ export const isObject = (value: unknown): value is PinFields =>
 export function entriesOfObject(object: PinFields): readonly Entry[] {
   if (typeof object.Cid === 'string') return [entryOf(object.Cid, named(object.Name), String(object.Type ?? ''))]
   if (isObject(object.pin)) {
+    if (isUnpinnedStatus(textOf(object.status))) return [UNPINNED]
     // The origins of a pinning service are hints from the time of the first upload.
     const { cid, name, meta } = object.pin
     return [entryOf(String(cid), { ...named(name), ...(isObject(meta) && { metadata: meta }) })]
@@ -21,7 +23,8 @@ export function entriesOfObject(object: PinFields): readonly Entry[] {
   const { cid: written, ...fields } = object
   // Before release 1.0, IPFS Cluster printed a CID as a link of IPLD.
   const cid = isObject(written) ? written['/'] : written
-  const isForeign = (key: string): boolean => !pinMembers.has(key) && FOREIGN_KEY.test(plainTitle(key))
+  const isForeign = (key: string): boolean =>
+    !pinMembers.has(key) && (FOREIGN_KEY.test(plainTitle(key)) || unpinnedTestOf(plainTitle(key)) !== undefined)
   if (typeof cid === 'string' && !Object.keys(fields).some(isForeign)) return [entryOf(cid, fields)]
   return entriesOfExport(cid === undefined ? object : { ...object, cid })
 }

@@ -50,12 +50,12 @@ export function readHeader(line: string, delimiters: readonly string[], firstRow
   const used = delimiters.filter((delimiter) => line.includes(delimiter))
   // A table may have a single column.
   for (const delimiter of [...used, ...(delimiters.length === 1 ? delimiters : [','])]) {
-    const { titles, columns } = findColumns(splitCells(line, delimiter) ?? [])
+    const { titles, columns, marks } = findColumns(splitCells(line, delimiter) ?? [])
     if (titles.some(isCid)) continue
-    if (columns.has('cid')) return { delimiter, titles, columns }
+    if (columns.has('cid')) return { delimiter, titles, columns, marks }
     const cids = (splitCells(firstRow, delimiter) ?? []).flatMap((cell, at) => (isCid(cell) ? at : []))
     if (columns.size > 0 && cids.length === 1 && cids[0]! < titles.length && ![...columns.values()].includes(cids[0]!))
-      return { delimiter, titles, columns: new Map([['cid', cids[0]!], ...columns]) }
+      return { delimiter, titles, marks, columns: new Map([['cid', cids[0]!], ...columns]) }
   }
   return undefined
 }

@@ -34,4 +34,6 @@ export type AnswerRequest = (request: IncomingMessage, response: ServerResponse)
 /** An agent whose endpoints can pass requests on to other datacenters. */
 export interface HttpAgent extends Agent {
   readonly datacenters: HttpDatacenters
+  /** Takes a node off the list of members, unless it answers. */
+  forget?(peer: string): void
 }

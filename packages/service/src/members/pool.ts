@@ -147,6 +147,12 @@ export class Pool {
     return this.gossip.members().some(({ peerId, status }) => peerId === peer && status === 'alive')
   }
 
+  /** Takes a node off the list of all nodes, unless it answers. */
+  forget(peer: PeerIdString): void {
+    const answers = peer === this.id || (this.isAlive(peer) && this.#init.network.connected().has(peer))
+    if (!answers) this.gossip.forceLeave(peer, { prune: true })
+  }
+
   ownServer(): KnownServer {
     const { network, name, expect } = this.#init
     return { id: network.id, name, expect, clusterId: this.#filter.clusterId, isFormer: this.#isFormer }

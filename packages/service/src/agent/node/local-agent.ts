@@ -146,6 +146,10 @@ export class LocalAgent implements HttpAgent {
     if (member.storing === undefined) pool.gossip.forceLeave(member.name, options)
   }
 
+  forget(peer: PeerIdString): void {
+    this.#parts.pool.forget(peer)
+  }
+
   log(level: LogQuery['level'], { signal = new AbortController().signal }: AbortOptions): AsyncIterable<LogLine> {
     return this.#parts.log.follow(level, signal)
   }

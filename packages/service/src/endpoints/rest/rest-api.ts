@@ -137,7 +137,7 @@ function register(
   if (parts.agent !== undefined) agentRoutes(nodeServer, parts.agent)
   nodeServer.refuseOtherMethods()
   const server = new RouteServer(app, stopping, report, parts.start)
-  peerRoutes(server, parts.peer)
+  peerRoutes(server, parts.peer, parts.agent)
   pinRoutes(server, parts.peer)
   pinManyRoute(server, parts.peer)
   trashRoutes(server, parts.peer)

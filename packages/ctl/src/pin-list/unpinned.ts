@@ -1,0 +1,27 @@
+/** How the exports of pinning services mark the rows of pins that were removed. Called by `columns.ts` and `json-object.ts`. */
+
+import type { Entry } from './entry.ts'
+
+export const UNPINNED: Entry = { note: 'pins left out, because the list marks them as unpinned', counted: true }
+
+export const isUnpinnedStatus = (cell: string): boolean =>
+  /^(?:unpinned|unpinning|not[ _-]?pinned|deleted|removed)$/i.test(cell.trim())
+
+const isNo = (cell: string): boolean => /^(?:false|no|0)$/i.test(cell.trim())
+const isYes = (cell: string): boolean => /^(?:true|yes|1)$/i.test(cell.trim())
+/** Programs write a missing time as a word, a dash, zeros, or the first day of Go or Unix. */
+const isTime = (cell: string): boolean => /[1-9]/.test(cell) && !/^\s*(?:0001|1970)-01-01/.test(cell)
+
+/** Whether a cell says that the pin of its row was removed. */
+export type UnpinnedTest = (cell: string) => boolean
+
+const TESTS: readonly (readonly [title: RegExp, UnpinnedTest])[] = [
+  [/^(?:pin|pinning)?(?:status|state)$/, isUnpinnedStatus],
+  [/^(?:is)?pinned$/, isNo],
+  [/^(?:is)?(?:unpinned|deleted|removed)$/, (cell) => isYes(cell) || isTime(cell)],
+  [/^(?:(?:date|time)(?:unpinned|deleted|removed)|(?:unpin|unpinned|deleted|removed)(?:at|on|date|time))$/, isTime]
+]
+
+/** @param title - in lower case, without punctuation. @returns undefined if such a column marks nothing */
+export const unpinnedTestOf = (title: string): UnpinnedTest | undefined =>
+  TESTS.find(([known]) => known.test(title))?.[1]
