@@ -81,3 +81,19 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is more than 10 minutes behind datacenter {{ $labels.from }}"
           description: Run quorate-ctl doctor in both datacenters.
+
+      - alert: QuorateBackupOverdue
+        expr: max by (job) (quorate_backup_overdue) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has had no good backup for two intervals"
+          description: quorate-ctl doctor shows the age of the last one, and what to do.
+
+      - alert: QuorateBackupFailing
+        expr: max by (job, cause) (quorate_backup_failing) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of {{ $labels.job }} fail, with the cause {{ $labels.cause }}"
+          description: quorate-ctl doctor shows the error, and what to do.

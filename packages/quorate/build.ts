@@ -54,7 +54,9 @@ const { metafile } = await build({
     'quorate-service': 'packages/service/src/bin.ts',
     'quorate-ctl': 'packages/ctl/src/bin.ts',
     // The embedded IPFS node starts its thread from a file of this name beside its own.
-    worker: 'packages/ipfs/src/embedded/thread/worker.ts'
+    worker: 'packages/ipfs/src/embedded/thread/worker.ts',
+    // The same for the process of a scheduled backup.
+    'backup-process': 'packages/service/src/backups/backup-process.ts'
   },
   outdir,
   bundle: true,

@@ -12,6 +12,7 @@ const folders = [
   'api', // the operations that the endpoints offer
   'client-role', // clients, and how servers answer them
   'bootstrap', // forms, joins and recovers a cluster
+  'backups', // backups on a schedule
   'pins', // requests, allocation, status, placement, uploads
   'events', // the stream of events
   'monitor', // metrics between peers, alerts, port checks

@@ -40,7 +40,7 @@ export default {
     // The bundle cannot contain this native module, and loads it at run time.
     'packages/quorate': { ignoreDependencies: ['classic-level'] },
     // The tarballs of these packages must declare what their bundled packages import.
-    'packages/service': { entry: [tests], ignoreDependencies: bundled },
+    'packages/service': { entry: [tests, 'src/backups/backup-process.ts'], ignoreDependencies: bundled },
     'packages/ctl': { entry: [tests], ignoreDependencies: bundled }
   }
 } satisfies KnipConfig

@@ -114,6 +114,7 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
     return { level: 'warning', text: 'Some copies have failed, and are tried again.' }
   if (alerts.some(({ name }) => name === 'missing_copies'))
     return { level: 'warning', text: 'Some pins have fewer copies than they should.' }
+  if (alerts.some(({ name }) => name === 'backup')) return { level: 'warning', text: 'The backups need attention.' }
   if (pending > 0) return { level: 'busy', text: `${counted(pending, 'copy is', 'copies are')} being made.` }
   if (pins === 0) return { level: 'good', text: 'The cluster is ready, and has no pins yet.' }
   // They do not count as lost, because somebody has stopped them. But their copies are missing.
@@ -140,6 +141,8 @@ export function describeAlert({ name, peer, value }: Alert, members: readonly Ev
       return `The IPFS storage of ${who} is almost full.`
     case 'pin_errors':
       return `${who} cannot make all its copies.`
+    case 'backup':
+      return `${value.charAt(0).toUpperCase()}${value.slice(1)}.`
     case 'missing_copies':
       return `${value.replace(/\d+/, (count) => grouped(Number(count)))}.`
     default:

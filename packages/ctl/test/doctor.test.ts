@@ -62,12 +62,35 @@ describe('doctor', () => {
     const findings = diagnose(healthy)
     assert.deepEqual(
       findings.map(({ check, ok, unknown }) => [check, ok && !unknown]),
-      ['ports', 'secret', 'members', 'versions', 'clocks', 'quorum', 'ipfs', 'disk', 'pins'].map((check) => [
+      ['ports', 'secret', 'members', 'versions', 'clocks', 'quorum', 'ipfs', 'disk', 'pins', 'backups'].map((check) => [
         check,
         true
       ])
     )
     assert.match(findings.find(({ check }) => check === 'quorum')!.message, /alpha leads.*none may fail: add servers/)
+  })
+
+  it('shows the age of the last good backup, and fails if one is overdue', () => {
+    const after = (hours: number) => {
+      const record = {
+        peer: peerB,
+        version: 1,
+        intervalMs: 3_600_000,
+        sinceMs: 0,
+        goodAtMs: Date.now() - hours * 3_600_000
+      }
+      const { ok, message, advice } = diagnose({
+        ...healthy,
+        backups: [{ ...metric('backups', peerA, 0), value: JSON.stringify([record]) }]
+      }).at(-1)!
+      return [ok, message, advice]
+    }
+    assert.deepEqual(after(1), [true, 'the last good backup is 60 min old, made by beta', ''])
+    assert.deepEqual(after(5), [
+      false,
+      'the last good backup is 5 h old, made by beta; one is due every 60 min',
+      'start a server that has the section backup: beta'
+    ])
   })
 
   it('finds each problem, and says what to do', () => {

@@ -13,6 +13,7 @@ import {
 } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
+import { Backups } from './backups.tsx'
 import { Chart } from './chart.tsx'
 import { Connections } from './connections.tsx'
 import { explain, formatAgo, formatBytes, formatCount, formatShort, shortCid, shortName } from './format.ts'
@@ -50,6 +51,7 @@ export function Overview() {
           <Connections />
         </section>
       </div>
+      <Backups />
       <Datacenters />
       <section aria-labelledby="activity">
         <h2 id="activity">Activity</h2>

@@ -3,6 +3,7 @@
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { openApis } from '../doctor/access.ts'
+import { backups } from '../doctor/backups.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
@@ -63,6 +64,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ...silent,
       ...unasked.map(({ name }) => name)
     ]),
+    backups(facts, noCluster ?? failures.backups),
     ...openApis(agent)
   ]
 }

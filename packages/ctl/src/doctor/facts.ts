@@ -7,6 +7,7 @@ import {
   type AgentInfo,
   type Alert,
   ApiError,
+  backupsMetric,
   type GroupMember,
   type NodeCheck,
   type PeerInfo,
@@ -23,7 +24,7 @@ const DIAL_TIMEOUT_MS = 3_000
 /** Gossip and consensus learn of a new member one after the other. */
 const SETTLE_MS = 3_000
 
-type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks'
+type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups'
 
 /** What the peer and the ports say. */
 export interface Facts {
@@ -38,6 +39,7 @@ export interface Facts {
   readonly alerts: readonly Alert[]
   readonly free: readonly PeerMetric[]
   readonly used: readonly PeerMetric[]
+  readonly backups?: readonly PeerMetric[]
   /** What the nodes have found out about each other. Missing if the peer has no cluster yet, or runs an earlier release. */
   readonly checks?: readonly NodeCheck[]
   /** Without `checks`: addresses of servers that cannot be reached from here, with the reason. */
@@ -82,13 +84,14 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
-  let [peers, wideArea, raft, alerts, free, used, closed] = await Promise.all([
+  let [peers, wideArea, raft, alerts, free, used, backups, closed] = await Promise.all([
     ask('peers', (options) => collect(client.peers(options))),
     ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
     ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
     ask('alerts', (options) => client.healthAlerts(options)),
     ask('disks', (options) => client.metrics('freespace', options)),
     ask('disks', (options) => client.metrics('reposize', options)),
+    ask('backups', (options) => client.metrics(backupsMetric, options)),
     // A client may be behind a router.
     Promise.all(
       members
@@ -103,7 +106,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
-  const observed = { agent, members, wideArea, peers, raft, alerts, free, used }
+  const observed = { agent, members, wideArea, peers, raft, alerts, free, used, backups }
   return { ...observed, ...(checks.length > 0 && { checks }), closedPorts: closed.flat(), failures }
 }
 

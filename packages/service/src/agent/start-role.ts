@@ -41,6 +41,7 @@ export async function startRole(
       pinset: pins,
       tracker: peer.tracker,
       monitor,
+      report: role.sources.report,
       ipfsCounts: ipfs.counts,
       members: () => members.ids(),
       connected: () => network.connected()

@@ -15,7 +15,7 @@ const notSettings: ReadonlySet<string> = new Set([
 
 /** The keys with different values, as they are written in `service.json`, such as `cluster.retry_join`. */
 export function changedKeys(before: ServiceConfig, after: ServiceConfig): readonly string[] {
-  const own = Object.keys(after)
+  const own = Object.keys({ ...before, ...after })
     .filter((key) => !notSettings.has(key))
     .flatMap((key) => differences(key, before[key as keyof ServiceConfig], after[key as keyof ServiceConfig]))
   return [...own, ...changedConsulKeys(before, after), ...changedConsulKeys(after, before)].filter(

@@ -15,7 +15,7 @@ export type IpfsChoice =
 export function defaultDocument(ipfs: IpfsChoice): JsonObject {
   const document: JsonObject = {}
   for (const [name, section] of Object.entries<SectionSpec>(sections)) {
-    if (section.status !== 'served') continue
+    if (section.status !== 'served' || name === 'backup') continue
     if ((name === 'embedded' || name === 'ipfshttp') && name !== ipfs.kind) continue
     const values = defaultsOf(section.shape)
     if ((name === 'ipfshttp' || name === 'ipfsproxy') && ipfs.kind === 'ipfshttp')

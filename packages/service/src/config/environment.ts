@@ -3,7 +3,7 @@
  * without underscores, so that `cluster.dial_peer_timeout` is `CLUSTER_DIALPEERTIMEOUT` and `connection_manager.high_water` is
  * `CLUSTER_CONNECTIONMANAGER_HIGHWATER`. Applied each time the configuration is loaded, and by `init`, which writes the current values into the file.
  *
- * An empty variable counts as set. Variables do not add sections that are missing in the file; `kubo-variable.ts` has the one exception.
+ * An empty variable counts as set. Variables do not add sections that are missing in the file; the exceptions are `CLUSTER_BACKUP_TARGET` and `kubo-variable.ts`.
  * Each variable without an effect gets a warning.
  */
 
@@ -75,6 +75,7 @@ export function applyEnvironment(
   const notices: string[] = []
   const ignore = (name: string, reason: string, list = warnings): number =>
     list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
+  if (textOf(env, `${sections.backup.prefix}TARGET`)) document.backup ??= {}
   for (const section of Object.values<SectionSpec>(sections)) {
     const target = objectAt(document, section.path)
     for (const { name, keys, fromText, isInert } of variablesOf(section)) {

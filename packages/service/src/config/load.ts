@@ -14,7 +14,7 @@ import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
 import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './files/config-files.ts'
 import { fileFault } from './files/file-fault.ts'
 import { mergeDocuments } from './files/merge.ts'
-import { fetchSource, refuseFetchedLookups } from './files/remote-source.ts'
+import { fetchSource, refuseFetchedBackup, refuseFetchedLookups } from './files/remote-source.ts'
 import { readTextFile } from './files/text-file.ts'
 import { chooseKubo, readUsedNode, type UsedNode } from './kubo-variable.ts'
 import { type Findings, parseSection, show, unknownKey } from './parse.ts'
@@ -133,6 +133,7 @@ export async function loadAndObserve(
   const remote = parseJsonFile(text, source, aboutText)
   const fetched = remote.document
   refuseFetchedLookups(fetched, source)
+  refuseFetchedBackup(fetched, source)
   if (fetched.source !== undefined && fetched.source !== null && fetched.source !== '') {
     throw new ConfigError(source, [
       { path: 'source', value: show(fetched.source), reason: 'a source that was fetched must not name another' }
@@ -212,6 +213,7 @@ export function readDocument(
   const consul = readIfPresent('consul', sections.consul.shape)
   const dns = readIfPresent('dns', sections.dns.shape)
   const balanced = readIfPresent('balanced', sections.balanced.shape)
+  const backup = readIfPresent('backup', sections.backup.shape)
   const ipfsConnector: IpfsConnectorSection =
     objectAt(json, sections.embedded.path) === undefined
       ? { kind: 'ipfshttp', ...read('ipfshttp', sections.ipfshttp.shape) }
@@ -240,7 +242,8 @@ export function readDocument(
     observations: {
       metrics: read('metrics', sections.metrics.shape),
       tracing: read('tracing', sections.tracing.shape)
-    }
+    },
+    ...(backup && { backup })
   }
   checkRules('cluster', rules.cluster(config.cluster), findings)
   checkRules('raft', rules.raft(raft), findings)
@@ -252,6 +255,7 @@ export function readDocument(
   if (dns !== undefined) checkRules('dns', rules.dns(dns), findings)
   if (ipfsConnector.kind === 'embedded') checkRules('embedded', rules.embedded(ipfsConnector), findings)
   checkRules('metrics', rules.metrics(config.observations.metrics), findings)
+  if (backup !== undefined) checkRules('backup', rules.backup(backup), findings)
   if (problems.length > 0) throw new ConfigError(where, problems, findings.warnings)
   warnAboutMeaning(config, findings)
   return config
@@ -273,7 +277,11 @@ function checkLayout(json: JsonObject): ConfigProblem[] {
       const value: JsonValue = above?.[place.at(-1) ?? ''] ?? null
       const name = place.join('.')
       if (value === null || isObject(value) || problems.some((problem) => problem.path === name)) continue
-      problems.push({ path: name, value: show(value), reason: 'it must be an object' })
+      problems.push({
+        path: name,
+        value: name === 'backup' ? 'the value (not shown)' : show(value),
+        reason: 'it must be an object'
+      })
     }
   }
   if ((json.cluster ?? null) === null) {

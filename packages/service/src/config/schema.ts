@@ -22,6 +22,7 @@ import {
   type RestApiSection,
   restapiShape
 } from './sections/api.ts'
+import { type BackupSection, backupRules, backupShape } from './sections/backup.ts'
 import { type ClusterSection, clusterRules, clusterShape, legacyIdentityKeys } from './sections/cluster.ts'
 import {
   type BalancedSection,
@@ -83,6 +84,8 @@ export interface ServiceConfig extends Definitions {
     readonly pinqueue: PinqueueSection | undefined
   }
   readonly observations: { readonly metrics: MetricsSection; readonly tracing: TracingSection }
+  /** Missing if this peer makes no backups. */
+  readonly backup?: BackupSection
 }
 
 /** What `--advertise` and its relatives mean for the IPFS node. */
@@ -250,6 +253,14 @@ export const sections = {
     shape: tracingShape,
     status: 'accepted',
     meaning: 'Traces for Jaeger.'
+  }),
+  backup: spec({
+    path: ['backup'],
+    prefix: 'CLUSTER_BACKUP_',
+    shape: backupShape,
+    status: 'served',
+    meaning:
+      '[Backups on a schedule](../operate/scheduled-backups.md), made by a server. `CLUSTER_BACKUP_TARGET` adds this section if the file lacks it.'
   })
 } as const satisfies Record<string, SectionSpec>
 
@@ -271,6 +282,7 @@ export const ignoredPlaces: readonly { readonly path: readonly string[]; readonl
 export const rules = {
   cluster: clusterRules,
   raft: raftRules,
+  backup: backupRules,
   restapi: httpRules,
   pinsvcapi: httpRules,
   gateway: httpRules,

@@ -1,11 +1,13 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full, pins fail or have too few copies, or the cluster has no leader. The
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full, pins fail or have too few copies, backups fail, or the cluster has no leader. The
  * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
  * can ask any of them. Read by `health.ts`.
  */
 
 import type { Logger } from '@quorate/base'
+import { type BackupSchedule, describeBackups } from '@quorate/client'
 import type { Alert, PeerIdString } from '@quorate/client/api'
+import { nameOfPeer } from '../peer-names.ts'
 import type { Members, PeerMonitor } from '../ports.ts'
 import { systemClock, type TrackerClock } from '../tracker/clock.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
@@ -22,7 +24,7 @@ const LOST_WRITES =
   'it has acknowledged writes that the other servers have lost, and takes no more changes. See quorate-ctl doctor'
 
 export interface Problem {
-  readonly name: 'ping' | 'ipfs' | 'disk' | 'pin_errors' | 'missing_copies' | 'lost_writes' | 'leader'
+  readonly name: 'ping' | 'ipfs' | 'disk' | 'pin_errors' | 'missing_copies' | 'lost_writes' | 'leader' | 'backup'
   /** The affected peer. */
   readonly peer: PeerIdString
   readonly reason: string
@@ -38,13 +40,23 @@ export interface AlertsComponents {
   readonly leader: () => PeerIdString | undefined
   /** What keeps the peers from electing one, and what to do. Empty if it is unknown. */
   readonly electionProblem: () => string
+  /** Undefined if no server has a schedule. */
+  readonly backups?: () => BackupSchedule | undefined
   readonly logger: Logger
   /** @default the system's */
   readonly clock?: Pick<TrackerClock, 'now' | 'elapsed'>
 }
 
 /** Returns all current problems. */
-export function findProblems({ id, members, monitor, isAlive, leader, electionProblem }: AlertsComponents): Problem[] {
+export function findProblems({
+  id,
+  members,
+  monitor,
+  isAlive,
+  leader,
+  electionProblem,
+  backups
+}: AlertsComponents): Problem[] {
   const problems: Problem[] = []
   if (leader() === undefined)
     problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
@@ -69,6 +81,12 @@ export function findProblems({ id, members, monitor, isAlive, leader, electionPr
     const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
     if (missing > 0) problems.push({ name: 'missing_copies', peer, reason: `${which} should` })
     if ((value(LOST_WRITES_METRIC) ?? 0) > 0) problems.push({ name: LOST_WRITES_METRIC, peer, reason: LOST_WRITES })
+  }
+  const schedule = backups?.()
+  if (schedule !== undefined && (schedule.isOverdue || schedule.failures.length > 0)) {
+    // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
+    const { peer } = schedule.good ?? schedule.servers[0]!
+    problems.push({ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) })
   }
   return problems
 }

@@ -62,6 +62,8 @@ export async function openClientParts(
 ): Promise<RoleParts> {
   const { config, network, logger } = init
   const { rpc } = network
+  if (config.backup !== undefined)
+    logger('backup').warn('the section backup has no effect here: only servers make backups')
   const holdsPins = config.cluster.pinContent
   const { members, servers, link, onMembers } = await followMembers(init, ipfs, parts)
   const seen = new Seen()

@@ -3,10 +3,12 @@
  * before the peer has a cluster, so no connection is lost while it starts. Created by `run.ts`.
  */
 
+import { randomBytes } from 'node:crypto'
 import type { Logger } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { listenOptions } from '../../config/addresses/listen-options.ts'
-import type { ServiceConfig } from '../../config/schema.ts'
+import { parseSection } from '../../config/parse.ts'
+import { type ServiceConfig, sections } from '../../config/schema.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
 import type { AnswerRequest } from '../../datacenters/http-datacenters.ts'
 import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
@@ -75,6 +77,22 @@ export class Endpoints implements AsyncDisposable {
   serveRole(role: ServedRole): Disposable {
     this.#progress.setRole(role)
     return { [Symbol.dispose]: () => this.#progress.setRole(undefined) }
+  }
+
+  /** Serves the REST API on loopback for a process of this peer, with a new password. The configuration of the API has no effect on it. */
+  async openPrivateApi(): Promise<AsyncDisposable & { readonly multiaddr: string; readonly basicAuth: string }> {
+    const password = randomBytes(32).toString('hex')
+    const json = {
+      http_listen_multiaddress: '/ip4/127.0.0.1/tcp/0',
+      basic_auth_credentials: { peer: password },
+      ui: false
+    }
+    const findings = { problems: [], warnings: [], variableOf: new Map() }
+    const section = parseSection(sections.restapi.shape, json, 'api.restapi', this.#init.config, findings)
+    const parts = currentParts(this.#progress, this.#init)
+    const api = createRestApi({ ...parts, logger: this.#init.logger('restapi') }, section)
+    await api.start()
+    return { multiaddr: api.addresses()[0]!, basicAuth: `peer:${password}`, [Symbol.asyncDispose]: () => api.stop() }
   }
 
   /** Tells callers what the peer does while it has no role. @param step - such as `it is joining its cluster` */

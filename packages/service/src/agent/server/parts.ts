@@ -27,6 +27,7 @@ import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { repinGraceMs } from '../shared/peer.ts'
+import { openBackups } from './backups.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
 
 /** Before the members are known. */
@@ -98,6 +99,12 @@ export async function openServerParts(
     },
     logger: logger('migration')
   })
+  const backups = await openBackups(node, server, {
+    clusterId: group.clusterId,
+    monitor,
+    isAlive,
+    signal: control.signal
+  })
   const alerts = new Alerts({
     id: network.id,
     members,
@@ -105,6 +112,7 @@ export async function openServerParts(
     isAlive,
     leader,
     electionProblem: () => server.readiness.electionProblem(),
+    backups: () => backups.worker.schedule(),
     logger: logger('alerts')
   })
   const mirrors = new Mirrors(
@@ -148,6 +156,7 @@ export async function openServerParts(
     server.expiry,
     server.oldEntries,
     mirrors,
+    backups.worker,
     ...(migration ? [migration] : [])
   ]
   return {
@@ -166,6 +175,7 @@ export async function openServerParts(
       informers: [
         remoteNodes.informer(),
         mirrors.informer(),
+        backups.informer,
         createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
       ],
       monitor,
@@ -200,6 +210,7 @@ export async function openServerParts(
       parts.defer(() => alerts.stop())
       server.announce()
       server.answerClients({ monitor, peer: peer.api, trash })
+      backups.records.onChange(() => peer.refreshMetric(backups.informer.name))
       for (const worker of workers) parts.use(peer.workers.run(worker))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())

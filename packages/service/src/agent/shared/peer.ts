@@ -105,6 +105,8 @@ export interface Peer {
   readonly tracker: LocalPinTracker
   /** Starts and lists background work. */
   readonly workers: Workers
+  /** Measures a metric again, and sends it to the servers at once. */
+  refreshMetric(informer: string): void
   /** Begins to pin, and to tell the members about this node. @returns stops it */
   start(): Promise<AsyncDisposable>
 }
@@ -267,6 +269,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     events,
     tracker,
     workers,
+    refreshMetric: (informer) => exchange.refresh(informer),
     async start() {
       await using parts = new AsyncDisposableStack()
       parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))

@@ -69,3 +69,11 @@ export function refuseFetchedLookups(document: JsonObject, address: string): voi
       open.push({ key: key ?? (/retry.?join/i.test(name) ? name : undefined), value: inner })
   }
 }
+
+/** The server of a source must not choose where this machine writes, or which of its files are sent as credentials. @throws {ConfigError} */
+export function refuseFetchedBackup(document: JsonObject, address: string): void {
+  if ((document.backup ?? null) === null) return
+  const reason =
+    'a configuration that was fetched must not have this section. Set the variables CLUSTER_BACKUP_* instead'
+  throw new ConfigError(address, [{ path: 'backup', value: undefined, reason }])
+}

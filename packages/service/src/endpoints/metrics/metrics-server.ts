@@ -9,6 +9,7 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Logger, Startable } from '@quorate/base'
+import { backupScheduleIn, backupsMetric } from '@quorate/client'
 import type { TrackerStatus } from '@quorate/client/api'
 import type { Raft, RaftMetrics } from '@quorate/raft'
 import type { Registry } from 'prom-client'
@@ -19,7 +20,7 @@ import { StartError } from '../../errors.ts'
 import { retryAfter } from '../../http/error-response.ts'
 import { TrustedProxies } from '../../http/forwarded.ts'
 import { RateLimit } from '../../http/rate-limit.ts'
-import type { PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
+import type { ClusterHealth, PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { IpfsCounts } from '../../telemetry/metrics/metered-connector.ts'
 import { addProcessMetrics, createRegistry } from '../../telemetry/metrics/registry.ts'
@@ -29,6 +30,8 @@ import type { Observed, PinStates } from '../../telemetry/metrics/table.ts'
 const MAX_CONNECTIONS = 32
 /** Requests are small and have no body. */
 const REQUEST_TIMEOUT_MS = 10_000
+/** A client that reaches no server must still serve its own metrics. */
+const REPORT_TIMEOUT_MS = 1_000
 
 export interface MetricsServerComponents {
   /** Undefined on a client. */
@@ -36,6 +39,8 @@ export interface MetricsServerComponents {
   readonly pinset: Pick<PinsetReader, 'count'>
   readonly tracker: Pick<PinTracker, 'statusAll'>
   readonly monitor: Pick<PeerMonitor, 'lastOf' | 'latest'>
+  /** On a client, this asks a server. */
+  readonly report?: ClusterHealth['report']
   readonly ipfsCounts: () => IpfsCounts
   /** The IDs of all members. */
   readonly members: () => readonly string[]
@@ -160,6 +165,14 @@ export class MetricsServer implements Startable {
     }
   }
 
+  async #backups(): Promise<Observed['backups']> {
+    const signal = AbortSignal.timeout(REPORT_TIMEOUT_MS)
+    const report = await this.#parts.report?.(backupsMetric, { signal }).catch(() => undefined)
+    const nowMs = Date.now()
+    const schedule = backupScheduleIn(report?.metrics ?? [], nowMs)
+    return schedule && { ...schedule, ageMs: schedule.good && nowMs - schedule.good.atMs }
+  }
+
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume()
     const refusal = this.#rateLimit.take(this.#proxies.clientOf(request).address)
@@ -174,7 +187,8 @@ export class MetricsServer implements Startable {
       return plain(response, 405, 'Use GET to read the metrics.\n')
     }
     try {
-      this.#observed = this.#observe()
+      const backups = await this.#backups()
+      this.#observed = { ...this.#observe(), backups }
       const text = await this.#registry.metrics()
       response.writeHead(200, { 'Content-Type': this.#registry.contentType })
       response.end(request.method === 'HEAD' ? undefined : text)

@@ -4,6 +4,7 @@
  * dashboards work. The others follow the conventions of Prometheus: the unit is at the end, and counters end in `_total`.
  */
 
+import type { BackupSchedule } from '@quorate/client'
 import type { MirrorStatus } from '@quorate/client/api'
 import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
 import { deprecatedMetrics } from './deprecated.ts'
@@ -24,6 +25,10 @@ export interface Observed {
   readonly diskWeight: number | undefined
   /** Empty on a peer that does not lead. */
   readonly mirrors: readonly MirrorStatus[]
+  /** Undefined if no server has a schedule. */
+  readonly backups?:
+    | (Pick<BackupSchedule, 'isOverdue' | 'failures'> & { readonly ageMs: number | undefined })
+    | undefined
 }
 
 /** The number of copies on this peer in each of these states. */
@@ -186,6 +191,27 @@ export const metricTable: readonly MetricSpec[] = [
     'Pins of another datacenter that this one refuses. Only the leader has this metric.',
     'from',
     ({ mirrors }) => mirrors.map(({ from, refused }) => [from, refused])
+  ),
+
+  gauge(
+    'quorate_backup_age_seconds',
+    'Time since the last good scheduled backup began. Missing until there is one.',
+    ({ backups }) => (backups?.ageMs === undefined ? undefined : backups.ageMs / 1000)
+  ),
+  gauge(
+    'quorate_backup_overdue',
+    '1 if there has been no good backup for two intervals and a minute. Missing without a schedule.',
+    ({ backups }) => backups && Number(backups.isOverdue)
+  ),
+  labelled(
+    'gauge',
+    'quorate_backup_failing',
+    '1 for the cause with which the last scheduled backup failed: target, content, prune or run.',
+    'cause',
+    ({ backups }) =>
+      backups === undefined
+        ? []
+        : ['target', 'content', 'prune', 'run'].map((cause) => [cause, Number(backups.failures[0]?.kind === cause)])
   ),
 
   labelled(

@@ -1,0 +1,63 @@
+/**
+ * Runs one backup in a process of its own (`backup-process.ts`). A thread would not do: it shares the memory of the daemon, and the few threads that
+ * do file operations. A network disk that hangs would occupy these, and consensus could not write its log.
+ */
+
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { errorMessage } from '@quorate/base'
+import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
+
+/** A run that does not advance for this long is ended. */
+const STALL_MS = 30 * 60_000
+/** The time for the process to remove its lock from the target, and the time to wait for its end after `SIGKILL`. */
+const EXIT_MS = 2_000
+
+/** Resolves when the process has ended, or hangs in the kernel. A failure is in the outcome. */
+export async function runInProcess(
+  request: RunRequest,
+  onProgress: (progress: RunProgress) => void,
+  signal: AbortSignal
+): Promise<RunOutcome> {
+  signal.throwIfAborted()
+  // The file has the same extension as this one: .ts in the source, .js in the build.
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+  const child = fork(fileURLToPath(new URL(`./backup-process.${extension}`, import.meta.url)), {
+    execArgv: process.execArgv.filter((word) => word.startsWith('--conditions=')),
+    // The output of a crash could name the target.
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc']
+  })
+  const ended = Promise.withResolvers<RunOutcome['failure']>()
+  const fail = (message: string): void => ended.resolve({ kind: 'run', message })
+  const stall = setTimeout(() => fail(`it has not advanced for ${STALL_MS / 60_000} minutes`), STALL_MS)
+  const onAbort = (): void => fail(errorMessage(signal.reason))
+  signal.addEventListener('abort', onAbort)
+  let summary: RunOutcome['summary']
+  let steps = 0
+  child.on('message', (message: RunMessage) => {
+    if (message.type === 'end') ended.resolve(message.failure)
+    else if (message.type === 'good') summary = message.summary
+    else {
+      if (message.steps > steps) stall.refresh()
+      steps = message.steps
+      onProgress(message.progress)
+      if (message.memoryBytes > request.section.maxMemoryBytes)
+        fail(`it took ${Math.round(message.memoryBytes / 1e6)} MB of memory, which is more than backup.max_memory`)
+    }
+  })
+  child.on('error', (error) => fail(`its process cannot run: ${error.message}`))
+  child.on('close', (code, name) => fail(`its process has ended with ${name ?? `exit code ${code}`}`))
+  child.send(request)
+
+  const failure = await ended.promise
+  signal.removeEventListener('abort', onAbort)
+  for (const name of ['SIGTERM', 'SIGKILL'] as const) {
+    if (child.kill(name)) await once(child, 'exit', { signal: AbortSignal.timeout(EXIT_MS) }).catch(() => undefined)
+  }
+  child.removeAllListeners('message').unref()
+  clearTimeout(stall)
+  if (summary === undefined) return { isGood: false, ...(failure && { failure }) }
+  // A stop during the prune is no failure, because the next one continues it.
+  return { isGood: true, summary, ...(failure && !signal.aborted && { failure: { ...failure, kind: 'prune' } }) }
+}

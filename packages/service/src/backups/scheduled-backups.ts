@@ -1,0 +1,197 @@
+/**
+ * Makes backups on the schedule of the section `backup`. Runs on every server, because those without the section repeat what the others publish.
+ * Created by `agent/server/parts.ts`.
+ *
+ * The servers with the section take their turn through the metrics of the leader, which therefore needs neither the section nor this release. A server
+ * first publishes that it runs, and then reads the leader's metrics. It begins only if they have its claim and no other one. Of two servers that claim
+ * at once, at least one sees the other. A claim ends with the metric, so a server that fails blocks the others only for the metric's time to live.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { Activity, type BackgroundWorker, errorMessage, type Logger, retry, type WorkerStatus } from '@quorate/base'
+import {
+  type BackupFailure,
+  type BackupSchedule,
+  backupRecordsIn,
+  backupScheduleIn,
+  describeBackups,
+  type PeerIdString
+} from '@quorate/client'
+import { nameOfPeer } from '../peer-names.ts'
+import type { Metric } from '../ports.ts'
+import type { RunOutcome, RunProgress } from './messages.ts'
+import type { BackupRecords } from './records.ts'
+import { dueAtMs, orderOf } from './turn.ts'
+
+const CHECK_INTERVAL_MS = 500
+
+export interface ScheduledBackupsComponents {
+  readonly records: BackupRecords
+  readonly isAlive: (peer: PeerIdString) => boolean
+  /** Whether this server can read the pinset, and knows a leader. */
+  readonly isReady: () => boolean
+  /** The values of the metric that the leader has. */
+  readonly metricsOfLeader: (signal: AbortSignal) => Promise<readonly Pick<Metric, 'peer' | 'value'>[]>
+  /**
+   * Makes one backup, and prunes. Undefined on a server without the section.
+   *
+   * @param hasBackups - whether this server has made a good backup in the target before
+   */
+  readonly run:
+    | ((hasBackups: boolean, onProgress: (progress: RunProgress) => void, signal: AbortSignal) => Promise<RunOutcome>)
+    | undefined
+  readonly logger: Logger
+}
+
+export interface ScheduledBackupsInit {
+  readonly id: PeerIdString
+  /** The time to live of the metric. */
+  readonly ttlMs: number
+  /** @default 500 */
+  readonly checkIntervalMs?: number
+}
+
+export class ScheduledBackups implements BackgroundWorker {
+  readonly #parts: ScheduledBackupsComponents
+  readonly #init: ScheduledBackupsInit
+  readonly #activity = new Activity('backup')
+  readonly #stopping = new AbortController()
+  #loops: Promise<unknown> | undefined
+  #progress: RunProgress | undefined
+  /** Since when a backup is due and no server makes it, by the monotonic clock. */
+  #dueSinceMs: number | undefined
+  #readyAtMs = 0
+  /** Ends the current run. */
+  #run: AbortController | undefined
+
+  constructor(components: ScheduledBackupsComponents, init: ScheduledBackupsInit) {
+    this.#parts = components
+    this.#init = init
+  }
+
+  start(): void {
+    const hasSection = this.#parts.run !== undefined
+    this.#loops = Promise.all([this.#repeat(() => this.#watch()), hasSection && this.#repeat(() => this.#check())])
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#loops
+  }
+
+  /** As this server knows it. Undefined if no server has a schedule. */
+  schedule(): BackupSchedule | undefined {
+    return backupScheduleIn(this.#parts.records.metrics(), Date.now())
+  }
+
+  status(): WorkerStatus {
+    const status = { ...this.#activity.status(), ...(this.#progress && { progress: this.#progress }) }
+    const schedule = this.schedule()
+    if (this.#parts.run === undefined || schedule === undefined)
+      return { ...status, state: 'off', detail: 'this server has no section backup' }
+    const detail = describeBackups(schedule, Date.now(), nameOfPeer)
+    const { id } = this.#init
+    if (schedule.failures.some(({ peer }) => peer === id)) return { ...status, state: 'failing', detail }
+    const isOwn = (schedule.running ?? this.#order(schedule)[0]) === id
+    return { ...status, state: this.#run !== undefined ? 'working' : isOwn ? 'idle' : 'standby', detail }
+  }
+
+  async #repeat(step: () => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping
+    while (!signal.aborted) {
+      await step().catch((error: unknown) => {
+        if (!signal.aborted)
+          this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot check the schedule of backups')
+      })
+      // The random part keeps two servers from claiming at the same moment again.
+      const pauseMs = (this.#init.checkIntervalMs ?? CHECK_INTERVAL_MS) * (0.5 + Math.random())
+      await delay(pauseMs, undefined, { signal, ref: false }).catch(() => undefined)
+    }
+  }
+
+  async #watch(): Promise<void> {
+    const { records, isReady } = this.#parts
+    const nowMs = performance.now()
+    if (isReady()) {
+      this.#readyAtMs = nowMs
+      await records.learn()
+      // The leader may have the claim for only half of its time to live, and another server would then begin.
+    } else if (nowMs - this.#readyAtMs > this.#init.ttlMs / 3) {
+      this.#run?.abort(new Error('the server has lost contact with the leader'))
+    }
+  }
+
+  #order(schedule: BackupSchedule): readonly PeerIdString[] {
+    return orderOf(schedule).filter(this.#parts.isAlive)
+  }
+
+  async #check(): Promise<void> {
+    const { records, isReady } = this.#parts
+    const schedule = this.schedule()
+    if (schedule === undefined || !isReady() || schedule.running !== undefined || Date.now() < dueAtMs(schedule)) {
+      this.#dueSinceMs = undefined
+      return
+    }
+    // The servers before this one may be unable to begin, although they answer.
+    this.#dueSinceMs ??= performance.now()
+    if (performance.now() - this.#dueSinceMs < this.#order(schedule).indexOf(this.#init.id) * this.#init.ttlMs) return
+    try {
+      await records.update((own) => ({ ...own, isRunning: true }))
+      if (await this.#hasTurn()) await this.#backUp()
+    } finally {
+      if (records.own?.isRunning === true) await records.update((own) => ({ ...own, isRunning: false }))
+    }
+  }
+
+  /** Whether the leader has the claim of this server and no other one, and a backup is still due. */
+  async #hasTurn(): Promise<boolean> {
+    const { records, metricsOfLeader } = this.#parts
+    const { id, ttlMs } = this.#init
+    const { signal } = this.#stopping
+    const { version } = records.own!
+    const read = async () => {
+      const metrics = await metricsOfLeader(signal)
+      const own = backupRecordsIn(metrics).find(({ peer }) => peer === id)
+      if (own?.isRunning !== true || own.version < version) throw new Error('the leader does not have the claim yet')
+      return metrics
+    }
+    const ofLeader = await retry(read, { signal, firstPauseMs: 20, timeoutMs: ttlMs })
+    await records.learn(ofLeader)
+    const schedule = backupScheduleIn(records.metrics(ofLeader), Date.now())
+    if (schedule === undefined || schedule.servers.some(({ peer, isRunning }) => isRunning && peer !== id)) return false
+    return Date.now() >= dueAtMs(schedule)
+  }
+
+  async #backUp(): Promise<void> {
+    const { records, run, logger } = this.#parts
+    const beganMs = Date.now()
+    this.#run = new AbortController()
+    const signal = AbortSignal.any([this.#stopping.signal, this.#run.signal])
+    logger.info('making a backup')
+    const onProgress = (progress: RunProgress): void => {
+      this.#progress = progress
+    }
+    const { isGood, failure, summary } = await run!(records.own?.goodAtMs !== undefined, onProgress, signal).catch(
+      (error: unknown): RunOutcome => ({ isGood: false, failure: { kind: 'run', message: errorMessage(error) } })
+    )
+    this.#run = undefined
+    this.#dueSinceMs = undefined
+    if (!isGood && this.#stopping.signal.aborted) return
+    const earlier = this.schedule()?.failures.find(({ peer, kind }) => peer === this.#init.id && kind !== 'prune')
+    const count = (isGood ? 0 : (earlier?.count ?? 0)) + 1
+    const failed: BackupFailure | undefined = failure && { ...failure, atMs: Date.now(), count }
+    await records.update(({ failure: _before, ...own }) => ({
+      ...own,
+      isRunning: false,
+      ...(isGood && { goodAtMs: beganMs }),
+      ...(failed && { failure: failed })
+    }))
+    if (isGood) {
+      this.#activity.finish()
+      logger.info({ ...summary, seconds: Math.round((Date.now() - beganMs) / 1000) }, 'made a backup')
+    }
+    if (failure === undefined) return
+    this.#activity.noteError(failure.message)
+    logger.error({ error: failure.message }, isGood ? 'cannot remove old backups' : 'the backup has failed, will retry')
+  }
+}

@@ -1,0 +1,32 @@
+/** When the next backup is due, and which server makes it. Pure. Called by `scheduled-backups.ts`. */
+
+import type { BackupRecord, BackupSchedule, PeerIdString } from '@quorate/client'
+
+const FIRST_PAUSE_MS = 30_000
+
+/** The failed runs since the last good backup. A failed prune is repeated only after the next backup. */
+const failedRuns = ({ failures }: BackupSchedule) => failures.filter(({ kind }) => kind !== 'prune')
+
+/** After a failure the pause doubles with each run of any server, up to the interval. */
+export function dueAtMs(schedule: BackupSchedule): number {
+  const { good, intervalMs } = schedule
+  const failures = failedRuns(schedule)
+  const [last] = failures
+  if (last === undefined) return good === undefined ? 0 : good.atMs + intervalMs
+  // A server has restarted since the last failure.
+  if (schedule.servers.some(({ failure, version }) => failure?.count === 0 && version >= last.atMs)) return 0
+  const count = failures.reduce((sum, failure) => sum + failure.count, 0)
+  return last.atMs + Math.min(intervalMs, Math.min(FIRST_PAUSE_MS, intervalMs / 8) * 2 ** (count - 1))
+}
+
+/**
+ * The servers in the order in which they try. The server that made the last good backup comes first, because only its folder may have the blocks
+ * already. After failures the servers take turns.
+ */
+export function orderOf(schedule: BackupSchedule): readonly PeerIdString[] {
+  const failures = failedRuns(schedule).filter(({ count }) => count > 0)
+  const failedAtMs = ({ peer }: BackupRecord): number => failures.find((failure) => failure.peer === peer)?.atMs ?? 0
+  return schedule.servers
+    .toSorted((a, b) => failedAtMs(a) - failedAtMs(b) || (b.goodAtMs ?? 0) - (a.goodAtMs ?? 0))
+    .map(({ peer }) => peer)
+}
