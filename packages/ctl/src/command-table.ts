@@ -27,6 +27,7 @@ export interface CommandEntry {
 export const commandGroups: ReadonlyMap<string, string> = new Map([
   ['peers', 'The members of the cluster.'],
   ['pin', 'The pinset.'],
+  ['backup', 'Backups of the pins and their content, in a folder or an S3 bucket.'],
   ['token', 'Access tokens, with which others use the APIs of the cluster.'],
   ['health', 'Alerts, metrics and connections of the cluster.'],
   ['ipfs', 'The IPFS nodes of the peers.']
@@ -197,6 +198,31 @@ export const commandTable: readonly CommandEntry[] = [
     name: 'recover',
     describe: 'Retry failed pins immediately',
     load: async () => (await import('./commands/recover.ts')).recover
+  },
+  {
+    name: 'backup create',
+    describe: 'Back up the pins and their content to a folder or an S3 bucket',
+    load: async () => (await import('./commands/backup-create.ts')).backupCreate
+  },
+  {
+    name: 'backup ls',
+    describe: 'List the backups of a target',
+    load: async () => (await import('./commands/backup-ls.ts')).backupLs
+  },
+  {
+    name: 'backup verify',
+    describe: 'Check that the backups of a target can be restored',
+    load: async () => (await import('./commands/backup-verify.ts')).backupVerify
+  },
+  {
+    name: 'backup restore',
+    describe: 'Restore all pins of a backup, or some, with their content',
+    load: async () => (await import('./commands/backup-restore.ts')).backupRestore
+  },
+  {
+    name: 'backup prune',
+    describe: 'Remove old backups, and free their space',
+    load: async () => (await import('./commands/backup-prune.ts')).backupPrune
   },
   {
     name: 'token create',

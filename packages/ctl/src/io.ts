@@ -21,7 +21,7 @@ export interface Io {
   readonly signal: AbortSignal
 }
 
-/** The exit codes of `ipfs-cluster-ctl`. */
+/** The exit codes of `ipfs-cluster-ctl`, and two for backups. */
 export const exitCodes = {
   ok: 0,
   /** No answer, bad arguments, a local failure. */
@@ -29,6 +29,10 @@ export const exitCodes = {
   /** The peer answered with an error. */
   refused: 2,
   unknownCommand: 3,
+  /** A backup or a restore lacks some pins or their content. */
+  incomplete: 4,
+  /** A file of a backup is damaged. */
+  damaged: 5,
   /** `--wait-timeout` ran out. */
   timedOut: 62,
   cancelled: 125

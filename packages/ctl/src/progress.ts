@@ -101,7 +101,7 @@ function describe(sentBytes: number, totalBytes: number, bytesPerSecond: number)
 }
 
 /** `11s`, `3m20s`, `2h05m` */
-function formatSeconds(seconds: number): string {
+export function formatSeconds(seconds: number): string {
   const whole = Math.ceil(seconds)
   const two = (value: number): string => String(value).padStart(2, '0')
   if (whole < 60) return `${whole}s`

@@ -1,0 +1,93 @@
+/** What the `backup` commands share: the options of a target, its opening, and the exit codes of its errors. */
+
+import { BackupError, type ExtraKind, openTarget, type Target, TargetError } from '@quorate/backup'
+import { parseDuration } from '@quorate/client'
+import type { Options } from 'yargs'
+import type { Arguments } from '../arguments.ts'
+import type { Context } from '../context.ts'
+import { CtlError, exitCodes } from '../io.ts'
+import { printable } from '../layout.ts'
+import { StatusLine } from './status-line.ts'
+
+export const targetOperand = { usage: '<folder|s3://bucket/prefix>', min: 1, max: 1 }
+
+export const targetFlags: Record<string, Options> = {
+  'password-file': {
+    type: 'string',
+    describe:
+      'Encrypt or decrypt with the password in this file [environment, the password itself: QUORATE_BACKUP_PASSWORD]'
+  },
+  'identity-file': { type: 'string', describe: 'Encrypt or decrypt with this file of age-keygen' },
+  's3-endpoint': {
+    type: 'string',
+    describe: "URL of an S3 service other than Amazon's [environment: AWS_ENDPOINT_URL]"
+  },
+  's3-region': { type: 'string', describe: 'Region of the bucket [environment: AWS_REGION]' },
+  's3-addressing': { type: 'string', describe: 'Put the bucket into the path or into the host name: path or virtual' },
+  's3-retry-for': { type: 'string', default: '1m', describe: 'For how long a failed request to S3 is repeated' }
+}
+
+export interface Session {
+  readonly target: Target
+  readonly status: StatusLine
+  /** What is wrong with the copies of the key. It has been printed as a warning. */
+  readonly keyDamage: readonly string[]
+  /** Says that the command waits for the lock of another. */
+  onWait(holder: string): void
+}
+
+/**
+ * Opens the target of the first operand for the time of `work`. The progress is removed when this returns.
+ *
+ * @param init.doing - for errors, such as `backing up`
+ */
+export async function withTarget<T>(
+  args: Arguments,
+  { io, signal }: Context,
+  { doing, create = false }: { readonly doing: string; readonly create?: boolean },
+  work: (session: Session) => Promise<T>
+): Promise<T> {
+  for (const name of ['password-file', 'identity-file', 's3-endpoint']) {
+    // A script with an unset variable must not make a plain backup, or send it to Amazon.
+    if (args.has(name) && args.text(name) === '') throw new CtlError(`option --${name} is empty`)
+  }
+  const retryForMs = args.parsed('s3-retry-for', parseDuration)
+  if (retryForMs < 0) throw new CtlError(`option --s3-retry-for must not be negative: ${args.text('s3-retry-for')}`)
+  using status = new StatusLine(io)
+  const keyDamage: string[] = []
+  try {
+    await using target = await openTarget(args.operands[0] ?? '', {
+      create,
+      signal,
+      env: io.env,
+      passwordFile: args.text('password-file'),
+      identityFile: args.text('identity-file'),
+      endpoint: args.text('s3-endpoint'),
+      region: args.text('s3-region'),
+      addressing: args.text('s3-addressing'),
+      retryForMs,
+      onRetry: (message) => status.say(`warning: ${message}`),
+      onDamagedKey: (message) => {
+        keyDamage.push(message)
+        status.say(`warning: ${message}`)
+      }
+    })
+    return await work({ target, status, keyDamage, onWait: (holder) => status.say(`waiting for ${holder}`) })
+  } catch (error) {
+    if (!(error instanceof TargetError || error instanceof BackupError)) throw error
+    const advice = / no password or identity file was given$/.test(error.message) ? KEY_ADVICE : ''
+    const exitCode = error.code === 'damaged' ? exitCodes.damaged : exitCodes.failed
+    throw new CtlError(printable(error.message) + advice, { doing, exitCode, cause: error })
+  }
+}
+
+const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PASSWORD'
+
+/** The values of `--include`. */
+export function readExtras(args: Arguments): ExtraKind[] {
+  const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
+  return [...new Set(words)].map((word) => {
+    if (word === 'services' || word === 'tokens') return word
+    throw new CtlError(`option --include must be services, tokens or services,tokens, not ${JSON.stringify(word)}`)
+  })
+}

@@ -1,0 +1,41 @@
+/** `backup ls`: lists the finished backups of a target. It needs no peer. */
+
+import { type BackupInfo, listBackups } from '@quorate/backup'
+import { formatTime } from '@quorate/client'
+import { backupJson, counted, printResult } from '../backup/output.ts'
+import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
+import type { Command } from '../command-table.ts'
+import { layoutColumns } from '../consul.ts'
+import { CtlError, exitCodes } from '../io.ts'
+import { layoutBytes, printable } from '../layout.ts'
+
+const doing = 'listing backups'
+
+export const backupLs: Command = {
+  options: targetFlags,
+  operands: targetOperand,
+  run: async (args, context) => {
+    const { backups, damaged } = await withTarget(args, context, { doing }, ({ target }) =>
+      listBackups(target, context.signal)
+    )
+    if (context.json) for (const backup of backups) await printResult(context, backupJson(backup), [])
+    else {
+      const table = layoutColumns([['ID', 'Time', 'Pins', 'Size', 'Includes', 'State'], ...backups.map(row)])
+      await printResult(context, {}, table.split('\n'))
+    }
+    if (damaged.length === 0) return
+    throw new CtlError(damaged.map(({ message }) => printable(message)).join('\n'), {
+      doing,
+      exitCode: exitCodes.damaged
+    })
+  }
+}
+
+const row = ({ id, timeMs, pinCount, bytes, extraKinds, isComplete, missingCount }: BackupInfo): string[] => [
+  id,
+  formatTime(timeMs - (timeMs % 1000)),
+  String(pinCount),
+  layoutBytes(bytes),
+  extraKinds.join(',') || '-',
+  isComplete ? 'complete' : `lacks content of ${counted(missingCount, 'pin')}`
+]

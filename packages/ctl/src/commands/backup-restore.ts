@@ -1,0 +1,59 @@
+/** `backup restore`: gives the cluster the pins and the content of a backup. It removes no pin. */
+
+import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorate/backup'
+import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
+import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
+import type { Command } from '../command-table.ts'
+import { CtlError, exitCodes } from '../io.ts'
+import { layoutBytes } from '../layout.ts'
+
+const doing = 'restoring'
+
+export const backupRestore: Command = {
+  options: {
+    backup: { type: 'string', default: 'latest', describe: 'ID of a backup, or its beginning' },
+    expired: {
+      type: 'string',
+      default: 'skip',
+      describe: 'Pins that have expired since: skip, or keep without expiry'
+    },
+    include: { type: 'string', describe: 'Also restore services, tokens or services,tokens' },
+    ...targetFlags
+  },
+  operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
+  run: async (args, context) => {
+    const ofExpired = args.text('expired')
+    if (ofExpired !== 'skip' && ofExpired !== 'keep') {
+      throw new CtlError(`option --expired must be skip or keep, not ${JSON.stringify(ofExpired)}`)
+    }
+    const options = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
+    const report = await withTarget(args, context, { doing }, ({ target, status, onWait }) => {
+      const onProgress = ({ pins, totalPins, bytes }: RestoreProgress): void =>
+        status.show(() => `${pins} of ${counted(totalPins, 'pin')} | ${layoutBytes(bytes)}`)
+      const ports = { target, destination: clusterDestination(context.client) }
+      return restoreBackup(ports, { ...options, expired: ofExpired, onProgress, onWait }, context.signal)
+    })
+    const { backup, restored, present, bytes, expired, failed, damage, notes } = report
+    const json = { backup, restored_count: restored, present_count: present, bytes, expired, failed, damage, notes }
+    await printResult(context, json, [
+      ...linesOf('damaged', damage, ({ reason }) => reason),
+      ...linesOf('failed', failed, (pin) => `${layoutNamedPin(pin)}: ${pin.reason}`),
+      ...linesOf(
+        ofExpired === 'skip' ? 'expired, restored only with --expired keep' : 'expired',
+        expired,
+        layoutNamedPin
+      ),
+      ...linesOf('note', notes),
+      `restored ${counted(restored, 'pin')} and ${layoutBytes(bytes)} from backup ${backup}${present > 0 ? `; the cluster had ${present} already` : ''}`
+    ])
+    if (damage.length + failed.length === 0) return
+    const problems = [
+      ...(damage.length > 0 ? [`the target has ${counted(damage.length, 'damaged file')}`] : []),
+      ...(failed.length > 0 ? [`${counted(failed.length, 'pin')} failed`] : [])
+    ]
+    throw new CtlError(problems.join(', and '), {
+      doing,
+      exitCode: damage.length > 0 ? exitCodes.damaged : exitCodes.incomplete
+    })
+  }
+}
