@@ -18,7 +18,7 @@ const PINS_PER_TURN = 256
 
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly consensus: Pick<RaftConsensus, 'logPins' | 'logUnpinUnchanged'>
+  readonly consensus: Pick<RaftConsensus, 'logPins' | 'logUnpinUnchanged' | 'restoreToken'>
   readonly state: Pick<PinsetState, 'view' | 'get' | 'tokens'>
   readonly pins: Pick<Pins, 'refresh'>
   readonly allocate: AllocatePin
@@ -117,12 +117,20 @@ export class LocalBackupState implements BackupState {
     return { ...saved, allocations }
   }
 
-  async tokens(): Promise<readonly StoredToken[]> {
-    throw new ApiError('bad-request', 'tokens cannot be backed up, because the cluster does not remember revocations')
+  async tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
+    const { pins, raft, state } = this.#parts
+    await pins.refresh('linearizable', { signal })
+    // Otherwise the cluster would not remember a revocation after this backup.
+    if (raft.status().level < FEATURE_LEVELS.revokedTokens)
+      throw new ApiError(
+        'bad-request',
+        'tokens cannot be backed up yet: upgrade all servers, and start those that are down'
+      )
+    return [...state.tokens().values()]
   }
 
-  async restoreToken(): ReturnType<BackupState['restoreToken']> {
-    throw new ApiError('bad-request', 'tokens cannot be restored, because the cluster does not remember revocations')
+  restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {
+    return this.#parts.consensus.restoreToken(token, { signal })
   }
 }
 

@@ -129,7 +129,10 @@ export class Repair implements BackgroundWorker {
     if (change.type === 'restored') this.#changed = undefined
     if (change.type !== 'pin' || this.#changed === undefined) return
     const isGone = (peer: PeerIdString): boolean => this.#lostPeers.has(peer) || !this.#members.has(peer)
-    if (!change.pin.allocations.some(isGone) && !lacksAllocations(change.pin)) return
+    const { allocations, replicationFactorMin } = change.pin
+    // A restore commits a pin with as many holders as it can get.
+    const hasTooFew = allocations.length > 0 && allocations.length < replicationFactorMin
+    if (!allocations.some(isGone) && !lacksAllocations(change.pin) && !hasTooFew) return
     if (this.#changed.size < MAX_CHANGED_PINS) this.#changed.add(change.pin.cid)
     else this.#changed = undefined
   }

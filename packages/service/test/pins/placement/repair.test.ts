@@ -79,7 +79,13 @@ describe('a repair', () => {
     pinset.pins.set(limited.cid, limited)
     changes.publish({ type: 'pin', pin: limited }, 3)
     await until(() => moves.length > 3)
+    // A restore takes as many holders as it can get.
+    const restored = pinAt(7, ['a'], 2, 2)
+    pinset.pins.set(restored.cid, restored)
+    changes.publish({ type: 'pin', pin: restored }, 4)
+    await until(() => moves.length > 4)
     await repair.stop()
+    assert.deepEqual((moves[4] as unknown[]).slice(1), [restored.cid, ['a'], ['a', 'c']])
     assert.deepEqual((moves[3] as unknown[]).slice(1), [limited.cid, [], ['a', 'c']])
   })
 

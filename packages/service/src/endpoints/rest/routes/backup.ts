@@ -30,6 +30,8 @@ import { answerLines, linesOfPages } from '../stream-answer.ts'
 const STALL_MS = 60_000
 /** An answer with blocks waits for its reader when so much is not sent yet. */
 const UNSENT_BYTES = 1024 * 1024
+/** An unfinished list of CIDs holds up to 6 MB. */
+const MAX_LISTS = 32
 
 export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
@@ -127,6 +129,9 @@ function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   }
 }
 
+/** The lists of CIDs that are arriving. */
+let listCount = 0
+
 async function readCids<T>(
   request: IncomingMessage,
   sender: Sender | undefined,
@@ -134,12 +139,15 @@ async function readCids<T>(
 ): Promise<readonly T[]> {
   const cids: T[] = []
   try {
+    if (++listCount > MAX_LISTS)
+      throw new ApiError('too-many-streams', `this peer is receiving ${MAX_LISTS} lists of CIDs. Try again later`)
     for await (const { cid, bytes } of readFrames(request, sender)) {
       if (bytes !== undefined) throw new BadRequestError('a frame has content, but this route takes only CIDs')
       if (cids.push(readCid(cid, decode)) > backupLimits.cids)
         throw new ApiError('too-large', `a request may have ${backupLimits.cids} CIDs`)
     }
   } finally {
+    listCount--
     discardRest(request)
   }
   return cids
