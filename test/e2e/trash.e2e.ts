@@ -4,9 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { type AddOptions, createClient } from '@quorate/client'
-import { CID } from 'multiformats/cid'
-import { sha256 } from 'multiformats/hashes/sha2'
-import { absentCid, allocationsOf, readContent, untilStatus } from './support/content.ts'
+import { absentCid, allocationsOf, rawCid, readContent, untilStatus } from './support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 
@@ -81,7 +79,7 @@ async function collect(content: Buffer): Promise<readonly boolean[]> {
     assert.equal(peerMap[id]!.error, '')
     for (const { key } of peerMap[id]!.keys) deleted.add(`${id} ${key}`)
   }
-  const chunk = CID.createV1(0x55, await sha256.digest(content.subarray(0, 262_144)))
+  const chunk = rawCid(content.subarray(0, 262_144))
   return peers.map(({ id }) => deleted.has(`${id} ${chunk}`))
 }
 

@@ -1,7 +1,7 @@
 /** Helpers for tests that add or request content and check its status. */
 
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type TrackerStatus, trackerStatuses } from '@quorate/client'
@@ -17,6 +17,10 @@ const INLINE_CID_PREFIX = [0x01, 0x55, 0x00, 8]
 
 /** The CID of a block that no node has. Its content is unknown. */
 export const absentCid = (): string => formatCid([...RAW_CID_PREFIX, ...randomBytes(32)])
+
+/** The CID of a raw block. */
+export const rawCid = (block: Uint8Array): string =>
+  formatCid([...RAW_CID_PREFIX, ...createHash('sha256').update(block).digest()])
 
 /** The CID of a block that every node has, because the number is its content. */
 export function inlineCid(number: number): string {
