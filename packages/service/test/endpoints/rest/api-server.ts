@@ -173,7 +173,17 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     repoStat: async () => ({ repoSizeBytes: 10, storageMaxBytes: 100 }),
     cat: () => listOf(Buffer.from('con'), Buffer.from('tent')),
     workers: async () => [],
-    backup: {} as ClusterPeer['backup'],
+    backup: {
+      pinset: async () => ({
+        cluster: 'c',
+        index: 7,
+        count: 0,
+        version: 'v',
+        lines: () => listOf(),
+        [Symbol.asyncDispose]: async () => undefined
+      }),
+      extra: async () => ({ version: 1, tokens: [] })
+    } as Partial<ClusterPeer['backup']> as ClusterPeer['backup'],
     ...overrides
   }
   const flat = new Proxy(usual, {

@@ -21,8 +21,8 @@ interface Schema {
 
 /** Routes that need a body, a group of nodes or the events, or whose answer does not end. */
 const skipped =
-  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit)/i
-const samples: Readonly<Record<string, string>> = { cid: cidV1, peer: peerA, name: 'ping', path: cidV1 }
+  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit|backup(Blocks|Stored|Restore))/i
+const samples: Readonly<Record<string, string>> = { cid: cidV1, peer: peerA, name: 'ping', path: cidV1, kind: 'tokens' }
 
 function assertMatches(schema: Schema, value: unknown, at: string): void {
   if (schema.type === undefined || value === null) return
