@@ -11,8 +11,8 @@ import { isAbsolute, join } from 'node:path'
 const OPTIONS = [
   // MiB of one of the two halves of the young generation. The default is up to 64.
   '--max-semi-space-size=16',
-  // The old generation is collected when it is twice as large as after the last collection.
-  '--heap-growing-percent=100',
+  // The old generation is collected when it is three times as large as after the last collection.
+  '--heap-growing-percent=200',
   // For `idle-memory.ts`.
   '--expose-gc'
 ]

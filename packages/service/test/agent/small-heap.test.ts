@@ -13,7 +13,7 @@ const start = { execPath: '/bin/node', execArgv: ['--conditions=x'], argv, env: 
 
 describe('the start of a daemon', () => {
   it('is done again with a heap that is kept small, and with all the words that were given', () => {
-    const options = ['--max-semi-space-size=16', '--heap-growing-percent=100', '--expose-gc']
+    const options = ['--max-semi-space-size=16', '--heap-growing-percent=200', '--expose-gc']
     assert.deepEqual(argvWithSmallHeap(start), ['/bin/node', '--conditions=x', ...options, ...argv.slice(1)])
   })
 
@@ -43,7 +43,7 @@ describe('the start of a daemon', () => {
     assert.equal(err, '')
     assert.deepEqual(JSON.parse(out), {
       pid: started.pid,
-      options: ['--conditions=quorate-source', '--max-semi-space-size=16', '--heap-growing-percent=100', '--expose-gc'],
+      options: ['--conditions=quorate-source', '--max-semi-space-size=16', '--heap-growing-percent=200', '--expose-gc'],
       words: ['daemon', '--stats'],
       marker: 'here'
     })
