@@ -10,6 +10,7 @@ import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../tools/build-programs.ts'
+import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
 import { measureNames, runClusterBench } from './cluster/run.ts'
 import { coldNames, runColdBench } from './cold/run.ts'
@@ -37,6 +38,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   'ctl-start': async (short) => runCtlStartBench(short ? 3 : undefined),
   clients: (short) => runClientsBench(short ? shortClients : {}),
   datacenters: (short) => runDatacentersBench(short),
+  backup: (short) => runBackupBench(short, init.runs),
   dns: (short) => runDnsBench(short ? 1 : undefined),
   page: (short) => (short ? runPageBench(1_000, 1_000) : runPageBench()),
   install: (short) => runInstallBench(short ? shortInstall : {})
