@@ -55,7 +55,8 @@ const { metafile } = await build({
     'quorate-ctl': 'packages/ctl/src/bin.ts',
     // The embedded IPFS node starts its thread from a file of this name beside its own.
     worker: 'packages/ipfs/src/embedded/thread/worker.ts',
-    // The same for the process of a scheduled backup.
+    // The same for the thread of `quorate-ctl backup`, and the process of a scheduled backup.
+    'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
     'backup-process': 'packages/service/src/backups/backup-process.ts'
   },
   outdir,

@@ -41,6 +41,6 @@ export default {
     'packages/quorate': { ignoreDependencies: ['classic-level'] },
     // The tarballs of these packages must declare what their bundled packages import.
     'packages/service': { entry: [tests, 'src/backups/backup-process.ts'], ignoreDependencies: bundled },
-    'packages/ctl': { entry: [tests], ignoreDependencies: bundled }
+    'packages/ctl': { entry: [tests, 'src/backup/backup-thread.ts'], ignoreDependencies: bundled }
   }
 } satisfies KnipConfig

@@ -62,6 +62,8 @@ export interface RestorePinsOptions {
 }
 
 export interface RestoreDestination {
+  /** Whether this error of `restore` may mean that a block does not match its CID. Without this function, the caller verifies each block first. */
+  mayBeDamage?(error: unknown): boolean
   /** For each pin, whether the cluster has it together with its content. */
   has(lines: readonly string[], signal: AbortSignal): Promise<readonly boolean[]>
   /**

@@ -3,6 +3,7 @@
  */
 
 import { constants } from 'node:os'
+import { expandLeadingFlags } from './global-options.ts'
 import { main } from './index.ts'
 import { BrokenPipeError, type Io } from './io.ts'
 
@@ -16,6 +17,15 @@ function writeTo(stream: NodeJS.WriteStream, text: string): Promise<void> {
       } else reject(error)
     })
   })
+}
+
+function isBackup(words: readonly string[]): boolean {
+  try {
+    return expandLeadingFlags(words).rest[0] === 'backup'
+  } catch {
+    // `main` reports it.
+    return false
+  }
 }
 
 /** Runs the command line of this process. The first SIGINT or SIGTERM cancels the command, the second one ends the process. */
@@ -46,7 +56,9 @@ export async function runProcess(): Promise<void> {
     signal: controller.signal
   }
   try {
-    process.exitCode = await main(process.argv.slice(2), io)
+    const words = process.argv.slice(2)
+    const run = isBackup(words) ? (await import('./backup/in-thread.ts')).runInThread : main
+    process.exitCode = await run(words, io)
   } finally {
     process.off('SIGINT', onSignal)
     process.off('SIGTERM', onSignal)

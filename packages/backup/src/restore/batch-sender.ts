@@ -30,6 +30,7 @@ export class BatchSender implements AsyncDisposable {
   readonly #running = new Set<Promise<void>>()
   readonly #ended = new AbortController()
   readonly #signal: AbortSignal
+  #hasMetDamage = false
 
   constructor(components: BatchSenderComponents, signal: AbortSignal) {
     this.#parts = components
@@ -64,7 +65,7 @@ export class BatchSender implements AsyncDisposable {
     while (this.#running.size >= BATCHES_AT_ONCE) await Promise.race(this.#running)
     this.#signal.throwIfAborted()
     const sent = Promise.withResolvers<void>()
-    const running = this.#restore(batch.pins, this.#blocks(batch.nodes, sent.resolve), allowIncomplete)
+    const running = this.#restoreVerified(batch, sent.resolve, allowIncomplete)
       .catch((error: unknown) => this.#ended.abort(error))
       .then(() => void this.#running.delete(running))
     this.#running.add(running)
@@ -77,13 +78,31 @@ export class BatchSender implements AsyncDisposable {
     this.#signal.throwIfAborted()
   }
 
-  async *#blocks(nodes: readonly number[], onSent: () => void): AsyncGenerator<Block> {
-    for await (const block of this.#parts.reader.blocks(nodes, this.#signal)) {
-      this.bytes += block.bytes.length
+  /** The cluster verifies each block. Hashing it here too is needed only to find the damaged ones, once the cluster has refused a batch. */
+  async #restoreVerified({ pins, nodes }: Batch, onSent: () => void, allowIncomplete: boolean): Promise<void> {
+    const { destination, reader } = this.#parts
+    const hashes = this.#hasMetDamage || destination.mayBeDamage === undefined
+    let bytes = 0
+    const count = (more: number): void => {
+      bytes += more
+      this.bytes += more
       this.#parts.onProgress()
-      yield block
     }
-    onSent()
+    async function* counted(blocks: AsyncIterable<Block>): AsyncGenerator<Block> {
+      for await (const block of blocks) {
+        count(block.bytes.length)
+        yield block
+      }
+      onSent()
+    }
+    try {
+      await this.#restore(pins, counted(reader.blocks(nodes, this.#signal, hashes)), allowIncomplete)
+    } catch (error) {
+      if (hashes || this.#signal.aborted || !destination.mayBeDamage?.(error)) throw error
+      this.#hasMetDamage = true
+      count(-bytes)
+      await this.#restoreVerified({ pins, nodes }, onSent, allowIncomplete)
+    }
   }
 
   async #restore(pins: readonly ListedPin[], blocks: AsyncIterable<Block>, allowIncomplete: boolean): Promise<void> {

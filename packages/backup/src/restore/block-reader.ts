@@ -27,8 +27,8 @@ export class BlockReader {
     for (const [rank, car] of cars.entries()) this.ranks[car] = rank
   }
 
-  /** Leaves out the blocks that have no intact copy. `content` knows of them afterwards. */
-  async *blocks(nodes: readonly number[], signal: AbortSignal): AsyncGenerator<Block> {
+  /** Leaves out the blocks that have no intact copy. `content` knows of them afterwards. @param hashes - false if the receiver verifies the blocks */
+  async *blocks(nodes: readonly number[], signal: AbortSignal, hashes = true): AsyncGenerator<Block> {
     const content = this.#content
     for (let left = nodes; left.length > 0; ) {
       const byCar = Map.groupBy(left, (node) => content.locations(node)[0]?.car)
@@ -40,7 +40,7 @@ export class BlockReader {
         const file = await reading
         for (const node of byCar.get(car)!) {
           const location = content.locations(node).find((copy) => copy.car === car)
-          const block = location && this.#verified(node, location, file)
+          const block = location && this.#take(node, location, file, hashes)
           if (block === undefined) failed.push(node)
           else yield block
         }
@@ -54,11 +54,11 @@ export class BlockReader {
     return this.ranks[car]! - (this.#files.has(car) ? this.ranks.length : 0)
   }
 
-  #verified(node: number, location: Location, file: Buffer | Error): Block | undefined {
+  #take(node: number, location: Location, file: Buffer | Error, hashes: boolean): Block | undefined {
     if (file instanceof Error) return void this.#content.lose(location, file.message)
     const { graph } = this.#content
     const block = { cid: graph.cid(node), bytes: file.subarray(location.offset, location.offset + location.length) }
-    if (isIntact(block)) return block
+    if (!hashes || isIntact(block)) return block
     const { message } = damaged(this.#target, graph.cars[location.car]!, `block ${block.cid} does not match its CID`)
     return void this.#content.lose(location, message)
   }
