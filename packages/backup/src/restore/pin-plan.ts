@@ -13,8 +13,8 @@ import { hasExpired, type ListedPin, listedPin } from './listed-pin.ts'
 import type { Selection } from './selection.ts'
 import type { StoredContent } from './stored-content.ts'
 
-/** About 60,000 lines. */
-const WINDOW_CHARACTERS = 24_000_000
+/** About 20,000 lines. */
+const WINDOW_CHARACTERS = 8_000_000
 /** The first leaf of a file in a tree of folders is not deeper. */
 const MAX_DESCENT = 64
 

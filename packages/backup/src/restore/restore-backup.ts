@@ -29,7 +29,7 @@ export interface RestoreOptions extends LockOptions, PinRestoreOptions {
   readonly select?: readonly string[] | undefined
   /** @default none */
   readonly extras?: readonly ExtraKind[] | undefined
-  /** The lines of pins in memory. @default 24,000,000 */
+  /** The lines of pins in memory. @default 8,000,000 */
   readonly windowCharacters?: number | undefined
 }
 
