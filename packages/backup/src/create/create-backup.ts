@@ -39,7 +39,7 @@ export interface CreateOptions extends LockOptions {
   readonly extras?: readonly ExtraKind[] | undefined
   /** Called for each new block. */
   readonly onProgress?: ((progress: CreateProgress) => void) | undefined
-  /** Ends CAR files early. @default 16 MiB */
+  /** Ends CAR files early. @default 8 MiB */
   readonly carBytes?: number | undefined
 }
 

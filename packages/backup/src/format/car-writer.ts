@@ -6,6 +6,8 @@ import { CarBuilder, MAX_CAR_BYTES } from './car-file.ts'
 
 /** One is filled while the others are written. They are used again, because new memory would wait long for garbage collection. */
 const BUFFERS = 3
+/** Half of what the format allows, because a restore and the cipher keep whole files in memory. */
+const USUAL_CAR_BYTES = MAX_CAR_BYTES / 2
 
 export class CarWriter implements AsyncDisposable {
   /** The files that are durable. */
@@ -22,7 +24,7 @@ export class CarWriter implements AsyncDisposable {
   /** @param carBytes - a file ends when it has this size */
   constructor(target: Target, carBytes: number | undefined, signal: AbortSignal) {
     this.#target = target
-    this.#carBytes = carBytes ?? MAX_CAR_BYTES
+    this.#carBytes = carBytes ?? USUAL_CAR_BYTES
     this.#signal = signal
   }
 

@@ -53,7 +53,7 @@ export interface PruneOptions extends LockOptions {
   /** Writes nothing, and tells what would happen. */
   readonly dryRun?: boolean | undefined
   readonly onProgress?: ((progress: PruneProgress) => void) | undefined
-  /** Ends CAR files early. @default 16 MiB */
+  /** Ends CAR files early. @default 8 MiB */
   readonly carBytes?: number | undefined
 }
 
