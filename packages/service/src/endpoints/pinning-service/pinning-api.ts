@@ -14,6 +14,7 @@ import {
   type GlobalPinInfo,
   type MultiaddrString,
   type Pin,
+  type PinOptions,
   parseCid
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -26,6 +27,7 @@ import { userToken } from '../../http/json-web-token.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { AccessTokens, ClusterPeer } from '../../ports.ts'
+import { delegatesOf } from './delegates.ts'
 import { listPins, readListQuery } from './listing.ts'
 import { createdOf, detailsOf, pinStatus, readPin, requestStatusOf } from './objects.ts'
 
@@ -142,7 +144,7 @@ class PinRoutes {
 
   async add({ request, signal }: Call): Promise<Answer> {
     const { cid, options } = readPin(bodyOf(request))
-    const pin = await this.#peer.pins.pin(cid, options, { signal })
+    const pin = await this.#peer.pins.pin(cid, await this.#keepingName(cid, options, signal), { signal })
     return { status: 202, body: await this.#describe(pin, signal) }
   }
 
@@ -157,7 +159,8 @@ class PinRoutes {
     const { cid, options } = readPin(bodyOf(request))
     const { pin: replaced } = await this.#peer.pins.allocation(old, 'default', { signal })
     if (cid !== old) refuseProtected(replaced)
-    const pin = await this.#peer.pins.pin(cid, cid === old ? options : { ...options, pinUpdate: old }, { signal })
+    const wanted = cid === old ? options : { ...(await this.#keepingName(cid, options, signal)), pinUpdate: old }
+    const pin = await this.#peer.pins.pin(cid, wanted, { signal })
     if (cid !== old) await this.#peer.pins.unpin(old, { signal, by: nameOfSender(request.raw) })
     return { status: 202, body: await this.#describe(pin, signal) }
   }
@@ -165,6 +168,17 @@ class PinRoutes {
   async remove({ request, signal }: Call): Promise<Answer> {
     await this.#peer.pins.unpin(requestIdOf(request), { signal, by: nameOfSender(request.raw) })
     return { status: 202 }
+  }
+
+  /** A cluster has one pin for each CID, and the first caller must still find it by its name and metadata. */
+  async #keepingName(cid: CidString, options: PinOptions, signal: AbortSignal): Promise<PinOptions> {
+    try {
+      const { pin } = await this.#peer.pins.allocation(cid, 'default', { signal })
+      return { ...options, name: pin.name || options.name, metadata: { ...options.metadata, ...pin.metadata } }
+    } catch (error) {
+      if (error instanceof ApiError && error.code === 'pin-not-found') return options
+      throw error
+    }
   }
 
   async #describe(pin: Pin, signal: AbortSignal): Promise<object> {
@@ -183,15 +197,6 @@ class PinRoutes {
 
 const addressesIn = ({ peerMap }: GlobalPinInfo): ReadonlyMap<string, readonly MultiaddrString[]> =>
   new Map(Object.entries(peerMap).map(([id, { ipfsPeerAddresses }]) => [id, ipfsPeerAddresses]))
-
-/** Where clients can send the content: the IPFS nodes that hold the pin. Without allocations these are all. */
-function delegatesOf(
-  allocations: readonly string[],
-  addresses: ReadonlyMap<string, readonly MultiaddrString[]>
-): readonly MultiaddrString[] {
-  const ids = allocations.length === 0 ? [...addresses.keys()] : allocations
-  return ids.flatMap((id) => addresses.get(id) ?? [])
-}
 
 const bodyOf = ({ body }: FastifyRequest): string => (typeof body === 'string' ? body : '')
 

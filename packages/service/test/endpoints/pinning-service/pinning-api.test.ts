@@ -89,6 +89,17 @@ describe('the Pinning Service API', () => {
     assert.equal((await call('DELETE', `/pins/${status.requestid}`)).status, 404)
   })
 
+  it('keeps the name and metadata of the first request for a CID, unless that request is replaced', async () => {
+    const [cid, other] = [newCid(), newCid()]
+    await call('POST', '/pins', { cid, name: 'first', meta: { app: 'a' } })
+    const second = await call('POST', '/pins', { cid, name: 'second', meta: { app: 'b', more: 'c' } })
+    assert.deepEqual(second.body.pin, { cid, name: 'first', meta: { app: 'a', more: 'c' } })
+    await call('POST', '/pins', { cid: other })
+    assert.equal((await call('POST', `/pins/${other}`, { cid, name: 'third' })).body.pin.name, 'first')
+    assert.deepEqual((await call('POST', `/pins/${cid}`, { cid, name: 'new' })).body.pin, { cid, name: 'new' })
+    pins.clear()
+  })
+
   it('replaces a pin, and removes the old one', async () => {
     const [old, next] = [newCid(), newCid()]
     await call('POST', '/pins', { cid: old })
