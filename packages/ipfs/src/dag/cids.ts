@@ -8,6 +8,7 @@ import { createHash, hash as hashAtOnce } from 'node:crypto'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_224, keccak_256, keccak_384, keccak_512 } from '@noble/hashes/sha3.js'
+import { bases } from 'multiformats/basics'
 import { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString } from '../types.ts'
@@ -16,6 +17,10 @@ export const RAW = 0x55
 export const DAG_PB = 0x70
 export const DAG_CBOR = 0x71
 export const DAG_JSON = 0x0129
+export const DAG_JOSE = 0x85
+export const GIT_RAW = 0x78
+export const CBOR = 0x51
+export const JSON_CODEC = 0x0200
 export const IDENTITY = 0x00
 export const SHA2_256 = 0x12
 
@@ -83,12 +88,22 @@ export function hashFunctionOf(code: number): HashFunction | undefined {
   return byCode.get(code)
 }
 
-/** @throws {IpfsRequestError} `bad-request` if it is no CID */
+/** Decoding these bases takes quadratic time, so their texts have a limit. The letters are their prefixes. */
+const SLOW_BASES = /^[QzZkK9]/
+const MAX_SLOW_CHARACTERS = 1024
+
+/** Reads a CID in any base. @throws {IpfsRequestError} `bad-request` if it is no CID */
 export function parseCid(cid: CidString): CID {
   try {
-    return CID.parse(cid)
+    if (cid.length > MAX_SLOW_CHARACTERS && SLOW_BASES.test(cid)) throw new Error('it is too long')
+    if (/^[Qbzk]/.test(cid)) return CID.parse(cid)
+    const base = Object.values(bases).find(({ prefix }) => cid.startsWith(prefix))
+    if (base === undefined) throw new Error('it does not begin with the letter of a base')
+    return CID.decode(base.decode(cid as never))
   } catch (cause) {
-    throw new IpfsRequestError(`"${cid}" is not a CID: ${(cause as Error).message}`, 'bad-request', { cause })
+    throw new IpfsRequestError(`"${cid.slice(0, 200)}" is not a CID: ${(cause as Error).message}`, 'bad-request', {
+      cause
+    })
   }
 }
 

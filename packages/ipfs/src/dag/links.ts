@@ -3,18 +3,29 @@
  * only an `IpfsRequestError`. Called by `dag-walk.ts`.
  */
 
-import { decode as decodeCbor } from '@ipld/dag-cbor'
-import { decode as decodePb } from '@ipld/dag-pb'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
-import { DAG_CBOR, DAG_JSON, DAG_PB, RAW } from './cids.ts'
+import { cborLinks, joseLinks } from './cbor-links.ts'
+import { CBOR, DAG_CBOR, DAG_JOSE, DAG_JSON, DAG_PB, GIT_RAW, JSON_CODEC, RAW } from './cids.ts'
+import { gitLinks } from './git-links.ts'
+import { jsonLinks } from './json-links.ts'
+import { isOnlyData, pbLinks } from './pb-links.ts'
 
 /** Codecs without links: raw, plain CBOR, plain JSON, and signed libp2p records. */
-const LEAF_CODECS: ReadonlySet<number> = new Set([RAW, 0x51, 0x0200, 0x72])
+const LEAF_CODECS: ReadonlySet<number> = new Set([RAW, CBOR, JSON_CODEC, 0x72])
+
+/** The codecs with links that Kubo has. Each reader accepts at least the blocks that Kubo pins. */
+const READERS: ReadonlyMap<number, (bytes: Uint8Array) => CID[]> = new Map([
+  [DAG_PB, pbLinks],
+  [DAG_CBOR, cborLinks],
+  [DAG_JSON, jsonLinks],
+  [DAG_JOSE, joseLinks],
+  [GIT_RAW, gitLinks]
+])
 
 /** @throws {IpfsRequestError} `unsupported` if the links of this codec cannot be read */
 export function assertCodecKnown(cid: CID): void {
-  if (LEAF_CODECS.has(cid.code) || cid.code === DAG_PB || cid.code === DAG_CBOR || cid.code === DAG_JSON) return
+  if (LEAF_CODECS.has(cid.code) || READERS.has(cid.code)) return
   throw new IpfsRequestError(
     `cannot follow the links of ${cid}: codec 0x${cid.code.toString(16)} is not supported`,
     'unsupported'
@@ -31,20 +42,15 @@ export function isLeafCodec(cid: Pick<CID, 'code'>): boolean {
  */
 export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   assertCodecKnown(cid)
-  if (isLeafCodec(cid)) return []
   try {
-    if (cid.code === DAG_PB) return isOnlyData(bytes) ? [] : decodePb(bytes).Links.map((link) => link.Hash)
-    const links: CID[] = []
-    collect(
-      cid.code === DAG_CBOR ? decodeCbor(bytes) : JSON.parse(new TextDecoder().decode(bytes)),
-      cid.code === DAG_JSON,
-      links
-    )
-    return links
+    return READERS.get(cid.code)?.(bytes) ?? []
   } catch (cause) {
-    throw new IpfsRequestError(`block ${cid} is malformed: ${(cause as Error).message}`, 'corrupt', { cause })
+    throw malformedBlock(cid, cause)
   }
 }
+
+export const malformedBlock = (cid: CID, cause: unknown): IpfsRequestError =>
+  new IpfsRequestError(`block ${cid} is malformed: ${(cause as Error).message}`, 'corrupt', { cause })
 
 /** True also if the links cannot be read. A walk of the DAG then tells why. */
 export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
@@ -53,42 +59,5 @@ export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
     return linksOf(cid, bytes).length > 0
   } catch {
     return true
-  }
-}
-
-/** Whether a dag-pb node consists of one field `Data`, as the chunks of a file do: its tag, its length as a varint, and that many bytes. */
-function isOnlyData(bytes: Uint8Array): boolean {
-  if (bytes[0] !== 0x0a) return false
-  let length = 0
-  for (let at = 1; at <= 4 && at < bytes.length; at++) {
-    length |= (bytes[at]! & 0x7f) << (7 * (at - 1))
-    if (bytes[at]! < 0x80) return at + 1 + length === bytes.length
-  }
-  return false
-}
-
-/** Without recursion, because a malicious block can be nested deeply enough to overflow the stack. */
-function collect(root: unknown, isJson: boolean, links: CID[]): void {
-  const stack: unknown[] = [root]
-  while (stack.length > 0) {
-    const value = stack.pop()
-    if (typeof value !== 'object' || value === null || value instanceof Uint8Array) continue
-    const cid = CID.asCID(value)
-    if (cid !== null) {
-      links.push(cid)
-      continue
-    }
-    if (Array.isArray(value)) {
-      for (let i = value.length - 1; i >= 0; i--) stack.push(value[i])
-      continue
-    }
-    // DAG-JSON writes a link as {"/": "<cid>"}, and bytes as {"/": {"bytes": …}}.
-    const slash: unknown = isJson ? (value as Record<string, unknown>)['/'] : undefined
-    if (slash !== undefined && Object.keys(value).length === 1) {
-      if (typeof slash === 'string') links.push(CID.parse(slash))
-      continue
-    }
-    const children = Object.values(value)
-    for (let i = children.length - 1; i >= 0; i--) stack.push(children[i])
   }
 }

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { parseCid } from './cids.ts'
 import { contentOf } from './file-content.ts'
+import { followIpldPath, hasIpldPaths } from './ipld-path.ts'
 
 export type ReadBlock = (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
 
@@ -41,17 +42,31 @@ export async function* readFile(cid: CID, read: ReadBlock, signal: AbortSignal):
   yield* contentOf(entry, { signal })
 }
 
-/** Resolves `/ipfs/<cid>/a/b`, with or without `/ipfs/`, to the CID of the last part. @throws {IpfsRequestError} */
+/**
+ * Resolves `/ipfs/<cid>/a/b`, also with `/ipld/` or no namespace, to the CID of the last part. As in Kubo, a value inside a CBOR or JSON block
+ * resolves to that block.
+ *
+ * @throws {IpfsRequestError}
+ */
 export async function resolvePath(path: string, read: ReadBlock, signal: AbortSignal): Promise<CID> {
   const parts = path.split('/').filter((part) => part !== '')
   if (parts[0] === 'ipns') {
     throw new IpfsRequestError(`cannot resolve ${path}: the embedded node does not resolve IPNS names`, 'unsupported')
   }
-  if (parts[0] === 'ipfs') parts.shift()
+  if (parts[0] === 'ipfs' || parts[0] === 'ipld') parts.shift()
   const root = parts.shift()
   if (root === undefined)
     throw new IpfsRequestError(`cannot resolve "${path}": it does not contain a CID`, 'bad-request')
-  const cid = parseCid(root)
-  if (parts.length === 0) return cid
-  return (await entryAt([cid.toString(), ...parts].join('/'), read, signal)).cid
+  let cid = parseCid(root)
+  for (let rest: readonly string[] = parts; rest.length > 0; ) {
+    if (hasIpldPaths(cid)) {
+      const found = await followIpldPath(cid, rest, (block) => read(block, signal))
+      cid = found.cids.at(-1)!
+      rest = hasIpldPaths(cid) ? [] : found.rest
+    } else {
+      cid = (await entryAt(`${cid}/${rest[0]}`, read, signal)).cid
+      rest = rest.slice(1)
+    }
+  }
+  return cid
 }

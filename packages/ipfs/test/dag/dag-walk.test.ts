@@ -162,7 +162,7 @@ describe('linksOf', () => {
       const malformed = block(Uint8Array.of(0xff, 1, 2), codec)
       assert.throws(() => linksOf(CID.parse(malformed.cid), malformed.bytes), { code: 'corrupt' })
     }
-    const unknown = block(Uint8Array.of(1), 0x78)
+    const unknown = block(Uint8Array.of(1), 0x90)
     assert.throws(() => linksOf(CID.parse(unknown.cid), unknown.bytes), { code: 'unsupported' })
   })
 })

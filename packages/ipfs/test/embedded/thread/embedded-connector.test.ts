@@ -259,9 +259,8 @@ describe('the embedded node', { timeout: 300_000 }, () => {
 
   it('refuses to pin content with an unknown hash function or codec', async () => {
     const { connector } = await create()
-    // The codec git-raw is not supported.
-    const gitRaw = 'baf4bcfchpqwkpmlbhqqqqqqqqqqqqqqqqqqqqqqqqqq'
-    await assert.rejects(connector.pin(gitRaw, { mode: 'recursive', signal: patience() }), { name: 'IpfsRequestError' })
+    const ethereum = block(Uint8Array.of(1), 0x90).cid
+    await assert.rejects(connector.pin(ethereum, { mode: 'recursive', signal: patience() }), { code: 'unsupported' })
     await assert.rejects(connector.resolve('/ipns/example.org'), { code: 'unsupported' })
   })
 

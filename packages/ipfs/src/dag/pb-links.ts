@@ -1,0 +1,58 @@
+/** Finds the links in DAG-PB, also if its fields are in another order, or bytes follow the CID of a link. @see https://ipld.io/specs/codecs/dag-pb/spec/ */
+
+import { decode } from '@ipld/dag-pb'
+import { CID } from 'multiformats/cid'
+
+const [VARINT, BYTES] = [0, 2]
+const NODE = { links: 2, last: 2 } as const
+const LINK = { hash: 1, last: 3 } as const
+
+export function pbLinks(bytes: Uint8Array): CID[] {
+  if (isOnlyData(bytes)) return []
+  try {
+    return decode(bytes).Links.map((link) => link.Hash)
+  } catch {
+    return valuesOf(bytes, NODE.links, NODE.last).map((link) => {
+      const [hash, ...others] = valuesOf(link, LINK.hash, LINK.last)
+      if (hash === undefined || others.length > 0) throw new Error('a link does not have exactly one CID')
+      return CID.decodeFirst(hash)[0]
+    })
+  }
+}
+
+/** The values of one field in a message of protobuf. @param last - the highest number that a field may have */
+function valuesOf(message: Uint8Array, wanted: number, last: number): Uint8Array[] {
+  const values: Uint8Array[] = []
+  let at = 0
+  const varint = (): number => {
+    for (let value = 0, shift = 0; shift < 64 && at < message.length; shift += 7) {
+      const byte = message[at++]!
+      value += (byte & 0x7f) * 2 ** shift
+      if (byte < 0x80) return value
+    }
+    throw new Error('a number does not end')
+  }
+  while (at < message.length) {
+    const key = varint()
+    const [field, type] = [Math.floor(key / 8), key % 8]
+    if (field < 1 || field > last || (type !== BYTES && (type !== VARINT || field === wanted)))
+      throw new Error(`DAG-PB has no field ${field} of type ${type}`)
+    const length = varint()
+    if (type === VARINT) continue
+    if (length > message.length - at) throw new Error(`the data ends inside field ${field}`)
+    if (field === wanted) values.push(message.subarray(at, at + length))
+    at += length
+  }
+  return values
+}
+
+/** Whether a dag-pb node consists of one field `Data`, as the chunks of a file do: its tag, its length as a varint, and that many bytes. */
+export function isOnlyData(bytes: Uint8Array): boolean {
+  if (bytes[0] !== 0x0a) return false
+  let length = 0
+  for (let at = 1; at <= 4 && at < bytes.length; at++) {
+    length |= (bytes[at]! & 0x7f) << (7 * (at - 1))
+    if (bytes[at]! < 0x80) return at + 1 + length === bytes.length
+  }
+  return false
+}
