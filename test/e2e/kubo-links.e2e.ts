@@ -19,7 +19,13 @@ const pick = <T>(...choices: T[]): T => choices[below(choices.length)]!
 const some = <T>(make: (at: number) => T): T[] => Array.from({ length: below(4) }, (_, at) => make(at))
 const bytes = (...parts: (Uint8Array | string | number)[]): Buffer =>
   Buffer.concat(parts.map((part) => (typeof part === 'number' ? Buffer.of(part) : Buffer.from(part))))
-const target = () => parseCid(block(randomBytes(8)).cid)
+/** Kubo reads the blocks that it lists, so links lead to these. They are git objects, and raw blocks too. */
+const targets = Array.from({ length: 30 }, (_, at) => bytes('blob 1', 0, at))
+const target = () => parseCid(block(pick(...targets)).cid)
+const gitTarget = () =>
+  createHash('sha1')
+    .update(pick(...targets))
+    .digest()
 
 function head(major: number, value: number): Buffer {
   const power = below(4)
@@ -75,7 +81,7 @@ function jose(): Buffer {
 }
 
 function git(): Buffer {
-  const id = () => randomBytes(20).toString('hex')
+  const id = () => gitTarget().toString('hex')
   const person = 'name <name@example.org> 1 +0000'
   const tag = () => `object ${id()}\ntype commit\ntag v1\ntagger ${person}\n\nobject ${id()}\n`
   const merged = pick('', `mergetag ${tag().replaceAll('\n', '\n ')}-----END PGP SIGNATURE-----\n`)
@@ -83,7 +89,7 @@ function git(): Buffer {
   const [type, content] = pick<[string, Buffer]>(
     ['blob', bytes(tag())],
     ['tag', bytes(tag())],
-    ['tree', bytes(...some((at) => bytes(pick('100644', '40000', '160000'), ` a ${at}`, 0, randomBytes(20))))],
+    ['tree', bytes(...some((at) => bytes(pick('100644', '40000', '160000'), ` a ${at}`, 0, gitTarget())))],
     ['commit', bytes(`tree ${id()}\n${parents}author ${person}\ncommitter ${person}\n${merged}\nparent ${id()}\n`)]
   )
   return bytes(`${type} ${content.length}`, 0, content)
@@ -91,8 +97,15 @@ function git(): Buffer {
 
 describe('the links of a block', { skip: withoutKubo }, () => {
   let kubo: Kubo
+  async function put(blocks: readonly Buffer[], option: string): Promise<string[]> {
+    // Kubo takes the files in the order of their names.
+    const files = blocks.map((_, at) => join(kubo.folder, `${1000 + at}.block`))
+    await Promise.all(files.map((file, at) => writeFile(file, blocks[at]!)))
+    return (await kubo.ipfs('--offline', 'block', 'put', option, ...files)).split('\n')
+  }
   before(async () => {
     kubo = await Kubo.init()
+    for (const hash of ['sha2-256', 'sha1']) await put(targets, `--mhtype=${hash}`)
   })
   after(() => kubo?.remove())
 
@@ -106,9 +119,7 @@ describe('the links of a block', { skip: withoutKubo }, () => {
   for (const [codec, make] of Object.entries(codecs)) {
     it(`are those that Kubo finds in ${codec}`, async () => {
       const blocks = Array.from({ length: BLOCKS }, make)
-      const files = blocks.map((_, at) => join(kubo.folder, `${at}.block`))
-      await Promise.all(files.map((file, at) => writeFile(file, blocks[at]!)))
-      const cids = (await kubo.ipfs('--offline', 'block', 'put', `--cid-codec=${codec}`, ...files)).split('\n')
+      const cids = await put(blocks, `--cid-codec=${codec}`)
       const theirs = await kubo.ipfs('--offline', 'refs', '--format=<src> <dst>', ...cids)
       const ours = cids.flatMap((cid, at) => linksOf(parseCid(cid), blocks[at]!).map((link) => `${cid} ${link}`))
       assert.ok(ours.length > BLOCKS / 2)

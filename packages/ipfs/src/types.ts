@@ -37,6 +37,8 @@ export interface ImportOptions {
   /** The name of a multihash function. */
   readonly hash: string
   readonly format: 'unixfs' | 'car'
+  /** A CAR file without a root is accepted. */
+  readonly needsNoRoot?: boolean
   readonly wrapWithDirectory: boolean
   readonly progress: boolean
   readonly cidVersion: 0 | 1

@@ -1,6 +1,7 @@
 /** Creates blocks for tests: raw blocks, nodes with links, and streams. */
 
 import { createHash, randomBytes } from 'node:crypto'
+import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { encode } from '@ipld/dag-pb'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -46,3 +47,12 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 
 /** Two CIDs with the same multihash identify the same block, even if their version or codec differs. */
 export const multihashOf = (cid: string): string => Buffer.from(CID.parse(cid).multihash.bytes).toString('hex')
+
+export const length = (value: number): Buffer =>
+  value < 128 ? Buffer.of(value) : Buffer.of((value & 0x7f) | 0x80, ...length(Math.floor(value / 128)))
+export const section = (...parts: Uint8Array[]) => Buffer.concat([length(Buffer.concat(parts).length), ...parts])
+export const archive = (roots: readonly string[], blocks: readonly { cid: string; bytes: Uint8Array }[], version = 1) =>
+  Buffer.concat([
+    section(encodeCbor({ version, roots: roots.map((root) => CID.parse(root)) })),
+    ...blocks.map(({ cid, bytes }) => section(CID.parse(cid).bytes, bytes))
+  ])

@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { BlockCopies, IpfsConnector } from '../connector.ts'
+import type { BlockCopies, IpfsBlock, IpfsConnector } from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
@@ -18,9 +18,12 @@ export interface AddFilesInit extends AbortOptions {
   readonly options: ImportOptions
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
+  /** Sees each block before it is stored, and must not keep its bytes. */
+  readonly onBlock?: ((block: IpfsBlock) => void) | undefined
 }
 
 export interface AddedFiles {
+  /** Empty for CAR files without a root. */
   readonly root: CidString
   /** The other files and directories at the top of an upload that is not wrapped. The root does not contain them. */
   readonly others: readonly CidString[]
@@ -38,6 +41,7 @@ export async function* addFiles({
   options,
   connector,
   copyTo,
+  onBlock,
   signal
 }: AddFilesInit): AsyncGenerator<ImportOutput, AddedFiles> {
   const queue = new BlockQueue()
@@ -59,8 +63,10 @@ export async function* addFiles({
         top.delete(step.value)
         return { root: step.value, others: [...top], release }
       }
-      if ('block' in step.value) await queue.push(step.value.block)
-      else {
+      if ('block' in step.value) {
+        onBlock?.(step.value.block)
+        await queue.push(step.value.block)
+      } else {
         const { output } = step.value
         if (isTopEntry(output, options)) top.add(output.cid!)
         if (top.size > MAX_TOP_ENTRIES) {

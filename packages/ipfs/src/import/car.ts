@@ -18,10 +18,10 @@ const MAX_PART_BYTES = MAX_BLOCK_BYTES + 256
 
 type CarEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
-/** Returns the root of the last archive. @throws {AddError} */
+/** Returns the last root, or an empty string if there is none. @throws {AddError} */
 export async function* importCar(
   entries: AsyncIterable<AddEntry>,
-  options: Pick<ImportOptions, 'wrapWithDirectory'>,
+  options: Pick<ImportOptions, 'wrapWithDirectory' | 'needsNoRoot'>,
   { signal }: AbortOptions
 ): AsyncGenerator<CarEvent, CidString> {
   if (options.wrapWithDirectory) throw new AddError('invalid-parameter', 'cannot wrap a CAR file upload')
@@ -31,7 +31,7 @@ export async function* importCar(
       throw new AddError('invalid-content', `expected a CAR file, but "${entry.path}" is a ${entry.type}`)
     const content = markFailures(entry.content, signal)
     try {
-      root = yield* importArchive(entry.path, content)
+      root = (yield* importArchive(entry.path, content, options.needsNoRoot === true)) ?? root ?? ''
     } finally {
       // Closes the content of the entry, because the library does not.
       await content.return()
@@ -41,27 +41,33 @@ export async function* importCar(
   return root
 }
 
-async function* importArchive(name: string, content: AsyncIterable<Uint8Array>): AsyncGenerator<CarEvent, CidString> {
+async function* importArchive(
+  name: string,
+  content: AsyncIterable<Uint8Array>,
+  needsNoRoot: boolean
+): AsyncGenerator<CarEvent, CidString | undefined> {
   const archive = JSON.stringify(name)
   const decoder = createDecoder(bounded(asyncIterableReader(content)))
   const { roots } = await refusing(`${archive} is not a CAR file`, decoder.header())
-  const root = roots[0]
-  if (root === undefined || roots.length !== 1) {
-    throw new AddError('invalid-content', 'only CAR files with a single root are supported')
-  }
+  if (roots.length === 0 && !needsNoRoot)
+    throw new AddError(
+      'invalid-content',
+      `the CAR file ${archive} has no root: send it to \`dag import\` of the IPFS proxy`
+    )
+  const sizes = new Map(roots.map((root) => [root.toString(), 0]))
   let bytes = 0
-  let size = 0
   const blocks = decoder.blocks()
   for (;;) {
     const step = await refusing(`the CAR file ${archive} is damaged`, blocks.next())
     if (step.done === true) break
     const { cid, bytes: data } = step.value
     bytes += data.length
-    if (cid.equals(root)) size = fileSizeOf(cid, data)
-    yield { block: { cid: cid.toString(), bytes: data } }
+    const text = cid.toString()
+    if (sizes.has(text)) sizes.set(text, fileSizeOf(cid, data))
+    yield { block: { cid: text, bytes: data } }
   }
-  yield { output: { name, cid: root.toString(), bytes, size } }
-  return root.toString()
+  for (const [cid, size] of sizes) yield { output: { name, cid, bytes, size } }
+  return [...sizes.keys()].at(-1)
 }
 
 /** Turns errors of the library into an `AddError`. Errors of the upload itself are thrown unchanged. */

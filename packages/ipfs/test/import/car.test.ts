@@ -2,20 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { archiveOf, inBatches } from '../../src/kubo/car-batch.ts'
-import { block, collect, node, randomBlock, streamOf } from '../blocks.ts'
+import { archive, block, collect, length, node, randomBlock, section, streamOf } from '../blocks.ts'
 import { bytesOf, file, importAll } from './uploads.ts'
 
-const length = (value: number): Buffer =>
-  value < 128 ? Buffer.of(value) : Buffer.of((value & 0x7f) | 0x80, ...length(Math.floor(value / 128)))
-const section = (...parts: Uint8Array[]) => Buffer.concat([length(Buffer.concat(parts).length), ...parts])
-const archive = (roots: readonly string[], blocks: readonly { cid: string; bytes: Uint8Array }[], version = 1) =>
-  Buffer.concat([
-    section(encodeCbor({ version, roots: roots.map((root) => CID.parse(root)) })),
-    ...blocks.map(({ cid, bytes }) => section(CID.parse(cid).bytes, bytes))
-  ])
 const importCar = (bytes: Uint8Array, options = {}) => importAll([file('a.car', bytes)], { format: 'car', ...options })
 
 describe('importFiles of a CAR archive', () => {
@@ -69,15 +60,18 @@ describe('importFiles of a CAR archive', () => {
     await assert.rejects(importAll([...entries(), file('c', 'text')], { format: 'car' }), /"c" is not a CAR file/)
   })
 
+  it('reports each root once, and takes an archive without one if asked to', async () => {
+    const { outputs } = await importCar(archive([leaf.cid, root.cid, leaf.cid], [leaf, root]))
+    assert.deepEqual(
+      outputs.map(({ cid }) => cid),
+      [leaf.cid, root.cid]
+    )
+    const rootless = await importCar(archive([], [leaf]), { needsNoRoot: true })
+    assert.deepEqual([rootless.root, rootless.outputs.length, rootless.blocks.length], ['', 0, 1])
+  })
+
   const refused: readonly [what: string, bytes: Uint8Array, options: object, code: string, message: RegExp][] = [
-    [
-      'more than one root',
-      archive([leaf.cid, root.cid], [leaf]),
-      {},
-      'invalid-content',
-      /only CAR files with a single root are supported/
-    ],
-    ['no root', archive([], [leaf]), {}, 'invalid-content', /only CAR files with a single root are supported/],
+    ['no root', archive([], [leaf]), {}, 'invalid-content', /"a.car" has no root/],
     [
       'wrapping',
       archive([leaf.cid], [leaf]),

@@ -12,9 +12,10 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsConnector, RepoStat } from '@quorate/ipfs'
-import { type AddedFiles, addFiles } from '@quorate/ipfs/import'
+import { addFiles } from '@quorate/ipfs/import'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
-import { type Copies, worse } from '../pins/upload/copies.ts'
+import { CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
+import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ContentApi, Pins, RepoGcResult } from '../ports.ts'
 import type { Holders } from './holders.ts'
@@ -49,12 +50,14 @@ export interface ContentOperationsInit {
 export class ContentOperations implements ContentApi {
   readonly #parts: ContentOperationsComponents
   readonly #init: ContentOperationsInit
+  readonly #carParts: CarParts
   /** Until when this peer's IPFS node counts as available, by `performance.now()`. */
   #ipfsTrustedUntilMs = 0
 
   constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
     this.#parts = components
     this.#init = init
+    this.#carParts = new CarParts(components)
   }
 
   /**
@@ -83,7 +86,9 @@ export class ContentOperations implements ContentApi {
       return
     }
     const plan = options.noPin ? undefined : await copies.plan(options, call)
-    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, ...call })
+    const car = plan !== undefined && options.format === 'car' ? new CarBlocks() : undefined
+    const onBlock = car?.add.bind(car)
+    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, ...call })
     const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
     try {
@@ -92,7 +97,10 @@ export class ContentOperations implements ContentApi {
         if (step.done === true) {
           let shortfall: Shortfall | undefined
           try {
-            if (plan !== undefined) shortfall = await this.#pinAdded(step.value, plan.pinOptions, call)
+            const { root, others } = step.value
+            if (plan !== undefined && car !== undefined)
+              shortfall = await this.#pinCar(root === '' ? [] : [...others, root], car, plan, call)
+            else if (plan !== undefined) shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
           } finally {
             step.value.release()
           }
@@ -114,21 +122,44 @@ export class ContentOperations implements ContentApi {
     this.#ipfsTrustedUntilMs = performance.now() + IPFS_TRUST_MS
   }
 
+  /** If blocks are missing, the upload is a part of a DAG. Its blocks get their copies, and the pins of its roots wait for the rest. */
+  async #pinCar(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    plan: CopyPlan,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    const gap = await this.#carParts.findGap(roots, blocks, call)
+    if (gap !== undefined) {
+      const ofPart = await this.#carParts.keep(roots, blocks, plan, call)
+      await this.#pinAll(roots, plan.pinOptions, call)
+      return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
+    }
+    if (roots.length === 0) return undefined
+    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call)
+    if (shortfall === undefined) await this.#carParts.drop(roots, call)
+    return shortfall
+  }
+
+  async #pinAll(cids: readonly CidString[], options: PinOptions, call: AbortOptions): Promise<void> {
+    if (cids.length === 0) return
+    const refusals = await this.#parts.pins.pinMany(
+      cids.map((cid) => ({ cid, options })),
+      call
+    )
+    const refusal = refusals.find((error) => error !== undefined)
+    if (refusal !== undefined) throw refusal
+  }
+
   /** Pins everything at the top of an upload, and waits for the copies. */
   async #pinAdded(
-    { root, others }: AddedFiles,
+    root: CidString,
+    others: readonly CidString[],
     options: PinOptions,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { pins, copies } = this.#parts
-    if (others.length > 0) {
-      const refusals = await pins.pinMany(
-        others.map((cid) => ({ cid, options })),
-        call
-      )
-      const refusal = refusals.find((error) => error !== undefined)
-      if (refusal !== undefined) throw refusal
-    }
+    await this.#pinAll(others, options, call)
     let shortfall = await copies.wait(await pins.pin(root, options, call), call)
     for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
       const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {

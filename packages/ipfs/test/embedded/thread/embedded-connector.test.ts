@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline'
 import { afterEach, describe, it } from 'node:test'
 import type { Worker } from 'node:worker_threads'
 import { createEmbeddedConnector } from '../../../src/embedded/thread/embedded-connector.ts'
-import { collect, type Dag, multihashOf, node, randomBlock, randomDag, streamOf } from '../../blocks.ts'
+import { block, collect, type Dag, multihashOf, node, randomBlock, randomDag, streamOf } from '../../blocks.ts'
 import { ipfsConnectorSuite } from '../../connector-suite.ts'
 import { embeddedNode, quiet, type TestNode, temporaryFolder } from '../embedded-node.ts'
 
@@ -266,7 +266,6 @@ describe('the embedded node', { timeout: 300_000 }, () => {
 
   it('refuses to pin a DAG with a malformed node instead of ignoring its links', async () => {
     const { connector } = await create()
-    const { block } = await import('../../blocks.ts')
     const malformed = block(Uint8Array.of(0xff, 0xff, 0xff), 0x70)
     const root = node([malformed])
     await connector.putBlocks(streamOf([malformed, root]))

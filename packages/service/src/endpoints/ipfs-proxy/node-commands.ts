@@ -158,11 +158,11 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
     },
     'dag/import': async function* (call) {
       const noPin = call.query.get('pin-roots') === 'false'
-      const options = { ...defaultAddOptions, format: 'car' as const, noPin }
-      for await (const file of readUpload(call.request, call.signal)) {
-        for await (const { cid } of peer.content.add(only(file), options, call))
-          if (!noPin) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
-      }
+      const options = { ...defaultAddOptions, format: 'car' as const, noPin, needsNoRoot: true }
+      // As in Kubo, the files of one request may be parts of the same DAG, and each root is reported once, when it is pinned.
+      const roots = new Set<string | undefined>()
+      for await (const { cid } of peer.content.add(readUpload(call.request, call.signal), options, call)) roots.add(cid)
+      if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Checks that an upload has all blocks below its root. Only a CAR file or a backup can lack some. If a CAR file is pinned in one piece, the pin waits for
- * the missing blocks. But shards list only the blocks that were uploaded, so `sharded-uploads.ts` calls this, and so does a restore.
+ * the missing blocks (`car-parts.ts`). But shards list only the blocks that were uploaded, so `sharded-uploads.ts` calls this, and so does a restore.
  */
 
 import type { AbortOptions } from '@quorate/base'

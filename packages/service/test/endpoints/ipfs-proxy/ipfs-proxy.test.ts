@@ -121,7 +121,7 @@ describe('the IPFS proxy with the embedded node', () => {
       for await (const { path, content } of entries) {
         let size = 0
         for await (const part of content) size += part.length
-        yield { name: path, cid: cidV0, bytes: 0, size, allocations: [] }
+        yield { name: path, cid: path === 'two' ? folder.toString() : cidV0, bytes: 0, size, allocations: [] }
       }
     }
   })
