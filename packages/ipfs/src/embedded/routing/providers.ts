@@ -1,143 +1,118 @@
 /**
- * Finds nodes of the public network that have a block, and connects to them, so that bitswap can request the block from them. Two sources
- * are asked at the same time: the DHT of the public network, and delegated routing over HTTP
- * (https://specs.ipfs.tech/routing/http-routing-v1/), which also knows large providers that are not in the DHT. Not used in a private
- * network.
+ * Finds the nodes of the public network that have a block, and reaches them: it connects to a node, so that bitswap can request the block from it,
+ * or requests the block from its HTTP gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/). All searches (`search.ts`) share it and
+ * its limits. Not used in a private network.
  */
 
-import type { Libp2p, PeerId } from '@libp2p/interface'
-import { peerIdFromString } from '@libp2p/peer-id'
-import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@quorate/base'
+import type { Libp2p, PeerInfo } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import { MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
+import type { Trust } from '../transport/address-guard.ts'
+import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
+import type { WebAddress } from '../transport/web-address.ts'
+import type { Router } from './routers.ts'
 
 const CONCURRENT_LOOKUPS = 16
-/** Further lookups are skipped. The exchange requests them again later. */
+/** Further lookups are skipped. Their searches try again later. */
 const MAX_WAITING_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
 const DIAL_TIMEOUT_MS = 10_000
-const MAX_PROVIDERS = 10
-/** The rest of a longer response is ignored. */
-const MAX_ANSWER_BYTES = 1024 * 1024
+/** For each router, and for the DHT. */
+const MAX_PROVIDERS = 100
+/** Below the length of libp2p's queue of dials, which members need too. */
+const CONCURRENT_DIALS = 64
+/** Each can hold one block in memory. */
+const CONCURRENT_REQUESTS = 32
+const BLOCK_TIMEOUT_MS = 60_000
 
 export interface ProvidersInit {
   readonly libp2p: Libp2p
-  readonly logger: Logger
-  /** The base URL of the delegated routing service. */
-  readonly delegatedRoutingUrl: string
-  readonly fetch?: typeof fetch
+  readonly http: GuardedHttp
+  readonly routers: readonly Router[]
+}
+
+export interface LookupEvents {
+  onProvider(provider: PeerInfo): void
+  onRouterFailed(name: string, error: unknown): void
 }
 
 export class Providers {
   readonly #init: ProvidersInit
-  readonly #lookups = new Set<string>()
-  readonly #slots = new Semaphore(CONCURRENT_LOOKUPS)
-  readonly #stopped = new AbortController()
+  readonly #lookups = new Semaphore(CONCURRENT_LOOKUPS)
+  readonly #dials = new Semaphore(CONCURRENT_DIALS)
+  readonly #requests = new Semaphore(CONCURRENT_REQUESTS)
+  #waitingLookups = 0
 
   constructor(init: ProvidersInit) {
     this.#init = init
   }
 
-  stop(): void {
-    this.#stopped.abort()
-  }
-
-  /** Looks for providers in the background. Does nothing if a lookup for this block is running. */
-  seek(cid: CID): void {
-    const key = cid.toString()
-    if (this.#lookups.has(key) || this.#lookups.size >= MAX_WAITING_LOOKUPS || this.#stopped.signal.aborted) return
-    this.#lookups.add(key)
-    void this.#seek(cid).finally(() => this.#lookups.delete(key))
-  }
-
-  async #seek(cid: CID): Promise<void> {
-    const release = await this.#slots.acquire()
-    try {
-      const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)])
-      await Promise.all([
-        this.#connectToAll(cid, 'delegated routing', this.#overHttp(cid, signal)),
-        this.#connectToAll(cid, 'DHT', this.#overDht(cid, signal))
-      ])
-    } finally {
-      release()
-    }
-  }
-
-  async #connectToAll(
-    cid: CID,
-    source: string,
-    providers: AsyncIterable<{ id: PeerId; multiaddrs: Multiaddr[] }>
-  ): Promise<void> {
-    const dials: Promise<void>[] = []
-    try {
+  /** Asks the DHT and all routers at the same time. Rejects only if the signal aborts. */
+  async find(cid: CID, events: LookupEvents, signal: AbortSignal): Promise<void> {
+    if (this.#waitingLookups >= MAX_WAITING_LOOKUPS) return
+    const { libp2p, routers } = this.#init
+    const read = async (providers: AsyncIterable<PeerInfo>): Promise<void> => {
+      let count = 0
       for await (const provider of providers) {
-        dials.push(this.#connect(provider))
-        if (dials.length >= MAX_PROVIDERS) break
+        if (!provider.id.equals(libp2p.peerId)) events.onProvider(provider)
+        if (++count >= MAX_PROVIDERS) return
       }
-    } catch (error) {
-      this.#init.logger.debug(
-        { cid: cid.toString(), source, error: (error as Error).message },
-        'cannot look for providers'
-      )
     }
-    await Promise.all(dials)
+    this.#waitingLookups++
+    await limited(this.#lookups, LOOKUP_TIMEOUT_MS, signal, (lookup) =>
+      Promise.allSettled([
+        read(libp2p.contentRouting.findProviders(cid, { signal: lookup })),
+        ...routers.map((router) =>
+          read(router.providers(cid, lookup)).catch((error) => events.onRouterFailed(router.name, error))
+        )
+      ])
+    ).finally(() => this.#waitingLookups--)
   }
 
-  async #connect(provider: { id: PeerId; multiaddrs: Multiaddr[] }): Promise<void> {
+  /** Connects to a provider, or to the address of an origin. */
+  async connect(target: PeerInfo | Multiaddr, signal: AbortSignal): Promise<void> {
     const { libp2p } = this.#init
-    if (provider.id.equals(libp2p.peerId) || libp2p.getConnections(provider.id).length > 0) return
-    try {
-      if (provider.multiaddrs.length > 0) await libp2p.peerStore.merge(provider.id, { multiaddrs: provider.multiaddrs })
-      await libp2p.dial(provider.id, {
-        signal: AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
-      })
-    } catch {
-      // Many providers cannot be reached from here. Others may be.
-    }
-  }
-
-  #overDht(cid: CID, signal: AbortSignal): AsyncIterable<{ id: PeerId; multiaddrs: Multiaddr[] }> {
-    return this.#init.libp2p.contentRouting.findProviders(cid, { signal })
-  }
-
-  async *#overHttp(cid: CID, signal: AbortSignal): AsyncGenerator<{ id: PeerId; multiaddrs: Multiaddr[] }> {
-    const request = this.#init.fetch ?? fetch
-    const response = await request(new URL(`/routing/v1/providers/${cid}`, this.#init.delegatedRoutingUrl), {
-      headers: { accept: 'application/x-ndjson' },
-      signal
+    if ('id' in target && libp2p.getConnections(target.id).length > 0) return
+    await limited(this.#dials, DIAL_TIMEOUT_MS, signal, async (dial) => {
+      if (!('id' in target)) return await libp2p.dial(target, { signal: dial })
+      if (target.multiaddrs.length > 0) await libp2p.peerStore.merge(target.id, { multiaddrs: target.multiaddrs })
+      return await libp2p.dial(target.id, { signal: dial })
     })
-    if (response.status === 404) return
-    if (!response.ok || response.body === null) throw new Error(`answered ${response.status}`)
-    const decoder = new TextDecoder()
-    let text = ''
-    let bytes = 0
-    for await (const chunk of response.body) {
-      bytes += chunk.length
-      if (bytes > MAX_ANSWER_BYTES) return
-      text += decoder.decode(chunk, { stream: true })
-      const lines = text.split('\n')
-      text = lines.pop() ?? ''
-      for (const line of lines) {
-        const provider = parseProvider(line)
-        if (provider !== undefined) yield provider
-      }
-    }
-    const last = parseProvider(text)
-    if (last !== undefined) yield last
+  }
+
+  /** Returns the verified block. */
+  getBlock(gateway: WebAddress, trust: Trust, cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+    return limited(this.#requests, BLOCK_TIMEOUT_MS, signal, async (request) => {
+      const response = await this.#init.http.send({
+        ...gateway,
+        url: new URL(`/ipfs/${cid.toV1()}?format=raw`, gateway.url),
+        headers: { accept: 'application/vnd.ipld.raw' },
+        trust,
+        signal: request
+      })
+      if (response === undefined) throw new BadAnswerError('does not have the block')
+      const bytes = await readBody(response, MAX_BLOCK_BYTES)
+      if (!matchesCid(cid, bytes)) throw new BadAnswerError('sent bytes that do not match the CID')
+      return bytes
+    })
   }
 }
 
-/** Parses one line of the response. Returns undefined if it is not a provider that can be dialled. */
-function parseProvider(line: string): { id: PeerId; multiaddrs: Multiaddr[] } | undefined {
+/** Runs a task in one of the slots. Its time begins when it has the slot. */
+async function limited<T>(slots: Semaphore, timeoutMs: number, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const release = await slots.acquire()
+  const timeout = new AbortController()
+  const timer = setTimeout(() => timeout.abort(new BadAnswerError('did not answer in time')), timeoutMs)
   try {
-    const record = JSON.parse(line) as { ID?: unknown; Addrs?: unknown }
-    if (typeof record.ID !== 'string' || !Array.isArray(record.Addrs)) return undefined
-    const multiaddrs = record.Addrs.filter((address) => typeof address === 'string').map((address) =>
-      multiaddr(address)
-    )
-    return { id: peerIdFromString(record.ID), multiaddrs }
-  } catch {
-    return undefined
+    signal.throwIfAborted()
+    return await task(AbortSignal.any([signal, timeout.signal]))
+  } catch (error) {
+    timeout.signal.throwIfAborted()
+    throw error
+  } finally {
+    clearTimeout(timer)
+    release()
   }
 }

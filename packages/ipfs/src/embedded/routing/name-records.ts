@@ -1,0 +1,79 @@
+/** Gets and puts IPNS records (https://specs.ipfs.tech/ipns/ipns-record/) in the DHT and at the routers. Not used in a private network. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { KadDHT } from '@libp2p/kad-dht'
+import { errorMessage } from '@quorate/base'
+import { ipnsValidator } from 'ipns/validator'
+import { IpfsRequestError } from '../../errors.ts'
+import { parseName } from '../../name-key.ts'
+import type { Router } from './routers.ts'
+
+const LOOKUP_TIMEOUT_MS = 30_000
+/** After the first record, the others have this time to send a newer one. */
+const LATER_RECORDS_MS = 3000
+const PUT_TIMEOUT_MS = 60_000
+const MAX_RECORDS = 32
+
+export interface NameRouting {
+  readonly dht: KadDHT
+  /** A lookup in a DHT without peers waits for one. */
+  readonly hasDhtPeers: () => Promise<boolean>
+  readonly routers: readonly Router[]
+}
+
+const routingKey = (name: string): Uint8Array => Buffer.concat([Buffer.from('/ipns/'), parseName(name).multihash.bytes])
+
+/** Returns the valid records that were found, each once. */
+export async function getNameRecords(routing: NameRouting, name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+  const key = routingKey(name)
+  const ended = new AbortController()
+  const lookup = AbortSignal.any([signal, ended.signal])
+  const timer = setTimeout(() => ended.abort(), LOOKUP_TIMEOUT_MS)
+  const records = new Map<string, Uint8Array>()
+  const first = Promise.withResolvers<void>()
+  const add = async (record: Uint8Array | undefined): Promise<void> => {
+    if (record === undefined || records.size >= MAX_RECORDS) return
+    await ipnsValidator(key, record)
+    records.set(Buffer.from(record).toString('base64'), new Uint8Array(record))
+    first.resolve()
+  }
+  const overDht = async (): Promise<void> => {
+    if (!(await routing.hasDhtPeers())) return
+    for await (const event of routing.dht.get(key, { signal: lookup })) {
+      const record = event.name === 'VALUE' ? event.value : event.name === 'PEER_RESPONSE' ? event.record?.value : undefined
+      await add(record).catch(() => undefined)
+    }
+  }
+  const asked = routing.routers.map(async (router) => add(await router.getRecord(parseName(name), lookup)))
+  const enough = first.promise.then(() => delay(LATER_RECORDS_MS, undefined, { signal: lookup })).catch(() => undefined)
+  await Promise.race([Promise.allSettled([overDht(), ...asked]), enough])
+  clearTimeout(timer)
+  ended.abort()
+  signal.throwIfAborted()
+  return [...records.values()]
+}
+
+/** @throws {IpfsRequestError} if the record is invalid, or if no peer of the DHT and no router has taken it */
+export async function putNameRecord(routing: NameRouting, name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+  const key = routingKey(name)
+  await ipnsValidator(key, record).catch((cause) => {
+    throw new IpfsRequestError(`the record of ${name} is invalid: ${errorMessage(cause)}`, 'bad-request', { cause })
+  })
+  const timeout = AbortSignal.timeout(PUT_TIMEOUT_MS)
+  const put = AbortSignal.any([signal, timeout])
+  const overDht = async (): Promise<void> => {
+    if (!(await routing.hasDhtPeers())) throw new Error('no peer of the DHT is connected')
+    let isTaken = false
+    try {
+      for await (const event of routing.dht.put(key, record, { signal: put }))
+        isTaken ||= event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE'
+    } catch (error) {
+      if (!isTaken) throw error
+    }
+    if (!isTaken) throw new Error('no peer of the DHT took it')
+  }
+  const results = await Promise.allSettled([overDht(), ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))])
+  signal.throwIfAborted()
+  const failures = results.flatMap((result) => (result.status === 'rejected' ? [errorMessage(result.reason)] : []))
+  if (failures.length === results.length) throw new IpfsRequestError(`cannot publish the record of ${name}: ${failures.join('; ')}`)
+}

@@ -1,0 +1,66 @@
+/** What became of each provider of a pin, as a text for the error of that pin. Used by `search.ts`. */
+
+import { BadAnswerError } from '../transport/guarded-http.ts'
+
+/** Further providers are tried, but not counted. */
+const MAX_PROVIDERS = 500
+const MAX_REASONS = 8
+const MAX_NAMES = 2
+const MAX_NAME_LENGTH = 60
+
+const TOO_LATE = 'did not answer in time'
+const NO_TRANSPORT = 'has no address for TCP, WebSockets or HTTP'
+
+/** By the code or the name of an error. */
+const reasons = new Map([
+  ['address-refused', 'has a private address that is not in allowed_networks'],
+  ['ECONNREFUSED', 'refused the connection'],
+  ['ECONNRESET', 'closed the connection'],
+  ['EHOSTUNREACH', 'has no route from here'],
+  ['ENETUNREACH', 'has no route from here'],
+  ['ENOTFOUND', 'has a name that does not resolve'],
+  ['EAI_AGAIN', 'has a name that does not resolve'],
+  ['ETIMEDOUT', TOO_LATE],
+  ['TimeoutError', TOO_LATE],
+  ['AbortError', TOO_LATE],
+  ['NoValidAddressesError', NO_TRANSPORT],
+  ['EncryptionFailedError', 'failed the handshake, or has another peer ID']
+])
+
+/** The messages of libraries are left out, because they can quote a stranger. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof BadAnswerError) return error.message
+  if (error instanceof AggregateError && error.errors.length > 0)
+    return [...new Set(error.errors.map(reasonOf))].sort().slice(0, 3).join(' or ')
+  const { code, name } = Object(error) as { code?: unknown; name?: unknown }
+  return reasons.get(String(code)) ?? reasons.get(String(name)) ?? `failed with ${typeof code === 'string' ? code : name}`
+}
+
+export class SearchReport {
+  readonly #providers = new Map<string, string>()
+  readonly #routers = new Map<string, string>()
+
+  /** @param isFirst - an earlier outcome stays */
+  note(provider: string, outcome: string, isFirst = false): void {
+    if (this.#providers.has(provider) ? !isFirst : this.#providers.size < MAX_PROVIDERS) this.#providers.set(provider, outcome)
+  }
+
+  noteRouter(name: string, reason: string): void {
+    this.#routers.set(name, reason)
+  }
+
+  toString(): string {
+    const { size } = this.#providers
+    const groups = [...Map.groupBy(this.#providers, ([, outcome]) => outcome)].sort(([, a], [, b]) => b.length - a.length)
+    const outcomes = groups.slice(0, MAX_REASONS).map(([outcome, group]) => {
+      const names = group.slice(0, MAX_NAMES).map(([name]) => name.slice(0, MAX_NAME_LENGTH))
+      return `${names.join(', ')}${group.length > MAX_NAMES ? ` and ${group.length - MAX_NAMES} more` : ''}: ${outcome}`
+    })
+    return [
+      size === 0 ? 'no provider found' : `${size} ${size === 1 ? 'provider' : 'providers'} found`,
+      ...outcomes,
+      ...(groups.length > MAX_REASONS ? [`${groups.length - MAX_REASONS} more reasons`] : []),
+      ...[...this.#routers].map(([name, reason]) => `router ${name}: ${reason}`)
+    ].join('; ')
+  }
+}

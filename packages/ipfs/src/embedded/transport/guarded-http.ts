@@ -1,0 +1,96 @@
+/** HTTP requests to gateways and routers. It uses `node:http`, because `fetch` does not show the address that it connects to. */
+
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import type { AddressGuard, Trust } from './address-guard.ts'
+import { socketHost, type WebAddress } from './web-address.ts'
+
+const MAX_REDIRECTS = 3
+const REDIRECTS = [301, 302, 303, 307, 308]
+/** A request fails if nothing is received for this time. */
+const IDLE_TIMEOUT_MS = 15_000
+
+/** The answer of a server is of no use. The message contains no text of that server. */
+export class BadAnswerError extends Error {
+  static override readonly name = 'BadAnswerError'
+  override readonly name = 'BadAnswerError'
+  readonly code = 'bad-answer'
+}
+
+export interface HttpRequest extends WebAddress {
+  readonly trust: Trust
+  readonly headers: Readonly<Record<string, string>>
+  /** With a body, the method is PUT. */
+  readonly body?: Uint8Array
+  readonly signal: AbortSignal
+}
+
+export class GuardedHttp {
+  readonly #guard: AddressGuard
+  /** By trust and protocol, because an open connection is used again without a check. */
+  readonly #agents = new Map<string, Agent>()
+
+  constructor(guard: AddressGuard) {
+    this.#guard = guard
+  }
+
+  close(): void {
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+
+  /**
+   * Follows redirects. One to another server counts as the address of a stranger.
+   *
+   * @returns a successful response, which the caller must read or destroy. Undefined for status 404
+   * @throws {BadAnswerError} for any other status
+   */
+  async send(first: HttpRequest): Promise<IncomingMessage | undefined> {
+    let next = first
+    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+      const response = await this.#sendOne(next)
+      const { statusCode = 0, headers } = response
+      if (statusCode >= 200 && statusCode < 300) return response
+      response.destroy()
+      if (statusCode === 404) return undefined
+      const url = REDIRECTS.includes(statusCode) && headers.location ? URL.parse(headers.location, next.url.href) : null
+      if (url === null || !/^https?:$/.test(url.protocol)) throw new BadAnswerError(`answered with status ${statusCode}`)
+      next = url.origin === next.url.origin ? { ...next, url } : { ...next, url, trust: 'stranger', servername: undefined }
+    }
+    throw new BadAnswerError(`redirected more than ${MAX_REDIRECTS} times`)
+  }
+
+  #sendOne({ url, servername, trust, headers, body, signal }: HttpRequest): Promise<IncomingMessage> {
+    signal.throwIfAborted()
+    const isSecure = url.protocol === 'https:'
+    const key = `${trust} ${url.protocol}`
+    const agent = this.#agents.get(key) ?? new (isSecure ? HttpsAgent : Agent)({ keepAlive: true, timeout: 5000 })
+    this.#agents.set(key, agent)
+    const outgoing = (isSecure ? httpsRequest : request)(url, {
+      method: body === undefined ? 'GET' : 'PUT',
+      headers: { ...headers, ...(servername && { host: servername }) },
+      lookup: this.#guard.lookupFor(socketHost(url), trust),
+      timeout: IDLE_TIMEOUT_MS,
+      agent,
+      signal
+    })
+    return new Promise((resolve, reject) => {
+      outgoing.on('timeout', () => outgoing.destroy(new BadAnswerError('did not answer in time')))
+      // Without a response, as after status 101.
+      outgoing.on('close', () => reject(new BadAnswerError('closed the connection')))
+      outgoing.on('error', reject).on('response', resolve).end(body)
+    })
+  }
+}
+
+/** @throws {BadAnswerError} as soon as the body is longer than the limit */
+export async function readBody(response: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
+  const parts: Buffer[] = []
+  let bytes = 0
+  for await (const part of response as AsyncIterable<Buffer>) {
+    bytes += part.length
+    if (bytes > maxBytes) throw new BadAnswerError(`sent more than ${maxBytes} bytes`)
+    parts.push(part)
+  }
+  // A small `Buffer` shares its memory with others, so it could not be moved to another thread.
+  return new Uint8Array(Buffer.concat(parts))
+}

@@ -1,0 +1,14 @@
+/** The key of an IPNS name. */
+
+import { peerIdFromCID, peerIdFromString } from '@libp2p/peer-id'
+import { CID } from 'multiformats/cid'
+import { IpfsRequestError } from './errors.ts'
+
+/** @param name - a peer ID, or a CID with the codec `libp2p-key` @throws {IpfsRequestError} */
+export function parseName(name: string): CID {
+  try {
+    return (/^[1Q]/.test(name) ? peerIdFromString(name) : peerIdFromCID(CID.parse(name))).toCID()
+  } catch (cause) {
+    throw new IpfsRequestError(`${JSON.stringify(name)} is not the key of an IPNS name`, 'bad-request', { cause })
+  }
+}
