@@ -8,6 +8,8 @@ export interface PinProgress {
   /** Blocks and bytes fetched so far. */
   readonly blocks: number
   readonly bytes: number
+  /** The providers that a public embedded node has found, and what became of each, in words. */
+  readonly search?: string
 }
 
 export interface IpfsPinOptions extends AbortOptions {
@@ -112,6 +114,15 @@ export interface IpfsConnector extends Startable {
   /** Deletes all blocks that no pin needs, and yields their CIDs. */
   repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
   repoStat(options?: AbortOptions): Promise<RepoStat>
+  /**
+   * Looks an IPNS name up in the DHT and at the routers. A private node finds nothing.
+   *
+   * @param name - its key, as a peer ID or as a CID
+   * @returns marshalled records, of which the caller selects the newest valid one
+   */
+  getNameRecords?(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]>
+  /** Publishes a marshalled IPNS record. Rejects if it is invalid, or if no peer of the DHT and no router takes it. */
+  putNameRecord?(name: string, record: Uint8Array, options?: AbortOptions): Promise<void>
   /** IDs of the nodes it is connected to. */
   swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]>
   /** Stays connected to these nodes. Retries in the background until the next call. */

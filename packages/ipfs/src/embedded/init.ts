@@ -1,6 +1,7 @@
 /** The options of an embedded node. The main thread sends them to the worker as plain data. */
 
 import type { MultiaddrString } from '../types.ts'
+import type { CertificateFiles } from './transport/web-socket-listener.ts'
 
 /**
  * `private`: the node connects only to the nodes passed to `connectSwarm`. `public`: it also joins the public IPFS network and can pin content
@@ -17,10 +18,18 @@ export interface EmbeddedNodeInit {
   /** The folder for the reserve, which lets the node unpin and collect garbage on a full disk. @default no reserve */
   readonly reserveFolder?: string
   readonly network: EmbeddedNetwork
-  /** TCP addresses. Port 0 selects a free port. */
+  /** Addresses for TCP or WebSockets. Port 0 selects a free port. */
   readonly listenMultiaddrs: readonly MultiaddrString[]
   /** Addresses at which other nodes can reach this one, in addition to its public listen addresses. @default none */
   readonly announceMultiaddrs?: readonly MultiaddrString[]
+  /** For the listen addresses that end in `/tls/ws`. */
+  readonly certificate?: CertificateFiles | undefined
+  /** The first peers of the DHT. A private node ignores this option and the next two. @default those of the public network */
+  readonly bootstrapMultiaddrs?: readonly MultiaddrString[]
+  /** The URLs of routers. @default that of the public network */
+  readonly routers?: readonly string[]
+  /** Private ranges, such as `10.0.0.0/8`, in which the node connects to addresses that strangers name. @default none */
+  readonly allowedNetworks?: readonly string[]
   /** Has no effect in a private network. @default 'none' */
   readonly announce?: AnnounceStrategy
   /** 0: no limit. Pins and uploads that would exceed it fail. */

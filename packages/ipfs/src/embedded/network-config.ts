@@ -19,6 +19,9 @@ import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
+import type { DialGuard } from './transport/dial-guard.ts'
+import type { CertificateFiles } from './transport/web-socket-listener.ts'
+import { webSockets } from './transport/web-sockets.ts'
 
 export interface HostInit {
   readonly network: EmbeddedNetwork
@@ -26,6 +29,9 @@ export interface HostInit {
   readonly listenMultiaddrs: readonly string[]
   /** Addresses at which other nodes reach this one, in addition to its listen addresses. */
   readonly announceMultiaddrs?: readonly string[]
+  readonly certificate?: CertificateFiles | undefined
+  /** Only a public node uses it. */
+  readonly guard: DialGuard
   /** True if this address belongs to a trusted node or a remote node. */
   readonly isSource: (address: Multiaddr) => boolean
 }
@@ -34,6 +40,7 @@ export interface HostInit {
 export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   const isPublic = init.network === 'public'
   const basic = { announceListenAddresses, identify: identify(), ping: ping() }
+  const { guard, certificate } = init
   const dialOrder = new DialOrder(init.isSource)
   return {
     start: false,
@@ -43,7 +50,15 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
       appendAnnounce: [...(init.announceMultiaddrs ?? [])],
       announceFilter: (addresses) => offered(addresses)
     },
-    transports: [dialOrder.watch(tcp())],
+    transports: [
+      dialOrder.watch(isPublic ? guard.watch(tcp()) : tcp()),
+      dialOrder.watch(
+        webSockets({
+          certificate,
+          lookupFor: (address, host) => (isPublic ? guard.lookupFor(address, host) : undefined)
+        })
+      )
+    ],
     // TLS is faster for large transfers. Older releases and some other nodes have only Noise.
     connectionEncrypters: [tls(), fastNoise(noise())],
     streamMuxers: [boundedYamux(yamux())],
@@ -59,12 +74,20 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
     connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 30_000 } },
     connectionGater: isPublic ? {} : { denyDialMultiaddr: (address) => !init.isSource(address) },
     // Each service declares the libp2p components that it needs, which the type of the map cannot express.
-    services: (isPublic ? { ...basic, dht: await dhtService() } : basic) as NonNullable<Libp2pOptions['services']>
+    services: (isPublic ? { ...basic, dht: await dhtService(guard) } : basic) as NonNullable<Libp2pOptions['services']>
   }
 }
 
-async function dhtService() {
-  const { kadDHT, removePrivateAddressesMapper } = await import('@libp2p/kad-dht')
-  // A DHT client sends queries but does not answer them. A node behind a NAT would only slow others down.
-  return kadDHT({ protocol: AMINO_DHT_PROTOCOL, clientMode: true, peerInfoMapper: removePrivateAddressesMapper })
+async function dhtService(guard: DialGuard) {
+  const { kadDHT } = await import('@libp2p/kad-dht')
+  const { ipnsSelector } = await import('ipns/selector')
+  const { ipnsValidator } = await import('ipns/validator')
+  return kadDHT({
+    protocol: AMINO_DHT_PROTOCOL,
+    // A DHT client sends queries but does not answer them. A node behind a NAT would only slow others down.
+    clientMode: true,
+    peerInfoMapper: (peer) => ({ ...peer, multiaddrs: peer.multiaddrs.filter((address) => guard.mayAllow(address)) }),
+    validators: { ipns: ipnsValidator },
+    selectors: { ipns: ipnsSelector }
+  })
 }

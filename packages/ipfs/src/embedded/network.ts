@@ -5,10 +5,10 @@
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { isPrivate } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
-import { connectedPeers } from '@quorate/wire/hosts'
+import { connectedPeers, hostOf } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { SwarmRoles } from '../connector.ts'
@@ -18,19 +18,21 @@ import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
 import { serveBlocks } from './exchange/block-server.ts'
-import { Exchange, type LocalBlocks } from './exchange/exchange.ts'
+import { type AskStrangers, Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
-import { Suppliers, type Supply } from './exchange/suppliers.ts'
+import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { hostOptions } from './network-config.ts'
 import { DhtClient } from './routing/dht-client.ts'
-import { Providers } from './routing/providers.ts'
-import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from './routing/public-network.ts'
+import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
+import type { PublicRouting } from './routing/public-routing.ts'
 import { peerOf, Swarm } from './swarm.ts'
+import { AddressGuard } from './transport/address-guard.ts'
+import { DialGuard } from './transport/dial-guard.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
@@ -58,13 +60,33 @@ export interface NetworkComponents {
   readonly logger: Logger
 }
 
+/** What a public node has beside its host. */
+interface PublicParts {
+  readonly routing: PublicRouting
+  readonly addresses: AddressGuard
+  readonly dials: DialGuard
+}
+
+/** How one pin gets the blocks that the sources lack. */
+export interface PinSupply extends Disposable {
+  readonly ask: AskStrangers
+}
+
+export interface PinSupplyInit {
+  readonly origins: readonly string[]
+  /** A private node then does not reveal the CIDs to strangers that are not origins. */
+  readonly isStoredBefore: boolean
+  /** Gets the providers that a public node has found, and what became of each. */
+  readonly onReport: (text: string) => void
+}
+
 export class Network {
   readonly exchange: Exchange
   readonly #libp2p: Libp2p
   readonly #connected: () => ReadonlySet<string>
   readonly #swarm: Swarm
-  readonly #providers: Providers | undefined
-  readonly #isPublic: boolean
+  readonly #public: PublicParts | undefined
+  readonly #suppliers: Suppliers
   readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
   readonly #client: BlockClient
@@ -73,16 +95,14 @@ export class Network {
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
 
-  private constructor(libp2p: Libp2p, components: NetworkComponents, isPublic: boolean) {
+  private constructor(libp2p: Libp2p, components: NetworkComponents, publicParts: PublicParts | undefined) {
+    const isPublic = publicParts !== undefined
     const { blocks, keeper, logger } = components
     this.#components = components
     this.#libp2p = libp2p
     this.#connected = connectedPeers(libp2p)
-    this.#isPublic = isPublic
+    this.#public = publicParts
     this.#swarm = new Swarm(libp2p, logger)
-    this.#providers = isPublic
-      ? new Providers({ libp2p, logger, delegatedRoutingUrl: DELEGATED_ROUTING_URL })
-      : undefined
     const swarm = this.#swarm
     const isSource = (peer: string): boolean => swarm.isSource(peer)
     const mayRead = (peer: string): boolean => swarm.mayRead(peer)
@@ -114,15 +134,14 @@ export class Network {
       isNowhere: async (cid) => swarm.isComplete() && (await this.#client.isNowhere(cid)) && swarm.isComplete(),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
+    this.#suppliers = suppliers
     this.#privateHost = isPublic
       ? undefined
       : new PrivateHost({ libp2p, mayRead, isSource, onRefused: (stream, peer) => suppliers.accept(stream, peer) })
     this.exchange = new Exchange({
       libp2p: this.#privateHost?.libp2p ?? libp2p,
       blocks,
-      onStarved: (cid) => this.#providers?.seek(cid),
       askSources: (cid, signal) => this.#client.ask(cid, signal),
-      askStrangers: (cid, supply, signal) => suppliers.ask(cid, supply, signal),
       answersDirectly: (peer) => this.#client.answers(peer.toString()),
       hasOtherPeers: () => this.#client.hasOthers()
     })
@@ -137,26 +156,34 @@ export class Network {
   static async start(components: NetworkComponents, init: EmbeddedNodeInit): Promise<Network> {
     const isPublic = init.network === 'public'
     let network: Network | undefined
+    const addresses = new AddressGuard(init.allowedNetworks ?? [])
+    const dials = new DialGuard(addresses)
     const libp2p = await createLibp2p(
       await hostOptions({
         network: init.network,
         privateKey: await loadOrCreateIdentity(init.folder, components.logger),
         listenMultiaddrs: init.listenMultiaddrs,
         announceMultiaddrs: init.announceMultiaddrs ?? [],
+        certificate: init.certificate,
+        guard: dials,
         isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
       })
     )
-    network = new Network(libp2p, components, isPublic)
+    const routing = isPublic
+      ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
+      : undefined
+    network = new Network(libp2p, components, routing && { routing, addresses, dials })
     await libp2p.start()
     await network.#rpc.start()
     await network.exchange.start()
     if (isPublic) void network.connectSwarm([], new AbortController().signal)
+    await routing?.start()
     return network
   }
 
   async stop(): Promise<void> {
     this.#swarm.stop()
-    this.#providers?.stop()
+    await this.#public?.routing.stop()
     this.#client.stop()
     this.#pushed.stop()
     await this.#rpc.stop()
@@ -183,16 +210,33 @@ export class Network {
   }
 
   async connectSwarm(addresses: readonly string[], signal: AbortSignal, roles?: SwarmRoles): Promise<void> {
-    const connecting = this.#swarm.set(addresses, this.#isPublic ? BOOTSTRAP_MULTIADDRS : [], signal, roles)
+    const bootstrap = this.#public?.routing.bootstrapMultiaddrs ?? []
+    this.#public?.dials.trust(parseAll([...addresses, ...bootstrap]))
+    const connecting = this.#swarm.set(addresses, bootstrap, signal, roles)
     this.#privateHost?.update()
     this.exchange.askSourcesNow()
     await connecting
   }
 
+  /** Undefined on a private node. */
+  get routing(): PublicRouting | undefined {
+    return this.#public?.routing
+  }
+
+  /** The addresses that are announced to the DHT: the public ones, and those in the allowed networks. */
+  announcedAddresses(): Multiaddr[] {
+    return this.#libp2p
+      .getMultiaddrs()
+      .filter((address) => !isPrivate(address) || this.#public?.addresses.isListed(hostOf(address)))
+  }
+
   /** Access to the DHT of the public network. */
   get dht(): DhtClient {
-    const addresses = () => this.#libp2p.getMultiaddrs().filter((address) => !isPrivate(address))
-    return new DhtClient({ libp2p: this.#libp2p, protocol: AMINO_DHT_PROTOCOL, addresses })
+    return new DhtClient({
+      libp2p: this.#libp2p,
+      protocol: AMINO_DHT_PROTOCOL,
+      addresses: () => this.announcedAddresses()
+    })
   }
 
   /** See `BlockClient.usefulWants`. */
@@ -217,28 +261,51 @@ export class Network {
     return new BlockPusher({ rpc: this.#rpc, held: this.#heldForPeers, ...this.#components }, uploadId, connected)
   }
 
-  /** The strangers that may be asked for the blocks of a pin. Undefined on a public node, because it asks all nodes. */
-  supplyOf(origins: readonly string[], isStoredBefore: boolean): Supply | undefined {
-    if (this.#isPublic) return undefined
-    const ids = origins.flatMap((origin) => {
-      try {
-        return peerIdFromString(peerOf(multiaddr(origin)) ?? '').toString()
-      } catch {
-        return []
-      }
+  /** Also connects in the background to the origins. */
+  supplyOf({ origins: texts, isStoredBefore, onReport }: PinSupplyInit, signal: AbortSignal): PinSupply {
+    const all = parseAll(texts)
+    const origins = all.slice(0, MAX_ORIGINS)
+    if (this.#public === undefined) {
+      for (const origin of origins)
+        this.#libp2p
+          .dial(origin, { signal: AbortSignal.any([signal, AbortSignal.timeout(ORIGIN_TIMEOUT_MS)]) })
+          .catch(() => undefined)
+      const supply = { origins: new Set(all.flatMap(idOf)), maySearch: !isStoredBefore }
+      return { ask: (cid, asking) => this.#suppliers.ask(cid, supply, asking), [Symbol.dispose]: () => undefined }
+    }
+    const trusted = this.#public.dials.trustOrigins(origins)
+    const search = this.#public.routing.search({
+      origins,
+      onReport,
+      onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
-    return { origins: new Set(ids), maySearch: !isStoredBefore }
+    void search.connectToOrigins(signal)
+    return { ...trusted, ask: (cid, asking) => search.ask(cid, asking) }
   }
 
-  /** Connects in the background to nodes that may have the content of a pin. Failures are ignored. */
-  connectToOrigins(origins: readonly string[], signal: AbortSignal): void {
-    for (const origin of origins.slice(0, MAX_ORIGINS)) {
-      const dial = async () => {
-        await this.#libp2p.dial(multiaddr(origin), {
-          signal: AbortSignal.any([signal, AbortSignal.timeout(ORIGIN_TIMEOUT_MS)])
-        })
-      }
-      dial().catch(() => undefined)
+  /** For a block that is not fetched for a pin. Undefined on a private node, which asks only its sources for it. */
+  get supplyOfReads(): AskStrangers | undefined {
+    const routing = this.#public?.routing
+    const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
+    return routing && ((cid, signal) => routing.search({ origins: [], onBlock }).ask(cid, signal))
+  }
+}
+
+/** Leaves out the texts that are not addresses. */
+function parseAll(texts: readonly string[]): Multiaddr[] {
+  return texts.flatMap((text) => {
+    try {
+      return multiaddr(text)
+    } catch {
+      return []
     }
+  })
+}
+
+function idOf(origin: Multiaddr): string[] {
+  try {
+    return [peerIdFromString(peerOf(origin) ?? '').toString()]
+  } catch {
+    return []
   }
 }

@@ -20,8 +20,8 @@ import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
+import type { AskStrangers } from './exchange/exchange.ts'
 import { ServedBlocks } from './exchange/served-blocks.ts'
-import type { Supply } from './exchange/suppliers.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network.ts'
 import { PinFetcher } from './pin-fetcher.ts'
@@ -265,11 +265,18 @@ export class EmbeddedNode {
     const pin = { cid, mode: options.mode }
     await this.#garbage.whilePinning(pin, async () => {
       const { origins = [], isAtRemote = false } = options
-      this.#net.connectToOrigins(origins, signal)
       const isRepair = this.#pins.isIncomplete(cid)
-      const supply = this.#net.supplyOf(origins, isRepair || isAtRemote)
-      const fetch = (block: CID, fetchSignal: AbortSignal) => this.#fetch(block, fetchSignal, isRepair, supply)
-      await this.#fetcher.fetchAll(pin, fetch, signal, onProgress)
+      let progress: PinProgress = { blocks: 0, bytes: 0 }
+      const report = (change: Partial<PinProgress>): void => {
+        progress = { ...progress, ...change }
+        onProgress(progress)
+      }
+      using supply = this.#net.supplyOf(
+        { origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
+        signal
+      )
+      const fetch = (block: CID, fetchSignal: AbortSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask)
+      await this.#fetcher.fetchAll(pin, fetch, signal, report)
       signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)
     })
@@ -386,6 +393,19 @@ export class EmbeddedNode {
     return { repoSizeBytes: bytes, storageMaxBytes: this.#limit.bytes(bytes) }
   }
 
+  // --- names ----------------------------------------------------------------------------------------------------------------
+
+  async getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+    return (await this.#net.routing?.getNameRecords(name, signal)) ?? []
+  }
+
+  async putNameRecord(name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+    const { routing } = this.#net
+    if (routing === undefined)
+      throw new IpfsRequestError(`cannot publish the record of ${name}: the network is private`, 'unsupported')
+    await routing.putNameRecord(name, record, signal)
+  }
+
   // --- peers ----------------------------------------------------------------------------------------------------------------
 
   swarmPeers(): PeerIdString[] {
@@ -409,8 +429,8 @@ export class EmbeddedNode {
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
-  async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: Supply): Promise<Uint8Array> {
-    const data = await this.#net.exchange.want(cid, signal, supply)
+  async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: AskStrangers): Promise<Uint8Array> {
+    const data = await this.#net.exchange.want(cid, signal, supply ?? this.#net.supplyOfReads)
     await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data
   }

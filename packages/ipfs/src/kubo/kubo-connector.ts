@@ -11,6 +11,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { parseName } from '../name-key.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import { authorizationOf } from './auth-secret.ts'
 import { Breaker } from './breaker.ts'
@@ -259,6 +260,21 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   // --- blocks ---------------------------------------------------------------------------------------------------------------
+
+  async getNameRecords(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]> {
+    const args = [`/ipns/${parseName(name)}`]
+    try {
+      const { Extra } = await this.#rpc.object('routing/get', { ...this.#limited(options), args })
+      return [Buffer.from(String(Extra), 'base64')]
+    } catch (error) {
+      if (error instanceof IpfsRequestError && /not found|failed to find any peer/.test(error.message)) return []
+      throw error
+    }
+  }
+
+  async putNameRecord(name: string, record: Uint8Array, options?: AbortOptions): Promise<void> {
+    await this.#rpc.run('routing/put', { ...this.#limited(options), args: [`/ipns/${parseName(name)}`], file: record })
+  }
 
   async resolve(path: string, options?: AbortOptions): Promise<CidString> {
     const full = path.startsWith('/') ? path : `/ipfs/${path}`

@@ -66,6 +66,8 @@ interface Run {
   progressAtMs: number
   blocks: number
   bytes: number
+  /** What the IPFS node says about the providers. */
+  search?: string
   ended: EndReason | undefined
   /** The IPFS node was left as it is, because it keeps removed content. */
   kept?: Kept | undefined
@@ -431,6 +433,7 @@ export class Runner {
   }
 
   #progressed(run: Run, progress: PinProgress): void {
+    if (progress.search !== undefined) run.search = progress.search
     if (progress.blocks <= run.blocks && progress.bytes <= run.bytes) return
     run.blocks = Math.max(run.blocks, progress.blocks)
     run.bytes = Math.max(run.bytes, progress.bytes)
@@ -577,7 +580,10 @@ export class Runner {
     if (run.ended === undefined) {
       return this.#components.advise((errorMessage(failure) || String(failure)).slice(0, MAX_REASON_LENGTH))
     }
-    const found = run.blocks === 0 ? 'no provider found' : `${run.blocks} blocks were fetched before`
+    const found =
+      run.blocks === 0
+        ? (run.search ?? 'no provider found')
+        : `${run.blocks} blocks were fetched before${run.search === undefined ? '' : `; ${run.search}`}`
     return `no progress for ${idle}: ${found}${run.ended === 'stalled' ? ', and other pins waited' : ''}`
   }
 

@@ -11,7 +11,7 @@
  * - If a request is cancelled and repeated before the message about it is sent, it is lost (`WantList.addEntry` finds the cancelled entry).
  *   A peer with a full want list also drops requests. Every request is therefore repeated after a while.
  * - A request does not end when its block is stored by other means, such as an upload or another pin.
- * - It searches for providers of each block at once. This file first waits one second for the connected peers, then uses `Providers`.
+ * - It searches for providers of each block at once. This file leaves that to `routing/search.ts`, which first waits for the connected peers.
  * - `maxWantListSize` limits the number of blocks that a peer can request at once; the documentation has a different name for it. The limit
  *   matters because all blocks of one peer's list are read into memory together.
  */
@@ -25,10 +25,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, hashFunctionOf, MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
 import { abortReason, IpfsUnavailableError } from '../../errors.ts'
 import { bitswapHost } from './bitswap-host.ts'
-import type { Supply } from './suppliers.ts'
 
-/** After this time without the block, `onStarved` looks for further nodes that have it. */
-const STARVED_MS = 1000
 /** When a request is repeated, for peers that have connected in the meantime. */
 const AGAIN_MS = [500, 2000]
 /** Longer than the time for which a peer refuses to send the same block twice. */
@@ -74,18 +71,17 @@ export interface LocalBlocks {
   get(cid: CID): Uint8Array | undefined
 }
 
+/** Requests a block from strangers until the signal aborts, by other means than the bitswap of this file. Never rejects. */
+export type AskStrangers = (cid: CID, signal: AbortSignal) => Promise<void>
+
 export interface ExchangeComponents {
   readonly libp2p: Libp2p
   readonly blocks: LocalBlocks
-  /** Called when the connected peers do not send a block. */
-  readonly onStarved: (cid: CID) => void
   /**
    * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or when other nodes must be
    * asked.
    */
   readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
-  /** Requests a block from strangers until the signal aborts. Never rejects. */
-  readonly askStrangers: (cid: CID, supply: Supply, signal: AbortSignal) => Promise<void>
   /** Whether a node answers the requests of `askSources`. */
   readonly answersDirectly: (peer: PeerId) => Promise<boolean>
   /** Whether peers are connected that `askSources` cannot ask. */
@@ -167,9 +163,9 @@ export class Exchange {
   /**
    * Fetches and verifies a block. Waits until the signal aborts.
    *
-   * @param supply - the strangers that a private node may ask
+   * @param supply - called if the sources lack the block
    */
-  async want(cid: CID, signal: AbortSignal, supply?: Supply): Promise<Uint8Array> {
+  async want(cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> {
     signal.throwIfAborted()
     this.#stopped.signal.throwIfAborted()
     // Kubo never sends an empty block, such as that of an empty file.
@@ -187,7 +183,7 @@ export class Exchange {
       const askStrangers = (): void => {
         if (!waiting.has(waiter)) return
         supplying = new AbortController()
-        void this.#components.askStrangers(cid, supply, supplying.signal)
+        void supply(cid, supplying.signal)
       }
       if (want.onMissed === undefined) askStrangers()
       else want.onMissed.push(askStrangers)
@@ -279,9 +275,6 @@ export class Exchange {
     for (const onMissed of want.onMissed ?? []) onMissed()
     want.onMissed = undefined
     void this.#askSourcesAgain(cid, ended.signal)
-    const starved = setTimeout(() => {
-      if (!ended.signal.aborted) this.#components.onStarved(cid)
-    }, STARVED_MS)
     let attemptMs = FIRST_ATTEMPT_MS
     try {
       while (!ended.signal.aborted) {
@@ -295,14 +288,11 @@ export class Exchange {
           if (ended.signal.aborted) return
           if (!attempt.aborted) throw error
         }
-        this.#components.onStarved(cid)
         attemptMs = Math.min(attemptMs * 2, LONGEST_ATTEMPT_MS)
         await delay(BETWEEN_ATTEMPTS_MS, undefined, { signal: ended.signal }).catch(() => undefined)
       }
     } catch (error) {
       for (const { reject } of waiting) reject(error)
-    } finally {
-      clearTimeout(starved)
     }
   }
 }

@@ -8,7 +8,7 @@ import { IpfsRequestError } from '../../errors.ts'
 import { parseName } from '../../name-key.ts'
 import type { Router } from './routers.ts'
 
-const LOOKUP_TIMEOUT_MS = 30_000
+const LOOKUP_TIMEOUT_MS = 25_000
 /** After the first record, the others have this time to send a newer one. */
 const LATER_RECORDS_MS = 3000
 const PUT_TIMEOUT_MS = 60_000
@@ -17,7 +17,7 @@ const MAX_RECORDS = 32
 export interface NameRouting {
   readonly dht: KadDHT
   /** A lookup in a DHT without peers waits for one. */
-  readonly hasDhtPeers: () => Promise<boolean>
+  readonly hasDhtPeers: () => boolean
   readonly routers: readonly Router[]
 }
 
@@ -38,9 +38,10 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
     first.resolve()
   }
   const overDht = async (): Promise<void> => {
-    if (!(await routing.hasDhtPeers())) return
+    if (!routing.hasDhtPeers()) return
     for await (const event of routing.dht.get(key, { signal: lookup })) {
-      const record = event.name === 'VALUE' ? event.value : event.name === 'PEER_RESPONSE' ? event.record?.value : undefined
+      const record =
+        event.name === 'VALUE' ? event.value : event.name === 'PEER_RESPONSE' ? event.record?.value : undefined
       await add(record).catch(() => undefined)
     }
   }
@@ -54,7 +55,12 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
 }
 
 /** @throws {IpfsRequestError} if the record is invalid, or if no peer of the DHT and no router has taken it */
-export async function putNameRecord(routing: NameRouting, name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+export async function putNameRecord(
+  routing: NameRouting,
+  name: string,
+  record: Uint8Array,
+  signal: AbortSignal
+): Promise<void> {
   const key = routingKey(name)
   await ipnsValidator(key, record).catch((cause) => {
     throw new IpfsRequestError(`the record of ${name} is invalid: ${errorMessage(cause)}`, 'bad-request', { cause })
@@ -62,7 +68,7 @@ export async function putNameRecord(routing: NameRouting, name: string, record: 
   const timeout = AbortSignal.timeout(PUT_TIMEOUT_MS)
   const put = AbortSignal.any([signal, timeout])
   const overDht = async (): Promise<void> => {
-    if (!(await routing.hasDhtPeers())) throw new Error('no peer of the DHT is connected')
+    if (!routing.hasDhtPeers()) throw new Error('no peer of the DHT is connected')
     let isTaken = false
     try {
       for await (const event of routing.dht.put(key, record, { signal: put }))
@@ -72,8 +78,12 @@ export async function putNameRecord(routing: NameRouting, name: string, record: 
     }
     if (!isTaken) throw new Error('no peer of the DHT took it')
   }
-  const results = await Promise.allSettled([overDht(), ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))])
+  const results = await Promise.allSettled([
+    overDht(),
+    ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))
+  ])
   signal.throwIfAborted()
   const failures = results.flatMap((result) => (result.status === 'rejected' ? [errorMessage(result.reason)] : []))
-  if (failures.length === results.length) throw new IpfsRequestError(`cannot publish the record of ${name}: ${failures.join('; ')}`)
+  if (failures.length === results.length)
+    throw new IpfsRequestError(`cannot publish the record of ${name}: ${failures.join('; ')}`)
 }

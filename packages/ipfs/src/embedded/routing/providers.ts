@@ -101,7 +101,12 @@ export class Providers {
 }
 
 /** Runs a task in one of the slots. Its time begins when it has the slot. */
-async function limited<T>(slots: Semaphore, timeoutMs: number, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+async function limited<T>(
+  slots: Semaphore,
+  timeoutMs: number,
+  signal: AbortSignal,
+  task: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
   const release = await slots.acquire()
   const timeout = new AbortController()
   const timer = setTimeout(() => timeout.abort(new BadAnswerError('did not answer in time')), timeoutMs)

@@ -26,7 +26,11 @@ export class Router {
   }
 
   async *providers(cid: CID, signal: AbortSignal): AsyncGenerator<PeerInfo> {
-    const response = await this.#send(`providers/${cid.toV1()}`, { accept: 'application/x-ndjson, application/json;q=0.5' }, signal)
+    const response = await this.#send(
+      `providers/${cid.toV1()}`,
+      { accept: 'application/x-ndjson, application/json;q=0.5' },
+      signal
+    )
     if (response === undefined) return
     const isOneObject = response.headers['content-type']?.startsWith('application/json') === true
     let text = ''
@@ -71,7 +75,9 @@ function parseProviders(text: string): PeerInfo[] {
   return records.flatMap((record) =>
     attempt(() => ({
       id: peerIdFromString(record.ID),
-      multiaddrs: (record.Addrs ?? []).slice(0, MAX_ADDRESSES).flatMap((address) => attempt(() => multiaddr(String(address))))
+      multiaddrs: (record.Addrs ?? [])
+        .slice(0, MAX_ADDRESSES)
+        .flatMap((address) => attempt(() => multiaddr(String(address))))
     }))
   )
 }

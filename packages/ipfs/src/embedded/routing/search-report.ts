@@ -33,7 +33,9 @@ export function reasonOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0)
     return [...new Set(error.errors.map(reasonOf))].sort().slice(0, 3).join(' or ')
   const { code, name } = Object(error) as { code?: unknown; name?: unknown }
-  return reasons.get(String(code)) ?? reasons.get(String(name)) ?? `failed with ${typeof code === 'string' ? code : name}`
+  return (
+    reasons.get(String(code)) ?? reasons.get(String(name)) ?? `failed with ${typeof code === 'string' ? code : name}`
+  )
 }
 
 export class SearchReport {
@@ -42,7 +44,8 @@ export class SearchReport {
 
   /** @param isFirst - an earlier outcome stays */
   note(provider: string, outcome: string, isFirst = false): void {
-    if (this.#providers.has(provider) ? !isFirst : this.#providers.size < MAX_PROVIDERS) this.#providers.set(provider, outcome)
+    if (this.#providers.has(provider) ? !isFirst : this.#providers.size < MAX_PROVIDERS)
+      this.#providers.set(provider, outcome)
   }
 
   noteRouter(name: string, reason: string): void {
@@ -51,7 +54,9 @@ export class SearchReport {
 
   toString(): string {
     const { size } = this.#providers
-    const groups = [...Map.groupBy(this.#providers, ([, outcome]) => outcome)].sort(([, a], [, b]) => b.length - a.length)
+    const groups = [...Map.groupBy(this.#providers, ([, outcome]) => outcome)].sort(
+      ([, a], [, b]) => b.length - a.length
+    )
     const outcomes = groups.slice(0, MAX_REASONS).map(([outcome, group]) => {
       const names = group.slice(0, MAX_NAMES).map(([name]) => name.slice(0, MAX_NAME_LENGTH))
       return `${names.join(', ')}${group.length > MAX_NAMES ? ` and ${group.length - MAX_NAMES} more` : ''}: ${outcome}`

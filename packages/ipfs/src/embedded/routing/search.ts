@@ -73,7 +73,9 @@ export class Search {
   async #askAll(cid: CID, signal: AbortSignal): Promise<void> {
     const attempts = this.#init.origins.flatMap((origin) => {
       const address = webAddress(origin, 'http')
-      return address === undefined ? [] : this.#request({ name: address.url.host, address, trust: 'origin' }, cid, signal)
+      return address === undefined
+        ? []
+        : this.#request({ name: address.url.host, address, trust: 'origin' }, cid, signal)
     })
     await delay(STARVED_MS, undefined, { signal })
     // A record with wrong addresses must not hide another one of the same node.
@@ -97,7 +99,9 @@ export class Search {
     const gateways = multiaddrs.flatMap((address) => webAddress(address, 'http') ?? [])
     const others = multiaddrs.filter((address) => webAddress(address, 'http') === undefined)
     await Promise.all([
-      ...gateways.slice(0, GATEWAYS_OF_A_PROVIDER).map((address) => this.#request({ name, address, trust: 'stranger' }, cid, signal)),
+      ...gateways
+        .slice(0, GATEWAYS_OF_A_PROVIDER)
+        .map((address) => this.#request({ name, address, trust: 'stranger' }, cid, signal)),
       gateways.length > 0 && others.length === 0 ? undefined : this.#connect(name, { id, multiaddrs: others }, signal)
     ])
   }

@@ -95,6 +95,8 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   repoGc: 'repoGc',
   repoStat: 'repoStat',
   workers: 'workers',
+  getNameRecords: 'getNameRecords',
+  putNameRecord: 'putNameRecord',
   swarmPeers: 'swarmPeers',
   connectSwarm: 'connectSwarm'
 }
@@ -436,6 +438,14 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
         detail: errorMessage(error)
       }))
     }
+  }
+
+  async getNameRecords(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]> {
+    return (await this.#ask(functions.getNameRecords, [name], options)) as readonly Uint8Array[]
+  }
+
+  async putNameRecord(name: string, record: Uint8Array, options?: AbortOptions): Promise<void> {
+    await this.#ask(functions.putNameRecord, [name, record], options)
   }
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {

@@ -101,6 +101,8 @@ const handlers = {
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),
   workers: async () => node.workers(),
+  getNameRecords: ([name], call) => node.getNameRecords(name as string, call.signal),
+  putNameRecord: ([name, record], call) => node.putNameRecord(name as string, record as Uint8Array, call.signal),
   swarmPeers: async () => node.swarmPeers(),
   connectSwarm: ([addresses, roles], call) =>
     node.connectSwarm(addresses as readonly MultiaddrString[], call.signal, roles as SwarmRoles | undefined)

@@ -53,8 +53,10 @@ export class GuardedHttp {
       response.destroy()
       if (statusCode === 404) return undefined
       const url = REDIRECTS.includes(statusCode) && headers.location ? URL.parse(headers.location, next.url.href) : null
-      if (url === null || !/^https?:$/.test(url.protocol)) throw new BadAnswerError(`answered with status ${statusCode}`)
-      next = url.origin === next.url.origin ? { ...next, url } : { ...next, url, trust: 'stranger', servername: undefined }
+      if (url === null || !/^https?:$/.test(url.protocol))
+        throw new BadAnswerError(`answered with status ${statusCode}`)
+      next =
+        url.origin === next.url.origin ? { ...next, url } : { ...next, url, trust: 'stranger', servername: undefined }
     }
     throw new BadAnswerError(`redirected more than ${MAX_REDIRECTS} times`)
   }

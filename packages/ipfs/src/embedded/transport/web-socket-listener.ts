@@ -50,7 +50,9 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
       socket.on('close', () => this.#sockets.delete(socket))
     })
     server.on('request', (_request, response) =>
-      response.writeHead(426, { connection: 'close', upgrade: 'websocket' }).end('This port is for IPFS over WebSockets.\n')
+      response
+        .writeHead(426, { connection: 'close', upgrade: 'websocket' })
+        .end('This port is for IPFS over WebSockets.\n')
     )
     server.on('upgrade', (request, socket, head) => {
       const { remoteAddress, remotePort } = request.socket
@@ -64,7 +66,11 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
       })
     })
     server.on('error', (error) => this.#log.error('the listener has failed - %e', error))
-    server.listen({ host: socketHost(url), port: Number(url.port || (isSecure ? 443 : 80)), ipv6Only: url.host.startsWith('[') })
+    server.listen({
+      host: socketHost(url),
+      port: Number(url.port || (isSecure ? 443 : 80)),
+      ipv6Only: url.host.startsWith('[')
+    })
     await once(server, 'listening')
     this.#listening = { server, address, suffix: isSecure ? '/tls/ws' : '/ws' }
     this.safeDispatchEvent('listening')

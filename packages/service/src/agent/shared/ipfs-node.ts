@@ -52,15 +52,21 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
   if (section.kind === 'embedded') {
     const { createEmbeddedConnector } = await import('@quorate/ipfs/embedded')
     const ports = section.listenMultiaddress
+      .filter((address) => /\/tcp\/\d+$/.test(address))
       .map((address) => address.split('/')[4] ?? '0')
       .filter((port) => port !== '0')
     const advertised = (config.advertised?.hosts ?? []).flatMap((host) => ports.map((port) => tcpAddress(host, port)))
+    const { sslCertFile: certFile, sslKeyFile: keyFile } = section
     return createEmbeddedConnector({
       folder: folderLayout(config.folder).ipfs,
       reserveFolder: `${folderLayout(config.folder).ipfs}-reserve`,
       network: section.network,
       listenMultiaddrs: section.listenMultiaddress,
       announceMultiaddrs: [...section.announceMultiaddress, ...advertised],
+      certificate: certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile },
+      bootstrapMultiaddrs: section.bootstrapMultiaddress,
+      routers: section.routers,
+      allowedNetworks: section.allowedNetworks,
       announce: section.announce,
       storageMaxBytes: section.storageMaxBytes,
       scrubIntervalMs: section.scrubIntervalMs,

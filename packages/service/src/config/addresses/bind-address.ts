@@ -122,7 +122,8 @@ export function chooseAddresses(
     const isHere = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/.test(ipfs.nodeMultiaddress)
     return { ...chosen, advertised: { hosts: isHere ? allHosts : [], isExclusive: false } }
   }
-  const isDefault = options.isIpfsAddressSet !== true && ipfs.listenMultiaddress.map(hostOf).join() === '0.0.0.0'
+  const isDefault =
+    options.isIpfsAddressSet !== true && /^\/ip4\/0\.0\.0\.0\/tcp\/\d+$/.test(ipfs.listenMultiaddress.join())
   // A host that the operator has named with a port of its own is not announced with the local port too.
   const further = allHosts.filter((host) => !announcedHosts(ipfs).includes(host))
   return {

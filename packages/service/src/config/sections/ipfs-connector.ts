@@ -3,10 +3,11 @@
  * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
  */
 
-import { AUTH_SECRET_FORMS, authorizationOf } from '@quorate/ipfs'
+import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from '@quorate/ipfs'
 import * as z from 'zod'
+import { peerIdOf } from '../addresses/peer-address.ts'
 import type { Values } from '../field.ts'
-import { address, addresses, boolean, choice, duration, integer, size, text } from '../field-types.ts'
+import { address, addresses, boolean, choice, duration, integer, path, size, text, texts } from '../field-types.ts'
 import { orDuration } from './deprecated.ts'
 
 /** The keys that both sections have. */
@@ -36,7 +37,7 @@ export const embeddedShape = {
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],
-    'The addresses on which the node listens for other IPFS nodes. The default [follows `--bind`](../install/networks.md#where-a-node-listens).',
+    'The addresses on which the node listens for other IPFS nodes: TCP, or [WebSockets](../install/public-network.md#let-browsers-connect) with `/ws` or `/tls/ws` at the end. The default [follows `--bind`](../install/networks.md#where-a-node-listens).',
     {
       nonEmpty: true
     }
@@ -45,6 +46,35 @@ export const embeddedShape = {
     [],
     'The addresses at which other IPFS nodes can reach the node, for example `/ip4/203.0.113.5/tcp/4001` behind a router that forwards the port. Public addresses of the machine itself are detected.'
   ),
+  sslCertFile: path(
+    '',
+    'The certificate for the listen addresses that end in `/tls/ws`, as a PEM file. It is read again every minute.',
+    { omit: true }
+  ),
+  sslKeyFile: path('', 'The key of that certificate, as a PEM file.', { omit: true }),
+  bootstrapMultiaddress: addresses(
+    [...BOOTSTRAP_MULTIADDRS],
+    'The nodes through which a `public` node joins the DHT, each with its peer ID. `[]`: none.',
+    { omit: true, fallbackText: 'those of the public IPFS network' }
+  ),
+  routers: {
+    ...texts(
+      [DELEGATED_ROUTING_URL],
+      'The HTTP routers (`/routing/v1`) that a `public` node asks for providers and IPNS records, beside the DHT. `[]`: none.',
+      { omit: true }
+    ),
+    schema: z.array(z.string().refine((url) => /^https?:\/\/[^?#]+$/.test(url) && URL.canParse(url))).readonly(),
+    allowed: 'a list of URLs such as "https://router.example"'
+  },
+  allowedNetworks: {
+    ...texts(
+      [],
+      'The [private networks](../install/public-network.md#private-addresses) in which a `public` node connects to addresses that it gets from the DHT, a router or a redirect. It also announces its own addresses in them.',
+      { omit: true }
+    ),
+    schema: z.array(z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()])).readonly(),
+    allowed: 'a list of IP addresses, and ranges such as "10.0.0.0/8"'
+  },
   announce: choice(
     ['roots', 'all', 'none'],
     'roots',
@@ -81,5 +111,31 @@ export const ipfshttpShape = {
 
 /** The values of `ipfs_connector.embedded`. Times in milliseconds, sizes in bytes. */
 export type EmbeddedSection = Values<typeof embeddedShape>
+
+export function embeddedRules(section: EmbeddedSection): readonly { readonly key: string; readonly reason: string }[] {
+  const { listenMultiaddress, bootstrapMultiaddress, sslCertFile, sslKeyFile } = section
+  const fault = (key: string, address: string | undefined, reason: string) =>
+    address === undefined ? [] : [{ key, reason: `${address} ${reason}` }]
+  const canListen = /^\/(?:dns[46]?\/[^/]+\/tcp\/\d+|ip[46]\/[^/]+\/tcp\/\d+(?:\/ws|\/wss|\/tls\/ws)?)$/
+  const secure = listenMultiaddress.find((address) => /\/(?:wss|tls\/ws)$/.test(address))
+  return [
+    ...fault(
+      'listen_multiaddress',
+      listenMultiaddress.find((address) => !canListen.test(address)),
+      'must be like /ip4/0.0.0.0/tcp/4001, with /ws or /tls/ws at the end for WebSockets'
+    ),
+    ...fault(
+      'listen_multiaddress',
+      sslCertFile && sslKeyFile ? undefined : secure,
+      'needs ssl_cert_file and ssl_key_file'
+    ),
+    ...fault(
+      'bootstrap_multiaddress',
+      bootstrapMultiaddress.find((address) => peerIdOf(address) === undefined),
+      'must end in /p2p/<peer ID>'
+    )
+  ]
+}
+
 /** The values of `ipfs_connector.ipfshttp`. */
 export type IpfsHttpSection = Values<typeof ipfshttpShape>

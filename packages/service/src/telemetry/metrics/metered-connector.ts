@@ -57,6 +57,8 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
       cat: (cid, options) => connector.cat(cid, options),
       repoGc: (options) => connector.repoGc(options),
       repoStat: (options) => connector.repoStat(options),
+      ...(connector.getNameRecords && { getNameRecords: connector.getNameRecords.bind(connector) }),
+      ...(connector.putNameRecord && { putNameRecord: connector.putNameRecord.bind(connector) }),
       swarmPeers: (options) => connector.swarmPeers(options),
       connectSwarm: (addresses, options) => connector.connectSwarm(addresses, options)
     }

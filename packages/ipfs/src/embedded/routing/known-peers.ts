@@ -1,0 +1,46 @@
+/**
+ * Remembers peers of the DHT in a file, so that a restarted node finds the network although no bootstrap node answers. The file is only a hint:
+ * one that cannot be read or written is ignored. Created by `public-routing.ts`.
+ */
+
+import { readFile } from 'node:fs/promises'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { replaceFile } from '@quorate/base/disk'
+
+const VERSION = 1
+const MAX_PEERS = 20
+
+export class KnownPeers {
+  readonly #path: string
+  /** Other bootstrap nodes may belong to another network, which the peers of the earlier one must not be mixed with. */
+  readonly #network: string
+  #addresses: readonly string[] = []
+  #saving: Promise<void> = Promise.resolve()
+
+  constructor(path: string, bootstrapMultiaddrs: readonly string[]) {
+    this.#path = path
+    this.#network = bootstrapMultiaddrs.toSorted().join(' ')
+  }
+
+  async load(): Promise<Multiaddr[]> {
+    try {
+      const { version, network, addresses } = JSON.parse(await readFile(this.#path, 'utf8'))
+      if (version !== VERSION || network !== this.#network) return []
+      const found = (addresses as string[]).slice(0, MAX_PEERS).map((address) => multiaddr(address))
+      this.#addresses = found.map(String)
+      return found
+    } catch {
+      return []
+    }
+  }
+
+  /** Earlier peers stay as far as there is room, so that a time without a network does not empty the file. Never rejects. */
+  save(connected: readonly string[]): Promise<void> {
+    const addresses = [...new Set([...connected, ...this.#addresses])].slice(0, MAX_PEERS)
+    if (addresses.every((address) => this.#addresses.includes(address))) return this.#saving
+    this.#addresses = addresses
+    const text = JSON.stringify({ version: VERSION, network: this.#network, addresses })
+    this.#saving = this.#saving.then(() => replaceFile(this.#path, text, { mode: 0o600 })).catch(() => undefined)
+    return this.#saving
+  }
+}

@@ -1,0 +1,88 @@
+/** What only a public node has: the searches for providers, IPNS records, and the memory of DHT peers. Loaded and created by `network.ts`. */
+
+import { join } from 'node:path'
+import type { Libp2p } from '@libp2p/interface'
+import type { KadDHT } from '@libp2p/kad-dht'
+import { withoutPeerId } from '@quorate/wire/hosts'
+import type { EmbeddedNodeInit } from '../init.ts'
+import type { AddressGuard } from '../transport/address-guard.ts'
+import { GuardedHttp } from '../transport/guarded-http.ts'
+import { KnownPeers } from './known-peers.ts'
+import { getNameRecords, type NameRouting, putNameRecord } from './name-records.ts'
+import { Providers } from './providers.ts'
+import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from './public-network.ts'
+import { Router } from './routers.ts'
+import { Search, type SearchInit } from './search.ts'
+
+const FIRST_SAVE_MS = 10_000
+const SAVE_INTERVAL_MS = 5 * 60_000
+
+export class PublicRouting {
+  readonly bootstrapMultiaddrs: readonly string[]
+  readonly #libp2p: Libp2p
+  readonly #http: GuardedHttp
+  readonly #providers: Providers
+  readonly #names: NameRouting
+  readonly #known: KnownPeers
+  readonly #stopped = new AbortController()
+  /** The connected peers that answer queries of the DHT. */
+  readonly #dhtPeers = new Set<string>()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(libp2p: Libp2p, guard: AddressGuard, init: EmbeddedNodeInit) {
+    this.bootstrapMultiaddrs = init.bootstrapMultiaddrs ?? BOOTSTRAP_MULTIADDRS
+    this.#libp2p = libp2p
+    this.#http = new GuardedHttp(guard)
+    const routers = (init.routers ?? [DELEGATED_ROUTING_URL]).map((url) => new Router(url, this.#http))
+    this.#providers = new Providers({ libp2p, http: this.#http, routers })
+    this.#names = { dht: (libp2p.services as { dht: KadDHT }).dht, hasDhtPeers: () => this.dhtPeerCount > 0, routers }
+    this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
+    libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
+      if (protocols.includes(AMINO_DHT_PROTOCOL) && connection.status === 'open') this.#dhtPeers.add(peerId.toString())
+    })
+    libp2p.addEventListener('peer:disconnect', ({ detail }) => this.#dhtPeers.delete(detail.toString()))
+  }
+
+  get dhtPeerCount(): number {
+    return this.#dhtPeers.size
+  }
+
+  async start(): Promise<void> {
+    for (const address of await this.#known.load())
+      this.#providers.connect(address, this.#stopped.signal).catch(() => undefined)
+    const save = (): void => {
+      void this.#savePeers()
+      this.#timer = setTimeout(save, SAVE_INTERVAL_MS)
+    }
+    this.#timer = setTimeout(save, FIRST_SAVE_MS)
+  }
+
+  async stop(): Promise<void> {
+    clearTimeout(this.#timer)
+    this.#stopped.abort()
+    this.#http.close()
+    await this.#savePeers()
+  }
+
+  search(init: Omit<SearchInit, 'providers'>): Search {
+    return new Search({ ...init, providers: this.#providers })
+  }
+
+  getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {
+    return getNameRecords(this.#names, name, signal)
+  }
+
+  putNameRecord(name: string, record: Uint8Array, signal: AbortSignal): Promise<void> {
+    return putNameRecord(this.#names, name, record, signal)
+  }
+
+  /** Only an address that this node has dialled is known to work. */
+  #savePeers(): Promise<void> {
+    const dialled = this.#libp2p
+      .getConnections()
+      .filter(({ direction, remotePeer }) => direction === 'outbound' && this.#dhtPeers.has(remotePeer.toString()))
+    return this.#known.save(
+      dialled.map(({ remoteAddr, remotePeer }) => `${withoutPeerId(remoteAddr)}/p2p/${remotePeer}`)
+    )
+  }
+}
