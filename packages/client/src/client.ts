@@ -2,7 +2,7 @@
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
-import { defaultAddOptions } from './api/add-options.ts'
+import { addDefaultsOf } from './api/add-options.ts'
 import type {
   AgentInfo,
   DatacenterInfo,
@@ -475,8 +475,8 @@ export class QuorateClient {
       sentBytes += bytes
       options.onUpload?.(sentBytes)
     }
-    const cidVersion = add.cidVersion ?? defaultAddOptions.cidVersion
-    const query: AddOptions = { ...defaultAddOptions, rawLeaves: cidVersion > 0, ...add }
+    const defaults = addDefaultsOf(add.profile)
+    const query: AddOptions = { ...defaults, rawLeaves: defaults.rawLeaves || add.cidVersion === 1, ...add }
     const exchange = await this.#send.exchange(routes.add, {}, query, options, {
       contentType: `multipart/form-data; boundary=${boundary}`,
       stream: encodeMultipart(sources, boundary, onContent)

@@ -11,7 +11,7 @@ export type AddContent = Uint8Array | string | Blob | AsyncIterable<Uint8Array>
 
 /** One thing to add. The entries of one directory must follow each other; missing directories are created from the path. */
 export interface AddSource {
-  /** The path in the upload, with `/` as separator and without a leading `/`. */
+  /** The path in the upload, with `/` as separator and without a leading `/`. A lone surrogate from U+DC80 to U+DCFF stands for its low byte. */
   readonly path: string
   /** @default 'file' */
   readonly type?: 'file' | 'directory' | 'symlink'
@@ -30,6 +30,16 @@ const GATHERED_BYTES = 256 * 1024
 
 const encoder = new TextEncoder()
 const lineBreak = encoder.encode('\r\n')
+
+/** @throws {TypeError} for a lone surrogate that stands for no byte */
+function escapePath(path: string): string {
+  if (path.isWellFormed()) return encodeURIComponent(path)
+  return Array.from(path, (character) => {
+    if (character.isWellFormed()) return encodeURIComponent(character)
+    if (character >= '\udc80' && character <= '\udcff') return `%${(character.charCodeAt(0) & 0xff).toString(16)}`
+    throw new TypeError(`the path ${JSON.stringify(path)} has half of a surrogate pair`)
+  }).join('')
+}
 
 /** Long and random enough not to occur in any content. */
 export function createBoundary(): string {
@@ -69,7 +79,7 @@ export async function* encodeMultipart(
   // The next of these sources may take any time, so nothing waits for it.
   const maxBytes = Symbol.asyncIterator in sources ? 0 : GATHERED_BYTES
   for await (const { path, type = 'file', content } of sources) {
-    const fileName = encodeURIComponent(path.toWellFormed())
+    const fileName = escapePath(path)
     gather(
       encoder.encode(
         `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${fileName}"\r\n` +

@@ -19,6 +19,7 @@ import {
 } from 'node:fs'
 import { basename, join, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
 
@@ -40,12 +41,27 @@ function isOpenFile(path: string): boolean {
   return /^\/dev\/(?:stdin|fd\/\d+)$/.test(path)
 }
 
+/** The form in which the file system takes a path. */
+const onDisk = (path: string): string | Buffer => (path.isWellFormed() ? path : bytesOfName(path))
+
+type Kind = Pick<Dirent, 'isFile' | 'isDirectory' | 'isSymbolicLink'>
+
+/** Names are read as bytes only if one of them is not UTF-8, because that is slower. */
+function listFolder(path: string): { name: string; kind: Kind }[] {
+  const entries = path.isWellFormed() ? readdirSync(path, { withFileTypes: true }) : undefined
+  if (entries?.every(({ name }) => !name.includes('\uFFFD'))) return entries.map((kind) => ({ name: kind.name, kind }))
+  return readdirSync(bytesOfName(path), { withFileTypes: true, encoding: 'buffer' }).map((kind) => ({
+    name: nameOfBytes(kind.name),
+    kind
+  }))
+}
+
 function statPath(path: string): Stats {
   let stats: Stats
   try {
-    stats = lstatSync(path)
+    stats = lstatSync(onDisk(path))
   } catch (error) {
-    // Node replaces the bytes of a name that are not UTF-8, and then does not find the file.
+    // Node replaces the bytes of an argument that are not UTF-8, and then does not find the file.
     const reason = path.includes('\uFFFD') ? 'its name is not UTF-8' : (error as Error).message
     throw new CtlError(`cannot add ${JSON.stringify(path)}: ${reason}`, { cause: error })
   }
@@ -60,7 +76,7 @@ interface Entry {
   readonly path: string
   /** Its path in the upload. */
   readonly name: string
-  readonly kind: Dirent | Stats
+  readonly kind: Kind
 }
 
 /** Yields a path and all that is below it. The listing of a folder tells the kind of each entry, so usually no entry is looked up. */
@@ -72,17 +88,18 @@ function* walk(top: string, options: WalkOptions): Generator<Entry> {
     if (!entry.kind.isDirectory()) continue
     if (!options.recursive) throw new CtlError(`${entry.path} is a directory, but Recursive option is not set`)
     const folder = join(entry.path, sep)
-    const children = readdirSync(entry.path, { withFileTypes: true })
+    const children = listFolder(entry.path)
       .filter(({ name }) => options.hidden || !name.startsWith('.'))
-      .map((kind) => ({
+      .map(({ name, kind }) => ({
+        name,
         kind,
-        key: /^[ -~]*$/.test(kind.name) ? kind.name : Buffer.from(kind.name).toString('latin1')
+        key: /^[ -~]*$/.test(name) ? name : bytesOfName(name).toString('latin1')
       }))
       .sort((a, b) => (a.key < b.key ? 1 : -1))
-    for (const { kind } of children) {
-      const path = folder + kind.name
-      const isUsual = (kind.isFile() || kind.isDirectory() || kind.isSymbolicLink()) && !kind.name.includes('\uFFFD')
-      stack.push({ path, name: `${entry.name}/${kind.name}`, kind: isUsual ? kind : statPath(path) })
+    for (const { name, kind } of children) {
+      const path = folder + name
+      const isUsual = kind.isFile() || kind.isDirectory() || kind.isSymbolicLink()
+      stack.push({ path, name: `${entry.name}/${name}`, kind: isUsual ? kind : statPath(path) })
     }
   }
 }
@@ -129,7 +146,7 @@ export function* openSources(paths: readonly string[], options: WalkOptions): Ge
       for (const { path, name, kind } of walk(top, options)) {
         if (kind.isFile()) yield { path: name, content: small.read(path) ?? read(path) }
         else if (kind.isDirectory()) yield { path: name, type: 'directory' }
-        else yield { path: name, type: 'symlink', content: readlinkSync(path) }
+        else yield { path: name, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
     }
   }
@@ -148,7 +165,7 @@ class SmallFiles {
     const buffer = this.#free
     let file: number | undefined
     try {
-      file = openSync(path, 'r')
+      file = openSync(onDisk(path), 'r')
       for (let bytes = 0; bytes < smallFileBytes; ) {
         const count = readSync(file, buffer, bytes, smallFileBytes - bytes, null)
         bytes += count
@@ -168,7 +185,7 @@ class SmallFiles {
 /** Opens the file only when it is sent, so that no file stays open if the upload ends early. */
 async function* read(path: string): AsyncGenerator<Uint8Array> {
   try {
-    yield* createReadStream(path, { highWaterMark: readBytes })
+    yield* createReadStream(onDisk(path), { highWaterMark: readBytes })
   } catch (error) {
     throw readError(path, error)
   }
@@ -180,9 +197,14 @@ const readError = (path: string, cause: unknown): CtlError =>
 /** The name in the upload of a path or URL of the command line. */
 function nameOf(path: string): string {
   // Resolved, because `.` and `a/..` have names too.
-  if (!isUrl(path)) return basename(resolve(path)) || 'root'
+  if (!isUrl(path)) {
+    const name = basename(resolve(path))
+    // Node also replaces bytes in the path of the current folder.
+    if (name.includes('\uFFFD')) statPath(resolve(path))
+    return name || 'root'
+  }
   const { pathname, hostname } = new URL(path)
-  return decodeURIComponent(pathname.split('/').findLast((segment) => segment !== '') ?? hostname)
+  return unescapeName(pathname.split('/').findLast((segment) => segment !== '') ?? hostname)
 }
 
 async function* download(url: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {

@@ -21,7 +21,7 @@ export interface IpfsId {
 
 /** One part of an upload. `content` must be read to its end before the next entry is asked for. */
 export interface AddEntry {
-  /** Path inside the upload, cleaned, without a leading `/`. */
+  /** Path inside the upload, cleaned, without a leading `/`. It may contain any bytes (`@quorate/base/byte-names`). */
   readonly path: string
   readonly type: 'file' | 'directory' | 'symlink'
   readonly content: AsyncIterable<Uint8Array>
@@ -43,6 +43,8 @@ export interface ImportOptions {
   readonly progress: boolean
   readonly cidVersion: 0 | 1
   readonly rawLeaves: boolean
+  /** Decides how many links a node of a file has, and when a directory is sharded. @default 'unixfs-v0-2015' */
+  readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
 }
 
 /** A file or directory that was imported, or the progress of a file. */

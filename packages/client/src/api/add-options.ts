@@ -28,6 +28,12 @@ export const defaultAddOptions: AddOptions = {
   noPin: false
 }
 
+/** The defaults of the options under a profile. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+export const addDefaultsOf = (profile: AddOptions['profile']): AddOptions =>
+  profile === 'unixfs-v1-2025'
+    ? { ...defaultAddOptions, profile, chunker: 'size-1048576', cidVersion: 1, rawLeaves: true }
+    : defaultAddOptions
+
 /** The boolean parameters and the options that they set. `raw-leaves` is not among them, because its default depends on another parameter. */
 const booleans = {
   local: 'local',
@@ -59,11 +65,12 @@ function choice<T extends string>(query: URLSearchParams, name: string, choices:
  * @throws {BadRequestError} for the first invalid parameter
  */
 export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddOptions {
-  const cidVersion = integerParameter(query, 'cid-version', 0)
+  const defaults = addDefaultsOf(choice(query, 'profile', ['unixfs-v0-2015', 'unixfs-v1-2025'], 'unixfs-v0-2015'))
+  const cidVersion = integerParameter(query, 'cid-version', defaults.cidVersion)
   if (cidVersion !== 0 && cidVersion !== 1) {
     throw new BadRequestError(`parameter cid-version invalid: ${cidVersion} is neither 0 nor 1`)
   }
-  const flags = { ...defaultAddOptions } as Record<(typeof booleans)[keyof typeof booleans], boolean>
+  const flags = { ...defaults } as Record<(typeof booleans)[keyof typeof booleans], boolean>
   for (const [name, option] of Object.entries(booleans)) {
     flags[option] = booleanParameter(query, name, defaultAddOptions[option])
   }
@@ -74,11 +81,11 @@ export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddO
     mode: 'recursive',
     pinUpdate: undefined,
     layout: choice(query, 'layout', ['balanced', 'trickle'], 'balanced'),
-    chunker: textParameter(query, 'chunker') || defaultAddOptions.chunker,
+    chunker: textParameter(query, 'chunker') || defaults.chunker,
     hash: (textParameter(query, 'hash') || defaultAddOptions.hash).toLowerCase(),
     format: choice(query, 'format', ['unixfs', 'car'], 'unixfs'),
     cidVersion,
-    rawLeaves: booleanParameter(query, 'raw-leaves', cidVersion > 0)
+    rawLeaves: booleanParameter(query, 'raw-leaves', defaults.rawLeaves || cidVersion > 0)
   }
 }
 
@@ -89,14 +96,16 @@ export function writeAddOptions(options: AddOptions): URLSearchParams {
   const query = writePinOptions(options)
   query.delete('pin-update')
   query.delete('mode')
+  const defaults = addDefaultsOf(options.profile)
+  if (options.profile !== undefined) query.set('profile', options.profile)
   for (const option of ['layout', 'chunker', 'hash', 'format'] as const) {
-    if (options[option] !== defaultAddOptions[option]) query.set(option, options[option])
+    if (options[option] !== defaults[option]) query.set(option, options[option])
   }
   for (const [name, option] of Object.entries(booleans)) {
     if (option === 'streamChannels' || options[option] !== defaultAddOptions[option])
       query.set(name, String(options[option]))
   }
-  if (options.cidVersion !== 0) query.set('cid-version', String(options.cidVersion))
+  if (options.cidVersion !== defaults.cidVersion) query.set('cid-version', String(options.cidVersion))
   query.set('raw-leaves', String(options.rawLeaves))
   return query
 }

@@ -228,6 +228,8 @@ export interface AddOptions extends PinOptions {
   readonly streamChannels: boolean
   readonly nocopy: boolean
   readonly noPin: boolean
+  /** A set of options of IPIP-499. It gives other options their defaults, and decides the shape of large files and directories. @default 'unixfs-v0-2015' */
+  readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
 }
 
 export interface VersionInfo {

@@ -3,6 +3,7 @@
 import {
   type AddedOutput,
   type AddOptions,
+  addDefaultsOf,
   addedOutputCodec,
   addedOutputsCodec,
   describeShortfall
@@ -21,8 +22,13 @@ const defaultHash = 'sha2-256'
 /** Converts the arguments to options of the API. @throws {CtlError} */
 function readAddFlags(args: Arguments): Partial<AddOptions> {
   const hash = args.text('hash').toLowerCase()
+  const profile = args.text('profile') || undefined
+  if (profile !== undefined && profile !== 'unixfs-v0-2015' && profile !== 'unixfs-v1-2025')
+    throw new CtlError(`option --profile must be unixfs-v0-2015 or unixfs-v1-2025, not ${JSON.stringify(profile)}`)
+  const defaults = addDefaultsOf(profile)
+  const askedVersion = args.text('cid-version') === '' ? defaults.cidVersion : args.integer('cid-version')
   // Version 0 CIDs support only SHA2-256.
-  const cidVersion = hash === defaultHash ? args.integer('cid-version') : 1
+  const cidVersion = hash === defaultHash ? askedVersion : 1
   if (cidVersion !== 0 && cidVersion !== 1) throw new CtlError(`option --cid-version must be 0 or 1, not ${cidVersion}`)
   const format = args.text('format') || 'unixfs'
   if (format !== 'unixfs' && format !== 'car') {
@@ -37,7 +43,8 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   return {
     ...readPinFlags(args),
     layout,
-    chunker: args.text('chunker'),
+    profile,
+    chunker: args.text('chunker') || defaults.chunker,
     hash,
     format,
     local: args.flag('local'),
@@ -45,7 +52,7 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
     hidden: args.flag('hidden'),
     wrapWithDirectory,
     cidVersion,
-    rawLeaves: args.flag('raw-leaves') || cidVersion > 0,
+    rawLeaves: args.flag('raw-leaves') || defaults.rawLeaves || cidVersion > 0,
     streamChannels: !args.flag('no-stream'),
     noPin: args.flag('no-pin'),
     ...(args.flag('shard') ? { shard: true, shardSizeBytes: args.integer('shard-size') } : {})
@@ -75,11 +82,12 @@ export const add: Command = {
     chunker: {
       alias: 's',
       type: 'string',
-      default: 'size-262144',
-      describe: 'size-<bytes> or rabin-<min>-<avg>-<max>'
+      default: '',
+      describe: 'size-<bytes> or rabin-<min>-<avg>-<max>. Without a profile: size-262144'
     },
     'raw-leaves': { type: 'boolean', describe: 'Store file content in raw blocks. Implied by --cid-version 1' },
-    'cid-version': { type: 'string', default: '0', describe: '0 or 1' },
+    'cid-version': { type: 'string', default: '', describe: '0 or 1. Without a profile: 0' },
+    profile: { type: 'string', default: '', describe: 'unixfs-v1-2025 gives the CIDs of that profile of IPIP-499' },
     hash: {
       type: 'string',
       default: defaultHash,

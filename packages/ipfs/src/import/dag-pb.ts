@@ -5,11 +5,13 @@
  * @see https://ipld.io/specs/codecs/dag-pb/spec/ and https://specs.ipfs.tech/unixfs/ for the fields
  */
 
+import { bytesOfName } from '@quorate/base/byte-names'
+
 /** The tags of protobuf: the fields of a node, of a link, and of the UnixFS data in a node. */
 const NODE = { data: 0x0a, link: 0x12 } as const
 const LINK = { hash: 0x0a, name: 0x12, dagBytes: 0x18 } as const
 const UNIXFS = { type: 0x08, content: 0x12, fileSize: 0x18, hashType: 0x28, fanout: 0x30 } as const
-const TYPES = { raw: 0, directory: 1, file: 2, shard: 5 } as const
+const TYPES = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 } as const
 const MURMUR3_X64_64 = 0x22
 const FANOUT = 256
 
@@ -26,8 +28,8 @@ export interface NamedNode {
   readonly dagBytes: number
 }
 
-/** The UTF-8 of a text, with one byte in each character. */
-export const utf8Of = (text: string): string => (/^[ -~]*$/.test(text) ? text : Buffer.from(text).toString('latin1'))
+/** The bytes of a name, with one byte in each character. */
+export const utf8Of = (text: string): string => (/^[ -~]*$/.test(text) ? text : bytesOfName(text).toString('latin1'))
 
 /** Returns a node that contains a copy of the chunk. */
 export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file'): Uint8Array {
@@ -48,6 +50,9 @@ export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file'): Uint8Array {
 /** @param entries - sorted by the UTF-8 of their names */
 export const encodeDirectory = (entries: readonly NamedNode[]): Uint8Array =>
   encodeNode(entries, field(UNIXFS.type, TYPES.directory))
+
+export const encodeSymlink = (target: Buffer): Uint8Array =>
+  encodeNode([], field(UNIXFS.type, TYPES.symlink) + bytesField(UNIXFS.content, target.toString('latin1')))
 
 /** @param slots - those of the links, in ascending order */
 export function encodeShard(links: readonly NamedNode[], slots: readonly number[]): Uint8Array {

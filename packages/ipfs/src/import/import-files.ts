@@ -138,13 +138,9 @@ class Importer {
         throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
       parts.push(part)
     }
-    let target: string
-    try {
-      target = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.concat(parts))
-    } catch (cause) {
-      throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is not UTF-8`, { cause })
-    }
-    return yield* handOff<ImportEvent, DagNode>((emit) => this.#writer.symlink(target, (block) => emit({ block })))
+    const { node, block } = this.#writer.symlink(Buffer.concat(parts))
+    yield { block }
+    return node
   }
 
   async *#finish(name: string, directory: Directory): AsyncGenerator<ImportEvent, DagNode> {

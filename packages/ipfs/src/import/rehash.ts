@@ -22,6 +22,10 @@ export class Rehash {
     this.#hash = hash
   }
 
+  cidOf(bytes: Uint8Array, codec: number): CID {
+    return CID.createV1(codec, Digest.create(this.#hash.code, this.#hash.digest(bytes)))
+  }
+
   remake({ cid, bytes }: { cid: CID; bytes: Uint8Array }): { cid: CID; bytes: Uint8Array } {
     let remadeBytes = bytes
     let dagBytes = bytes.length
@@ -34,8 +38,7 @@ export class Rehash {
       remadeBytes = encode(Data === undefined ? { Links: links } : { Data, Links: links })
       dagBytes = links.reduce((sum, { Tsize = 0 }) => sum + Tsize, remadeBytes.length)
     }
-    const { code, digest } = this.#hash
-    const remade = CID.createV1(cid.code, Digest.create(code, digest(remadeBytes)))
+    const remade = this.cidOf(remadeBytes, cid.code)
     const known = this.#remade.get(cid.toString())
     if (known === undefined) this.#remade.set(cid.toString(), { cid: remade, dagBytes, links: 1 })
     else known.links++

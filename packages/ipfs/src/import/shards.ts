@@ -7,6 +7,7 @@
 
 import { murmur3128 } from '@multiformats/murmur3'
 import { threadTurns } from '@quorate/base'
+import { bytesOfName } from '@quorate/base/byte-names'
 import { encodeShard, type NamedNode } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 
@@ -36,7 +37,7 @@ export async function makeShards<Stored extends Link>(
   }
   for (let at = 0; at < entries.length; at++) {
     if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
-    hashes.set((await murmur3128.encode(Buffer.from(entries[at]!.name))).subarray(0, HASH_BYTES), at * HASH_BYTES)
+    hashes.set((await murmur3128.encode(bytesOfName(entries[at]!.name))).subarray(0, HASH_BYTES), at * HASH_BYTES)
   }
 
   async function shardOf(members: Iterable<number>, depth: number): Promise<Stored> {

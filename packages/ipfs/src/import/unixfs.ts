@@ -15,16 +15,18 @@ import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
 import { cidText } from '../dag/cid-text.ts'
 import { DAG_PB, hashFunctionNamed, packCid, SHA2_256 } from '../dag/cids.ts'
+import type { ImportOptions } from '../types.ts'
 import { type Chunker, parseChunker } from './chunker.ts'
-import { type Chunk, encodeDirectory, lengthOf, type NamedNode, utf8Of } from './dag-pb.ts'
+import { type Chunk, encodeDirectory, encodeSymlink, lengthOf, type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 import { cidOf, type LeavesInit, leaves, makeLeaf } from './leaves.ts'
 import { Rehash } from './rehash.ts'
 import { makeShards } from './shards.ts'
 
-/** The value of Kubo: as many links to a CIDv0 as fit into 8 KiB. */
+/** The links of a node in a file: as many to a CIDv0 as fit into 8 KiB, and the number of `unixfs-v1-2025`. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
 const MAX_CHILDREN = 174
-/** As in Kubo, a directory is sharded if all its names and CIDs have at least this length. */
+const MAX_CHILDREN_2025 = 1024
+/** As in Kubo 0.40, a directory is sharded if its names and CIDs are longer than this. In `unixfs-v1-2025`, its whole block counts. */
 const SHARDING_THRESHOLD_BYTES = 256 * 1024
 
 export interface UnixfsOptions {
@@ -33,6 +35,7 @@ export interface UnixfsOptions {
   readonly hash: string
   readonly cidVersion: 0 | 1
   readonly rawLeaves: boolean
+  readonly profile?: ImportOptions['profile']
 }
 
 export interface DagNode {
@@ -55,6 +58,7 @@ export class UnixfsWriter {
   readonly #chunker: Chunker
   readonly #leaves: Omit<LeavesInit, 'put'>
   readonly #rehash: Rehash | undefined
+  readonly #is2025: boolean
 
   /** @throws {AddError} `invalid-parameter` for an unknown chunker or hash */
   constructor(options: UnixfsOptions) {
@@ -63,6 +67,7 @@ export class UnixfsWriter {
     if (hash === undefined) throw new AddError('invalid-parameter', `hash function name not known: "${options.hash}"`)
     const isDefaultHash = hash.code === SHA2_256
     this.#rehash = isDefaultHash ? undefined : new Rehash(hash)
+    this.#is2025 = options.profile === 'unixfs-v1-2025'
     const isBalanced = options.layout === 'balanced'
     const layout = isBalanced ? balanced : trickle
     // CIDv0 supports only SHA2-256. Like Kubo, this uses CIDv1 for other hashes.
@@ -72,7 +77,7 @@ export class UnixfsWriter {
     this.#chunker = parseChunker(options.chunker)
     this.#options = {
       cidVersion,
-      layout: lean(layout({ maxChildrenPerNode: MAX_CHILDREN })),
+      layout: lean(layout({ maxChildrenPerNode: this.#is2025 ? MAX_CHILDREN_2025 : MAX_CHILDREN })),
       reduceSingleLeafToSelf: isBalanced,
       // Hashing is synchronous, so more concurrency would only take more memory.
       blockWriteConcurrency: 1,
@@ -119,14 +124,16 @@ export class UnixfsWriter {
     return this.#last(importer([{ content: new Uint8Array() }], this.#store(put), options))
   }
 
-  async symlink(target: string, put: PutBlock): Promise<DagNode> {
-    return this.#last(importer([{ path: 'link', link: target }], this.#store(put), this.#options))
+  symlink(target: Buffer): SingleBlock {
+    return this.#parent(encodeSymlink(target), [])
   }
 
   /** Returns undefined if the directory must be sharded. @param entries - sorted by the UTF-8 of their names, which are unique */
   flatDirectory(entries: readonly NamedNode[]): SingleBlock | undefined {
     const linkBytes = entries.reduce((sum, { name, packedCid }) => sum + utf8Of(name).length + packedCid.length, 0)
-    return linkBytes >= SHARDING_THRESHOLD_BYTES ? undefined : this.#parent(encodeDirectory(entries), entries)
+    if (linkBytes > SHARDING_THRESHOLD_BYTES) return undefined
+    const bytes = encodeDirectory(entries)
+    return this.#is2025 && bytes.length > SHARDING_THRESHOLD_BYTES ? undefined : this.#parent(bytes, entries)
   }
 
   async shardedDirectory(entries: readonly NamedNode[], put: PutBlock, signal?: AbortSignal): Promise<DagNode> {
@@ -140,17 +147,14 @@ export class UnixfsWriter {
 
   #parent(bytes: Uint8Array, links: readonly NamedNode[]): SingleBlock {
     const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, bytes.length)
-    return this.#single(cidOf(bytes, this.#leaves.cidVersion, DAG_PB), bytes, dagBytes)
+    const cid = this.#rehash?.cidOf(bytes, DAG_PB) ?? cidOf(bytes, this.#leaves.cidVersion, DAG_PB)
+    return { node: { cid, dagBytes }, block: { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true } }
   }
 
   #leaf(chunk: Chunk): SingleBlock {
     const { cid, bytes } = makeLeaf(chunk, this.#leaves.type, this.#leaves.cidVersion)
-    return this.#single(cid, bytes, bytes.length)
-  }
-
-  #single(cid: CID, bytes: Uint8Array, dagBytes: number): SingleBlock {
     const block = this.#block(cid, bytes)
-    return { block, node: this.#rehash?.take(cid) ?? { cid, dagBytes } }
+    return { block, node: this.#rehash?.take(cid) ?? { cid, dagBytes: bytes.length } }
   }
 
   #store(put: PutBlock): WritableStorage {

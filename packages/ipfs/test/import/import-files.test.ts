@@ -195,7 +195,7 @@ describe('importFiles', () => {
     }
   })
 
-  it('shards a directory if its names and CIDs take at least 256 KiB', async () => {
+  it('shards a directory if its names and CIDs take more than 256 KiB', async () => {
     // Each entry has a name of 100 bytes and a CID of 34 bytes. The last one completes the total size.
     const directoryOf = async (bytes: number) => {
       const entries: AddEntry[] = []
@@ -206,8 +206,8 @@ describe('importFiles', () => {
       return blocks.find(({ cid }) => cid === root)?.bytes.length ?? 0
     }
     // A flat directory is one block. The root of a sharded one has at most 256 links.
-    assert.ok((await directoryOf(262_143)) > 262_143)
-    assert.ok((await directoryOf(262_144)) < 50_000)
+    assert.ok((await directoryOf(262_144)) > 262_144)
+    assert.ok((await directoryOf(262_145)) < 50_000)
   })
 
   it('reports files as they arrive, then directories, children first, and last the wrapping directory without a name', async () => {

@@ -9,27 +9,15 @@ import {
   type PinMode,
   PinNotFoundError,
   type PinOptions,
-  parseContentPath,
-  readAddOptions
+  parseContentPath
 } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { nameOfSender } from '../../http/authenticate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { ClusterPeer } from '../../ports.ts'
 import { isMultipart, readUpload } from '../rest/upload.ts'
+import { readKuboAddOptions } from './add-options.ts'
 import { type CommandParts, type Commands, jsonOfItems, type ProxyCall } from './commands.ts'
-
-/** Options of Kubo that would change the answer or the CIDs. */
-const REFUSED_ADD_OPTIONS = [
-  'only-hash',
-  'to-files',
-  'inline',
-  'preserve-mode',
-  'preserve-mtime',
-  'max-file-links',
-  'max-directory-links',
-  'max-hamt-fanout'
-]
 
 export function clusterCommands({ peer, connector }: CommandParts): Commands {
   const cidAt = async (path: string, signal: AbortSignal): Promise<CidString> => {
@@ -140,22 +128,13 @@ async function listPins(
 
 async function* add(peer: ClusterPeer, { query, request, signal }: ProxyCall): AsyncGenerator<object> {
   if (!isMultipart(request)) throw new BadRequestError("request Content-Type isn't multipart/form-data")
-  const refused = REFUSED_ADD_OPTIONS.find((name) => !['', 'false'].includes(query.get(name) ?? ''))
-  if (refused !== undefined) throw new BadRequestError(`${refused} is not supported when adding to the cluster`)
-  const parameters = new URLSearchParams(query)
-  const pinName = query.get('pin-name')
-  if (pinName) parameters.set('name', pinName)
-  if (query.get('trickle') === 'true') parameters.set('layout', 'trickle')
-  if (query.get('pin') === 'false') parameters.set('no-pin', 'true')
-  // Kubo then also stores file content in raw blocks, as for every CID of version 1.
-  if (!['', 'sha2-256'].includes((query.get('hash') ?? '').toLowerCase()) && !query.has('cid-version'))
-    parameters.set('cid-version', '1')
-  const outputs = peer.content.add(readUpload(request, signal), readAddOptions(parameters), { signal })
+  const options = readKuboAddOptions(query)
+  const outputs = peer.content.add(readUpload(request, signal), options, { signal })
   // Kubo names a file without a name by its CID, but not the directory around it.
-  const isWrapped = query.get('wrap-with-directory') === 'true'
+  const isWrapped = options.wrapWithDirectory
   for await (const { name, cid, bytes, size } of outputs) {
-    if (cid === undefined) yield { Name: name, Bytes: bytes }
-    else yield { Name: name === '' && !isWrapped ? cid : name, Hash: cid, Size: String(size) }
+    if (cid === undefined) yield { Name: name.toWellFormed(), Bytes: bytes }
+    else yield { Name: name === '' && !isWrapped ? cid : name.toWellFormed(), Hash: cid, Size: String(size) }
   }
 }
 

@@ -6,6 +6,8 @@
  * a header (Kubo's client sends each path as the header `Abspath`, unescaped).
  */
 
+import { nameOfBytes, unescapeName } from '@quorate/base/byte-names'
+
 const MAX_HEADER_BYTES = 80 * 1024
 /** RFC 2046 allows 70 characters. */
 const MAX_BOUNDARY_CHARACTERS = 256
@@ -97,8 +99,12 @@ export class MultipartParser {
     const mayBeEmpty = first.length === 0 || (first[0] === DASH && isPrefix(first, opening))
     if (mayBeEmpty && first.length < opening.length + 2) return undefined
     const isEmpty = mayBeEmpty && AFTER_DELIMITER.test(first.toString('latin1', opening.length))
+    const text = this.#bytes.toString('utf8', 0, end + 2)
     // A line that begins with a space continues the header before it.
-    const headers = this.#bytes.toString('utf8', 0, end + 2).replace(/\r\n(?=[ \t])/g, '')
+    const headers = (text.includes('\uFFFD') ? nameOfBytes(this.#bytes.subarray(0, end + 2)) : text).replace(
+      /\r\n(?=[ \t])/g,
+      ''
+    )
     this.#bytes = this.#bytes.subarray(isEmpty ? start - 2 : start)
     this.#state = 'content'
     return {
@@ -128,6 +134,6 @@ function parameterOf(header: string, name: string): string | undefined {
 
 function decodeExtended(text: string): string {
   const [, charset = 'utf-8', escaped = text] = /^([^']*)'[^']*'(.*)$/s.exec(text) ?? []
-  const encoding = /^(?:iso-8859-1|latin1)$/i.test(charset) ? 'latin1' : 'utf8'
-  return escaped.replace(/(?:%[\da-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString(encoding))
+  if (!/^(?:iso-8859-1|latin1)$/i.test(charset)) return unescapeName(escaped)
+  return escaped.replace(/(?:%[\da-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString('latin1'))
 }

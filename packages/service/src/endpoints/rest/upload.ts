@@ -8,6 +8,7 @@
 import type { IncomingMessage } from 'node:http'
 import { posix } from 'node:path'
 import { errorMessage } from '@quorate/base'
+import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
@@ -33,26 +34,15 @@ function entryPath(filename: string): string {
     decoded = decodeURIComponent(name.replaceAll('+', ' '))
   } catch {
     // As in Kubo, a name with an incomplete escape counts as not escaped.
-    decoded = /%(?![\da-f]{2})/i.test(name) ? name : decodeText(name.replaceAll('+', ' '))
+    decoded = /%(?![\da-f]{2})/i.test(name) ? name : unescapeName(name.replaceAll('+', ' '))
     // A copy, because a part of a string keeps all headers in memory until the upload ends.
-    decoded = Buffer.from(decoded).toString()
+    decoded = nameOfBytes(bytesOfName(decoded))
   }
   if (Buffer.byteLength(decoded) > MAX_PATH_BYTES || decoded.includes('\0')) {
     throw new BadRequestError(`the name of an uploaded file is not a path: ${JSON.stringify(decoded.slice(0, 80))}`)
   }
   if (!/(?:^|\/)\.{0,2}(?:\/|$)/.test(decoded)) return decoded
   return posix.normalize(`/${decoded}`).slice(1).replace(/\/$/, '')
-}
-
-/** Names are text here, so bytes that are not UTF-8 stay escaped. */
-function decodeText(name: string): string {
-  return name.replace(/%[0-7][\da-f]|%[c-f][\da-f](?:%[89ab][\da-f])+/gi, (character) => {
-    try {
-      return decodeURIComponent(character)
-    } catch {
-      return character
-    }
-  })
 }
 
 function entryType(contentType: string): AddEntry['type'] {

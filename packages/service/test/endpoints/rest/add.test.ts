@@ -88,7 +88,7 @@ describe('the parts of an upload', () => {
       ['a%2Bb', 'a+b'],
       ['100%', '100%'],
       ['a%252Fb', 'a%2Fb'],
-      ['a%2Fcaf%E9+%C3%BC', 'a/caf%E9 ü'],
+      ['a%2Fcaf%E9+%C3%BC', 'a/caf\uFFFD ü'],
       ['../../etc/passwd', 'etc/passwd'],
       ['a%2F..%2F..%2Fb', 'b'],
       ['/absolute/x', 'absolute/x'],

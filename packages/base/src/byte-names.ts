@@ -1,0 +1,39 @@
+/**
+ * The names of files are bytes, which need not be UTF-8. In a string, each byte that is no part of a character is the lone surrogate U+DC00 + byte.
+ * No UTF-8 decodes to those, so nothing is lost. @see https://peps.python.org/pep-0383/
+ */
+
+import { isUtf8 } from 'node:buffer'
+
+const ESCAPE = 0xdc00
+
+export function nameOfBytes(bytes: Buffer): string {
+  if (isUtf8(bytes)) return bytes.toString()
+  const pieces: string[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const first = bytes[at]!
+    const length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4
+    const isCharacter = first < 0x80 || (length > 1 && isUtf8(bytes.subarray(at, at + length)))
+    pieces.push(isCharacter ? bytes.toString('utf8', at, at + length) : String.fromCharCode(ESCAPE + first))
+    at += isCharacter ? length : 1
+  }
+  return pieces.join('')
+}
+
+export function bytesOfName(name: string): Buffer {
+  if (name.isWellFormed()) return Buffer.from(name)
+  const pieces = name.split(/([\udc80-\udcff]+)/u)
+  // Latin-1 takes the low byte of each code unit.
+  return Buffer.from(
+    pieces.map((piece, at) => (at % 2 === 0 ? Buffer.from(piece).toString('latin1') : piece)).join(''),
+    'latin1'
+  )
+}
+
+/** Replaces each `%XX` with its byte. */
+export function unescapeName(name: string): string {
+  const bytes = bytesOfName(name)
+    .toString('latin1')
+    .replace(/%([\da-f]{2})/gi, (_escape, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+  return nameOfBytes(Buffer.from(bytes, 'latin1'))
+}
