@@ -104,9 +104,7 @@ export const restRoutes: readonly Entry[] = [
   better('GET /pins', 'npm', 'an empty list is an empty answer with status 200, which the npm client can read'),
   ...same('npm', 'GET /pins/{cid}', 'DELETE /pins/{cid}', 'POST /pins/{cid}/recover'),
   better('POST /pins/{cid}', 'mistakes', 'an invalid option pins nothing'),
-  ...['POST', 'DELETE'].map((method) =>
-    sameExcept(`${method} /pins/{ipfs|ipns|ipld}/{path}`, 'paths', 'that the embedded node does not resolve `/ipns/`')
-  ),
+  ...same('paths', 'POST /pins/{ipfs|ipns|ipld}/{path}', 'DELETE /pins/{ipfs|ipns|ipld}/{path}'),
   ...same('paths', 'POST /pins/recover'),
   better('GET /health/alerts', 'routes', 'an alert says what is wrong, and ends with the problem'),
   ...same('health', 'GET /health'),

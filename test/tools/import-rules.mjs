@@ -14,6 +14,7 @@ const folders = [
   'bootstrap', // forms, joins and recovers a cluster
   'backups', // backups on a schedule
   'pins', // requests, allocation, status, placement, uploads
+  'names', // resolves IPNS names and DNSLink
   'events', // the stream of events
   'monitor', // metrics between peers, alerts, port checks
   'swarm', // keeps the IPFS nodes of the members connected

@@ -528,6 +528,42 @@ export interface ClusterPeer {
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }
 
+export interface ResolveOptions extends AbortOptions {
+  /** Looks the name up again, and fails instead of using an old answer. @default false */
+  readonly isFresh?: boolean
+}
+
+/** A name stands for `/ipfs/<root>/<segments>`. */
+export interface ResolvedName {
+  readonly root: CidString
+  readonly segments: readonly string[]
+  /** How much longer the answer may be cached. */
+  readonly ttlMs: number
+}
+
+/** An IPNS record that was verified. */
+export interface NameRecord {
+  readonly bytes: Uint8Array
+  readonly value: string
+  readonly sequence: bigint
+  /** As the record states it. It may reach beyond `expiresAtMs`. */
+  readonly ttlMs: number
+  readonly expiresAtMs: number
+}
+
+/**
+ * The names below `/ipns/` (`names/resolve/`). Calls reject with an `ApiError`: `bad-request` for an invalid name, `content-not-found` if it has no
+ * record, `ipfs-timeout` if the lookup failed, and `rate-limited` if too many names are being looked up.
+ */
+export interface Names {
+  /** Follows a key or a domain, also through other names. */
+  resolve(name: string, options?: ResolveOptions): Promise<ResolvedName>
+  /** The newest record of a key. */
+  record(key: string, options?: ResolveOptions): Promise<NameRecord>
+  /** Verifies a record, and keeps it in memory until it expires. A node that is not private also publishes it. */
+  put(key: string, bytes: Uint8Array, options?: AbortOptions): Promise<void>
+}
+
 /** The pinset and the status of its copies (`api/pins.ts`). */
 export interface PinsApi {
   /** Validates, allocates and commits. Returns the pin. */

@@ -141,7 +141,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: ['merge']
   },
   pinIpfs: { meaning: 'Resolves a path and pins the content.', parameters: pinParameters },
-  pinIpns: { meaning: 'The same for a path below `/ipns/`. Only Kubo can resolve it.', parameters: pinParameters },
+  pinIpns: { meaning: 'The same for a path below `/ipns/`. The name is a key or a domain.', parameters: pinParameters },
   pinIpld: { meaning: 'The same for a path below `/ipld/`.', parameters: pinParameters },
   unpin: { meaning: 'Unpins a CID and returns the removed pin.', parameters: none },
   protect: {
@@ -162,7 +162,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: ['cids', 'since', 'by', 'all']
   },
   unpinIpfs: { meaning: 'Resolves a path and unpins the content.', parameters: none },
-  unpinIpns: { meaning: 'The same for a path below `/ipns/`. Only Kubo can resolve it.', parameters: none },
+  unpinIpns: { meaning: 'The same for a path below `/ipns/`. The name is a key or a domain.', parameters: none },
   unpinIpld: { meaning: 'The same for a path below `/ipld/`.', parameters: none },
   recover: { meaning: 'Retries the failed pins and unpins of this CID immediately.', parameters: ['local'] },
   recoverAll: { meaning: 'Retries all failed pins and unpins immediately.', parameters: ['local'] },

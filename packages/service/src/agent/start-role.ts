@@ -7,6 +7,7 @@ import type { Endpoints } from './listeners/endpoints.ts'
 import type { RoleParts } from './role.ts'
 import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
+import { createNames, resolvingNames } from './shared/names.ts'
 import { createPeer, type PeerComponents } from './shared/peer.ts'
 
 /** What this step needs of the open node. */
@@ -31,7 +32,9 @@ export async function startRole(
   const { config, network, endpoints, logger } = node
   await using parts = new AsyncDisposableStack()
   // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
-  const ipfs = parts.use(await startIpfs(config, logger('ipfs')))
+  const ipfsNode = parts.use(await startIpfs(config, logger('ipfs')))
+  const names = parts.use(createNames(config, ipfsNode.connector))
+  const ipfs = { ...ipfsNode, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts)
   const { pins, members, monitor, leader, holdsPins } = role.sources
   const peer = createPeer(node, ipfs, role.sources)
@@ -56,6 +59,7 @@ export async function startRole(
       pins,
       leader,
       connector: ipfs.connector,
+      names,
       ipfsFailure: () => ipfs.swarm.failure()
     })
   )

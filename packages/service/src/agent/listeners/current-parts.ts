@@ -49,6 +49,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
     pins: forwardTo(() => role().pins),
     tokens: forwardTo(() => role().tokens),
     connector: forwardTo(() => role().connector),
+    names: forwardTo(() => role().names),
     asksServer: () => progress.role?.asksServer === true,
     leader: () => progress.role?.leader(),
     ownRaft: () => progress.role?.ownRaft?.(),

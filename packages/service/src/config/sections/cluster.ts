@@ -19,6 +19,7 @@ import {
   text,
   texts
 } from '../field-types.ts'
+import { dnsServers } from './dns-servers.ts'
 import { mirrorRules } from './mirror-rules.ts'
 import { nodeMeta } from './node-meta.ts'
 
@@ -260,6 +261,7 @@ export const clusterShape = {
     // No timer runs for this time.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),
+  dnsServers,
   followerMode: boolean(false, 'Refuse writes through this peer.', { omit: true }),
   peerstoreFile: requiredPath('peerstore', 'The file in which this peer stores the addresses of other peers.', {
     omit: true

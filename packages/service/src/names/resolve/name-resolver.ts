@@ -1,0 +1,103 @@
+/** Resolves the names below `/ipns/`: keys by their IPNS records, and domains by DNSLink. Created by `agent/shared/names.ts`. */
+
+import { setMaxListeners } from 'node:events'
+import { type AbortOptions, errorMessage } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type ContentPath,
+  type PeerIdString,
+  parseContentPath,
+  parsePeerId
+} from '@quorate/client/api'
+import type { NameRecord, Names, ResolvedName, ResolveOptions } from '../../ports.ts'
+import { lookUpDnslink } from './dnslink.ts'
+import { IpnsRecords, type NameRouting } from './ipns-records.ts'
+import { type Answer, LookupCache } from './lookup-cache.ts'
+
+/** The longest chain of names, as in Kubo. */
+const MAX_NAMES = 32
+const DNS_TIMEOUT_MS = 10_000
+/** A name in the DNS has 253 characters, of which `_dnslink.` takes 9. */
+const MAX_DOMAIN_CHARACTERS = 244
+
+export interface NameResolverInit {
+  /** Undefined on a private node. */
+  readonly routing: NameRouting | undefined
+  /** Empty: those of the system. */
+  readonly dnsServers: readonly string[]
+}
+
+export class NameResolver implements Names, Disposable {
+  readonly #stopping = new AbortController()
+  readonly #records: IpnsRecords
+  readonly #links: LookupCache<ContentPath>
+
+  constructor({ routing, dnsServers }: NameResolverInit) {
+    const stopping = this.#stopping.signal
+    // Each running lookup listens.
+    setMaxListeners(0, stopping)
+    this.#records = new IpnsRecords(routing, stopping)
+    const lookUp = (domain: string, signal: AbortSignal) => lookUpDnslink(domain, dnsServers, signal)
+    this.#links = new LookupCache({ lookUp, timeoutMs: DNS_TIMEOUT_MS, stopping })
+  }
+
+  async resolve(name: string, options: ResolveOptions = {}): Promise<ResolvedName> {
+    const seen = new Set<string>()
+    const segments: string[] = []
+    let untilMs = Number.POSITIVE_INFINITY
+    for (let next = name; !seen.has(next) && seen.size < MAX_NAMES; ) {
+      seen.add(next)
+      const { value, freshUntilMs } = await this.#targetOf(next, options)
+      segments.unshift(...value.segments)
+      untilMs = Math.min(untilMs, freshUntilMs)
+      if (value.namespace !== 'ipns') return { root: value.root, segments, ttlMs: Math.max(0, untilMs - Date.now()) }
+      next = value.root
+    }
+    throw new BadRequestError(`cannot resolve ${name}: it leads in a circle, or through more than ${MAX_NAMES} names`)
+  }
+
+  async record(key: string, options: ResolveOptions = {}): Promise<NameRecord> {
+    return (await this.#recordOf(keyIn(key), options)).value
+  }
+
+  async put(key: string, bytes: Uint8Array, options: AbortOptions = {}): Promise<void> {
+    await this.#records.put(keyIn(key), bytes, options)
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopping.abort(new ApiError('shutting-down', 'the peer is shutting down'))
+  }
+
+  /** Every record is read here. A source that ranks above the network and the cache, such as names in the replicated state, belongs in this method. */
+  #recordOf(key: PeerIdString, options: ResolveOptions): Promise<Answer<NameRecord>> {
+    return this.#records.get(key, options)
+  }
+
+  async #targetOf(name: string, options: ResolveOptions): Promise<Answer<ContentPath>> {
+    if (name.includes('.')) return await this.#links.get(domainIn(name), options)
+    const answer = await this.#recordOf(keyIn(name), options)
+    try {
+      return { ...answer, value: parseContentPath(answer.value.value) }
+    } catch (error) {
+      throw new ApiError('content-not-found', `cannot resolve ${name}: its record has an ${errorMessage(error)}`)
+    }
+  }
+}
+
+const shown = (name: string): string => JSON.stringify(name.slice(0, 80))
+
+function keyIn(name: string): PeerIdString {
+  try {
+    return parsePeerId(name)
+  } catch {
+    throw new BadRequestError(`${shown(name)} is not an IPNS key, such as k51… or 12D3KooW…`)
+  }
+}
+
+function domainIn(name: string): string {
+  const domain = name.replace(/\.$/, '')
+  if (domain.length > MAX_DOMAIN_CHARACTERS || !/^[\w-]{1,63}(?:\.[\w-]{1,63})+$/.test(domain))
+    throw new BadRequestError(`${shown(name)} is not a domain name`)
+  return domain.toLowerCase()
+}
