@@ -564,6 +564,15 @@ export interface Names {
   put(key: string, bytes: Uint8Array, options?: AbortOptions): Promise<void>
 }
 
+/** The IPFS node of a member, as `/routing/v1` tells it to anybody. */
+export interface PublicNode {
+  readonly member: PeerIdString
+  /** Whether the member is this peer. */
+  readonly isOwn: boolean
+  readonly id: PeerIdString
+  readonly addresses: readonly MultiaddrString[]
+}
+
 /** The pinset and the status of its copies (`api/pins.ts`). */
 export interface PinsApi {
   /** Validates, allocates and commits. Returns the pin. */

@@ -9,6 +9,7 @@ import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
 import { createNames, resolvingNames } from './shared/names.ts'
 import { createPeer, type PeerComponents } from './shared/peer.ts'
+import { publicNodes } from './shared/public-nodes.ts'
 
 /** What this step needs of the open node. */
 export interface StartRoleComponents extends PeerComponents {
@@ -60,6 +61,7 @@ export async function startRole(
       leader,
       connector: ipfs.connector,
       names,
+      publicNodes: () => publicNodes(config, network.id, members, ipfs.swarm),
       ipfsFailure: () => ipfs.swarm.failure()
     })
   )

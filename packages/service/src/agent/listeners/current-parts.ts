@@ -50,6 +50,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
     tokens: forwardTo(() => role().tokens),
     connector: forwardTo(() => role().connector),
     names: forwardTo(() => role().names),
+    publicNodes: () => role().publicNodes(),
     asksServer: () => progress.role?.asksServer === true,
     leader: () => progress.role?.leader(),
     ownRaft: () => progress.role?.ownRaft?.(),

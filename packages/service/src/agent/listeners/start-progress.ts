@@ -9,7 +9,7 @@ import { ApiError, type PeerIdString, type PeerInfo } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
 import type { Need, StartGate } from '../../http/start-gate.ts'
-import type { AccessTokens, ClusterEvents, ClusterPeer, Names, OwnRaftState, Pins } from '../../ports.ts'
+import type { AccessTokens, ClusterEvents, ClusterPeer, Names, OwnRaftState, Pins, PublicNode } from '../../ports.ts'
 
 /** How long a request waits for the start. An election is much shorter. */
 const HOLD_MS = 5_000
@@ -40,6 +40,7 @@ export interface ServedRole {
   readonly tokens: AccessTokens
   readonly connector: IpfsConnector
   readonly names: Names
+  readonly publicNodes: () => readonly PublicNode[]
   readonly leader: () => PeerIdString | undefined
   /** Missing on a client. */
   readonly ownRaft?: () => OwnRaftState

@@ -16,7 +16,7 @@ import { senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
-import type { AccessTokens } from '../../ports.ts'
+import type { AccessTokens, Names } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
 import { clusterCommands } from './cluster-commands.ts'
@@ -24,12 +24,15 @@ import type { BytesAnswer, CommandAnswer, CommandParts, Commands, JsonAnswer } f
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { kuboCommands } from './kubo-commands.ts'
+import { nameCommands } from './name-commands.ts'
 import { nodeCommands } from './node-commands.ts'
 
 const PREFIX = '/api/v0/'
 
 export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
+  /** Without it, `name/resolve` is refused. */
+  readonly names?: Pick<Names, 'resolve'>
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
@@ -43,7 +46,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
-  const ofNode = forwarder === undefined ? nodeCommands(parts) : kuboCommands(parts.peer, forwarder)
+  const ofNode = forwarder === undefined ? { ...nodeCommands(parts), ...(parts.names && nameCommands(parts.names)) } : kuboCommands(parts.peer, forwarder)
   const commands = { ...ofNode, ...clusterCommands(parts) }
   const endpoint = {
     name: 'the IPFS proxy',
@@ -59,7 +62,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
 
 /** The commands that only read, and those that add and pin. All others need the role admin, also those that only Kubo knows. */
 const READING =
-  /^(?:id|version|resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
+  /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
 
 function commandOf(request: IncomingMessage): string {
@@ -177,8 +180,8 @@ function register(
 const INSTEAD: Readonly<Record<string, string>> = {
   'block/rm': 'repo/gc deletes the blocks that no pin needs',
   'files/': 'There is no mutable file system: add a new version, and pin/update',
-  'name/': 'It does not publish or resolve IPNS names',
-  'key/': 'It does not publish or resolve IPNS names',
+  'name/': 'It resolves IPNS names, and publishes records that you put to /routing/v1 of the gateway',
+  'key/': 'It has no IPNS keys',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
   'pin/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
