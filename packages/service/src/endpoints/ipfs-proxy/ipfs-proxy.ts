@@ -46,7 +46,10 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
-  const ofNode = forwarder === undefined ? { ...nodeCommands(parts), ...(parts.names && nameCommands(parts.names)) } : kuboCommands(parts.peer, forwarder)
+  const ofNode =
+    forwarder === undefined
+      ? { ...nodeCommands(parts), ...(parts.names && nameCommands(parts.names)) }
+      : kuboCommands(parts.peer, forwarder)
   const commands = { ...ofNode, ...clusterCommands(parts) }
   const endpoint = {
     name: 'the IPFS proxy',
