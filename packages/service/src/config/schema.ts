@@ -13,6 +13,7 @@ import {
   type DnsSection,
   dnsRules,
   dnsShape,
+  type GatewaySection,
   gatewayShape,
   type HttpApiSection,
   httpRules,
@@ -63,7 +64,7 @@ export interface ServiceConfig extends Definitions {
     readonly restapi: RestApiSection | undefined
     readonly pinsvcapi: HttpApiSection | undefined
     readonly ipfsproxy: IpfsProxySection | undefined
-    readonly gateway: HttpApiSection | undefined
+    readonly gateway: GatewaySection | undefined
     readonly consul: HttpApiSection | undefined
     readonly dns: DnsSection | undefined
   }

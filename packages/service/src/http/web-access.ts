@@ -57,7 +57,8 @@ export function hostRefusal(policy: WebAccessPolicy, host: string): string | und
   return `this peer does not know the host name ${shown(name)}: add it to ${policy.section}.allowed_hosts, or call the peer by its address`
 }
 
-const isAllowedBy = (entry: string, name: string): boolean =>
+/** Both are in lower case. */
+export const isAllowedBy = (entry: string, name: string): boolean =>
   entry === '*' || entry === name || (entry.startsWith('*.') && name.endsWith(entry.slice(1)))
 
 /**

@@ -185,7 +185,25 @@ export const gatewayShape = {
   ),
   corsAllowedOrigins: texts(['*'], 'Origins of the web pages that may read content through the gateway.', {
     omit: true
-  })
+  }),
+  corsAllowedMethods: texts(['GET', 'HEAD', 'OPTIONS'], 'HTTP methods whose responses these pages may read.', {
+    omit: true
+  }),
+  corsAllowedHeaders: texts(
+    ['Accept', 'Content-Type', 'Range', 'User-Agent', 'X-Requested-With'],
+    'Request headers that these pages may send.',
+    { omit: true }
+  ),
+  corsExposedHeaders: texts(
+    [...exposedHeaders, 'Content-Length', 'Content-Range', 'X-Ipfs-Path', 'X-Ipfs-Roots'],
+    'Response headers that these pages may read.',
+    { omit: true }
+  ),
+  subdomainHosts: texts(
+    [],
+    'Host names, without a port, under which each CID and IPNS name gets [a host name of its own](endpoints.md#host-names), as under `localhost`. They need no entry in `allowed_hosts`.',
+    { omit: true }
+  )
 } as const
 
 export const defaultDomains = ['quorate', 'consul']
@@ -204,6 +222,8 @@ export const dnsShape = {
 
 /** The values that all HTTP APIs have. Times in milliseconds, paths absolute or undefined. */
 export type HttpApiSection = Values<typeof pinsvcapiShape>
+/** The values of `api.gateway`. */
+export type GatewaySection = Values<typeof gatewayShape>
 /** The values of `api.restapi`. */
 export type RestApiSection = Values<typeof restapiShape>
 /** The values of `api.ipfsproxy`. */

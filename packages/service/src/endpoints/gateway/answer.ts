@@ -1,4 +1,4 @@
-/** Headers of the gateway's answers, and the parts of a file that a client asks for. Called by `gateway.ts`. */
+/** Headers of the gateway's answers, and the parts of a file that a client asks for. Used by all forms. */
 
 import type { IncomingMessage } from 'node:http'
 
@@ -6,6 +6,9 @@ import type { IncomingMessage } from 'node:http'
 export const FOREVER = 'public, max-age=29030400, immutable'
 /** The page of a directory may change with the version of this program. */
 export const FOR_A_WEEK = 'public, max-age=604800, stale-while-revalidate=2678400'
+
+/** For what a name points to. */
+export const cacheFor = (ttlMs: number): string => `public, max-age=${Math.max(0, Math.floor(ttlMs / 1000))}`
 
 /** Whether the client has this version already. Weak and strong tags match. */
 export function isCached({ headers }: IncomingMessage, etag: string): boolean {
@@ -21,13 +24,13 @@ export interface Range {
 }
 
 /**
- * The part that the client asks for.
+ * The part that the client asks for. Of several parts, it is the first.
  *
- * @returns undefined for the whole file, also if the client asks for several parts; `unsatisfiable` if the part is behind the end
+ * @returns undefined for the whole file; `unsatisfiable` if the part is behind the end
  */
 export function rangeOf({ headers }: IncomingMessage, size: number, etag: string): Range | 'unsatisfiable' | undefined {
   const ifRange = headers['if-range']
-  const match = /^bytes=(\d*)-(\d*)$/.exec(headers.range ?? '')
+  const match = /^bytes=(\d*)-(\d*)(?:$|\s*,)/.exec(headers.range ?? '')
   if (match === null || (ifRange !== undefined && ifRange !== etag)) return undefined
   const [, first = '', last = ''] = match
   if (first === '' && last === '') return undefined

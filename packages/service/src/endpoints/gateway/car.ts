@@ -1,5 +1,5 @@
 /**
- * Writes the blocks of a DAG as a CAR file, in depth-first order and each block once.
+ * Writes the blocks of a DAG as a CAR file, in depth-first order.
  *
  * @see https://ipld.io/specs/transport/car/carv1/
  */
@@ -22,6 +22,8 @@ export interface CarContent {
   readonly links: 'all' | 'shards' | 'none'
   /** Only the blocks that hold these bytes of the file. */
   readonly bytes?: { readonly start: number; readonly length: number } | undefined
+  /** Whether a block is written each time that a link leads to it. @default false */
+  readonly hasDuplicates?: boolean
   /** Whether inlined nodes are written as blocks too. Kubo's `dag export` does that, and its gateway does not. @default false */
   readonly withInlined?: boolean
 }
@@ -29,23 +31,27 @@ export interface CarContent {
 type Read = (cid: CID) => Promise<Uint8Array>
 
 export async function* carFile(content: CarContent, read: Read): AsyncGenerator<Uint8Array> {
-  const { root, above, bytes: range, withInlined = false } = content
+  const { root, above, bytes: range, withInlined = false, hasDuplicates = false } = content
   // If the first block cannot be read, there is no answer that could break off.
   await read(above[0] ?? root)
   yield section(encodeCbor({ version: 1, roots: [root] }))
   const written = new NodeSet()
-  const isWanted = (cid: CID): boolean => (withInlined || inlineBytes(cid) === undefined) && written.add(cid)
-  for (const cid of above) if (isWanted(cid)) yield section(cid.bytes, await read(cid))
+  const isBlock = (cid: CID): boolean => withInlined || inlineBytes(cid) === undefined
+  for (const cid of above)
+    if (isBlock(cid) && !cid.equals(root) && written.add(cid)) yield section(cid.bytes, await read(cid))
   for await (const [cid, bytes] of range === undefined ? blocksBelow(content, read) : blocksOfRange(root, range, read))
-    if (isWanted(cid)) yield section(cid.bytes, bytes)
+    if (isBlock(cid) && (hasDuplicates || written.add(cid))) yield section(cid.bytes, bytes)
 }
 
 /** Yields inlined nodes like all others, because they can link to blocks that are not inlined. */
-async function* blocksBelow({ root, links }: CarContent, read: Read): AsyncGenerator<readonly [CID, Uint8Array]> {
+async function* blocksBelow(
+  { root, links, hasDuplicates }: CarContent,
+  read: Read
+): AsyncGenerator<readonly [CID, Uint8Array]> {
   const seen = new NodeSet()
   const next = [root]
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
-    if (!seen.add(cid)) continue
+    if (!hasDuplicates && !seen.add(cid)) continue
     const bytes = await read(cid)
     yield [cid, bytes]
     if (links === 'none') return

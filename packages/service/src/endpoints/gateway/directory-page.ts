@@ -1,7 +1,7 @@
-/** The page that lists a directory. Called by `gateway.ts`. */
+/** The pages that list a directory and describe a document. */
 
 /** Increase it when the page changes, so that browsers load it again. */
-export const PAGE_VERSION = 1
+export const PAGE_VERSION = 2
 
 export interface PageEntry {
   readonly name: string
@@ -11,6 +11,8 @@ export interface PageEntry {
 export interface DirectoryPage {
   /** As the user typed it, such as `/ipfs/bafy…/a`. */
   readonly path: string
+  /** What stands before a name in its link. It is escaped for a URL, and ends with a slash. */
+  readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
   readonly entries: readonly PageEntry[]
@@ -22,21 +24,35 @@ const STYLE = `:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-s
 h1{font-size:1.2rem;overflow-wrap:anywhere}table{width:100%;border-collapse:collapse}td{padding:.3rem 0;border-top:1px solid #8884;overflow-wrap:anywhere}
 td+td{text-align:right;white-space:nowrap;padding-left:1rem}small{opacity:.7;overflow-wrap:anywhere}`
 
-export function directoryPage({ path, cid, hasParent, entries, isCut }: DirectoryPage): string {
+export function directoryPage({ path, linkBase, cid, hasParent, entries, isCut }: DirectoryPage): string {
   const rows = entries.map(
-    ({ name, size }) => `<tr><td><a href="./${encodeURIComponent(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
+    ({ name, size }) =>
+      `<tr><td><a href="${linkBase}${encodeURIComponent(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
   )
-  return `<!doctype html>
-<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<title>${escapeHtml(path)}</title>
-<style>${STYLE}</style>
-<h1>${escapeHtml(path)}</h1>
-<p><small>${escapeHtml(cid)}</small></p>
+  return page(
+    `Index of ${path}`,
+    `<p><small>${escapeHtml(cid)}</small></p>
 <table>
-${hasParent ? '<tr><td><a href="../">..</a><td>\n' : ''}${rows.join('\n')}
+${hasParent ? `<tr><td><a href="${linkBase}..">..</a><td>\n` : ''}${rows.join('\n')}
 </table>
 ${isCut ? `<p>Only the first ${entries.length} entries are listed.</p>\n` : ''}`
+  )
 }
+
+export const documentPage = (cid: string, format: string, bytes: number): string =>
+  page(
+    cid,
+    `<p>A block of ${format} with ${formatSize(BigInt(bytes))}.</p>
+<p>Download <a href="?format=${format}&amp;download=true">the block</a>, or <a href="?format=car">a CAR file</a> with all that it links to.</p>\n`
+  )
+
+const page = (title: string, body: string): string => `<!doctype html>
+<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+<title>${escapeHtml(title)}</title>
+<style>${STYLE}</style>
+<h1>${escapeHtml(title)}</h1>
+${body}</html>
+`
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '&': '&amp;',

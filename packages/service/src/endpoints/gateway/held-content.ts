@@ -3,8 +3,9 @@
 import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import type { Pins } from '../../ports.ts'
+import type { NearBlocks } from './near-blocks.ts'
 
 export interface HeldContentComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
@@ -13,22 +14,77 @@ export interface HeldContentComponents {
   readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
 }
 
+type BlockSource = HeldContentComponents['connector']
+
 /** Content is held if it is pinned in the cluster, or if its first block is on this node. @throws {ApiError} if it is not */
 export async function assertHeld(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<void> {
+  await heldBlocks(parts, undefined, root, signal)
+}
+
+/**
+ * Returns the source of the blocks below a root. Only for a pin may they come from outside of the cluster.
+ *
+ * @param near - finds the blocks that only other members have
+ * @throws {ApiError} if the root is neither pinned nor on a member
+ */
+export async function heldBlocks(
+  parts: HeldContentComponents,
+  near: NearBlocks | undefined,
+  root: CID,
+  signal: AbortSignal
+): Promise<BlockSource> {
+  const { connector } = parts
+  const isInline = inlineBytes(root) !== undefined
   // The embedded node usually answers this from memory.
-  if (inlineBytes(root) === undefined && (await parts.connector.embedded?.hasStored?.(root, { signal }))) return
-  const isHeld = parts.asksServer?.()
-    ? (await isOnThisNode(parts, root, signal)) || (await isPinned(parts, root))
-    : (await isPinned(parts, root)) || (await isOnThisNode(parts, root, signal))
-  if (isHeld) return
+  if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
+    return fromMembers(parts, near, root, signal)
+  const asksServer = parts.asksServer?.() === true
+  if (!asksServer && (await isPinned(parts, root))) return connector
+  if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, near, root, signal)
+  if (asksServer && (await isPinned(parts, root))) return connector
+  const first = isInline ? undefined : await near?.get(root, signal)
+  if (first !== undefined) return fromMembers(parts, near, root, signal, first)
   // Another peer may have acknowledged the pin before this one has applied it.
   await parts.pins.refresh('default', { signal })
-  if (await isPinned(parts, root)) return
-  throw new ApiError(
-    'content-not-found',
-    `the cluster does not hold ${root}. This gateway serves only content that is pinned in the cluster`
-  )
+  if (await isPinned(parts, root)) return connector
+  throw notHeld(root)
 }
+
+/** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */
+function fromMembers(
+  parts: HeldContentComponents,
+  near: NearBlocks | undefined,
+  root: CID,
+  signal: AbortSignal,
+  first?: Uint8Array
+): BlockSource {
+  const { connector } = parts
+  let isRootPinned = false
+  const getBlock = async (text: CidString): Promise<Uint8Array> => {
+    const cid = CID.parse(text)
+    if (first !== undefined && cid.equals(root)) return first
+    if (!isRootPinned) {
+      try {
+        return await connector.getBlock(text, { signal, isLocal: true })
+      } catch {
+        signal.throwIfAborted()
+      }
+      isRootPinned = await isPinned(parts, root)
+    }
+    if (isRootPinned) return await connector.getBlock(text, { signal })
+    const bytes = await near?.get(cid, signal)
+    if (bytes === undefined) throw notHeld(cid)
+    return bytes
+  }
+  const { embedded } = connector
+  return embedded === undefined ? { getBlock } : { getBlock, embedded }
+}
+
+const notHeld = (cid: CID): ApiError =>
+  new ApiError(
+    'content-not-found',
+    `the cluster does not hold ${cid}. This gateway serves only content that is pinned in the cluster`
+  )
 
 /** Whether the first block is here. If it is in the CID, anybody can have made it, so all of the content has to be there. */
 export async function isOnThisNode(
@@ -63,7 +119,7 @@ function isInCid(cid: CID): boolean {
 }
 
 /** A pin may have the CID in version 0 or 1. The given version comes first, because it is more likely. */
-function* formsOf(cid: CID): Generator<CidString> {
+export function* formsOf(cid: CID): Generator<CidString> {
   yield cid.toString()
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
   if (hasVersion0) yield (cid.version === 0 ? cid.toV1() : cid.toV0()).toString()

@@ -1,5 +1,5 @@
 /**
- * The rules in the file `_redirects` of a web site on IPFS: where a path leads that does not exist. Called by `gateway.ts`, only for sites with a host
+ * The rules in the file `_redirects` of a web site on IPFS: where a path leads that does not exist. Called by `content-answer.ts`, only for sites with a host
  * name of their own.
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
@@ -34,7 +34,7 @@ export function findRedirect(text: string, path: string): Redirect | undefined {
       more.length > 0 ||
       !STATUSES.includes(Number(status))
     )
-      throw new Error(`line ${at + 1} of _redirects is invalid: ${JSON.stringify(rule.slice(0, 200))}`)
+      throw new Error(`could not parse _redirects: line ${at + 1} is invalid: ${JSON.stringify(rule.slice(0, 200))}`)
     if (found !== undefined) continue
     const values = match(from, path)
     if (values === undefined) continue

@@ -1,59 +1,69 @@
-/** Reads from a request to the gateway which content it asks for, and in which form. Called by `gateway.ts`. */
+/** Reads from a request to the gateway which path it asks for, and in which form. Called by `gateway.ts`. */
 
 import type { IncomingMessage } from 'node:http'
 import { BadRequestError } from '@quorate/client/api'
 import { ByteCache } from '@quorate/ipfs/dag'
-import { base32 } from 'multiformats/bases/base32'
-import { base36 } from 'multiformats/bases/base36'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
+import { quoted } from './errors.ts'
+import { parseCidText } from './hosts.ts'
 
-/** `file`: the page or file as a browser shows it. The other forms can be verified by the client. */
-export type Form = 'file' | 'raw' | 'car' | 'tar'
+/** By the value of the parameter `format`. */
+export const MEDIA_TYPES = {
+  raw: 'application/vnd.ipld.raw',
+  car: 'application/vnd.ipld.car',
+  tar: 'application/x-tar',
+  'ipns-record': 'application/vnd.ipfs.ipns-record',
+  'dag-json': 'application/vnd.ipld.dag-json',
+  'dag-cbor': 'application/vnd.ipld.dag-cbor',
+  json: 'application/json',
+  cbor: 'application/cbor'
+} as const
 
-export interface ContentRequest {
-  readonly root: CID
-  /** Names below the root. */
-  readonly names: readonly string[]
+/** `file`: the content as a browser shows it. */
+export type Form = 'file' | keyof typeof MEDIA_TYPES
+
+const FORMS = new Map<string, Form>(Object.entries(MEDIA_TYPES).map(([form, type]) => [type, form as Form]))
+
+export interface Address {
+  /** As it was sent. `search` is empty or begins with `?`. */
+  readonly path: string
+  readonly search: string
+  /** The decoded names of the path. */
+  readonly parts: readonly string[]
   /** The path ends with a slash, so relative links of a page in a directory work. */
   readonly isDirectoryPath: boolean
-  /** The host name contains the root, so the path does not. */
-  readonly isSubdomain: boolean
   readonly form: Form
   readonly query: URLSearchParams
 }
 
-const FORMATS: Readonly<Record<string, Form>> = { raw: 'raw', car: 'car', tar: 'tar' }
-const MEDIA_TYPES: Readonly<Record<string, Form>> = {
-  'application/vnd.ipld.raw': 'raw',
-  'application/vnd.ipld.car': 'car',
-  'application/x-tar': 'tar'
+export interface ContentRequest {
+  readonly address: Address
+  readonly root: CID
+  /** The path from the root to the content that a name points to. */
+  readonly base: readonly string[]
+  /** The path below that content. */
+  readonly names: readonly string[]
+  /** `/ipfs/<CID>` or `/ipns/<name>`, escaped for a URL. */
+  readonly start: string
+  /** The host name says where the path starts. */
+  readonly hasOwnHost: boolean
+  /** How long a name keeps its value. Undefined for a CID. */
+  readonly ttlMs: number | undefined
 }
 
-/**
- * @returns undefined if the request is not for content
- * @throws {BadRequestError} if the path, the CID or the format is wrong
- */
-export function readContentRequest(request: IncomingMessage): ContentRequest | undefined {
-  const [path = '/', search = ''] = (request.url ?? '/').split(/\?(.*)/s, 2)
+/** @throws {BadRequestError} if the path or the format is wrong */
+export function readAddress(request: IncomingMessage): Address {
+  let url = request.url ?? '/'
+  // A client that uses the gateway as its HTTP proxy sends the whole URL.
+  if (url[0] !== '/') url = url.replace(/^https?:\/\/[^/?]*\/?/i, '/')
+  const mark = url.indexOf('?')
+  const path = mark === -1 ? url : url.slice(0, mark)
+  const search = mark === -1 ? '' : url.slice(mark)
   const query = new URLSearchParams(search)
   const parts = path.split('/').slice(1).map(decodeName)
   const isDirectoryPath = parts.at(-1) === ''
   if (isDirectoryPath) parts.pop()
-  const label = subdomainOf(request.headers.host)
-  if (label !== undefined) {
-    return {
-      root: parseRoot(label),
-      names: parts,
-      isDirectoryPath,
-      isSubdomain: true,
-      form: formOf(request, query),
-      query
-    }
-  }
-  const [namespace, root, ...names] = parts
-  if (namespace === 'ipns') throw new BadRequestError('this gateway does not resolve IPNS names')
-  if (namespace !== 'ipfs' || root === undefined || root === '') return undefined
-  return { root: parseRoot(root), names, isDirectoryPath, isSubdomain: false, form: formOf(request, query), query }
+  return { path, search, parts, isDirectoryPath, form: formOf(request, query), query }
 }
 
 /**
@@ -62,25 +72,12 @@ export function readContentRequest(request: IncomingMessage): ContentRequest | u
  * @returns undefined for all other requests
  * @throws {BadRequestError} if the URI is invalid
  */
-export function uriTarget(request: IncomingMessage): string | undefined {
-  const [path, search] = (request.url ?? '/').split('?', 2)
-  const uri = path === '/ipfs/' || path === '/ipns/' ? new URLSearchParams(search).get('uri') : null
+export function uriTarget({ path, query }: Address): string | undefined {
+  const uri = path === '/ipfs/' || path === '/ipns/' ? query.get('uri') : null
   if (uri === null) return undefined
   const [, namespace, rest] = /^(ipfs|ipns):\/\/([^/].*)$/s.exec(uri) ?? []
   if (rest === undefined) throw new BadRequestError(`uri ${JSON.stringify(uri.slice(0, 80))} is not an ipfs:// address`)
   return encodeURI(`/${namespace}/${rest}`).replaceAll('%25', '%')
-}
-
-/** The CID in a host name such as `bafy….ipfs.localhost:8080`. */
-function subdomainOf(host: string | undefined): string | undefined {
-  return /^([a-z\d]+)\.ipfs\./i.exec(host ?? '')?.[1]
-}
-
-/** The same content with its own host name, so that pages of different content cannot read each other's data. Base 36 fits into the name if base 32 does not. */
-export function subdomainHost(root: CID, host: string): string {
-  const cid = root.toV1()
-  const name = cid.toString(base32)
-  return `${name.length <= 63 ? name : cid.toString(base36)}.ipfs.${host}`
 }
 
 /** Parsing base 58 is slow, and most requests name the same few roots. */
@@ -89,17 +86,18 @@ const roots = new ByteCache<CID>(1024 * 1024)
 const CID_BYTES = 2048
 const CHARACTER_BYTES = 8
 
-function parseRoot(text: string): CID {
+/** @throws {BadRequestError} */
+export function parseRoot(text: string): CID {
   const known = roots.get(text)
   if (known !== undefined) return known
   try {
     // A part of a string would keep the whole address in memory.
     const copy = Buffer.from(text).toString()
-    const root = copy.startsWith('k') ? CID.parse(copy, base36) : CID.parse(copy)
+    const root = parseCidText(copy)
     roots.add(copy, root, CID_BYTES + CHARACTER_BYTES * copy.length)
     return root
   } catch (cause) {
-    throw new BadRequestError(`invalid path: ${JSON.stringify(text.slice(0, 80))} is not a CID`, { cause })
+    throw new BadRequestError(`invalid path ${quoted(`/ipfs/${text}`)}: ${quoted(text)} is not a CID`, { cause })
   }
 }
 
@@ -121,12 +119,35 @@ function decodeName(name: string): string {
 function formOf(request: IncomingMessage, query: URLSearchParams): Form {
   const format = query.get('format')
   if (format !== null) {
-    const form = Object.hasOwn(FORMATS, format) ? FORMATS[format] : undefined
-    if (form === undefined)
-      throw new BadRequestError(`format ${JSON.stringify(format.slice(0, 40))} is not supported: use raw, car or tar`)
-    return form
+    if (Object.hasOwn(MEDIA_TYPES, format)) return format as Form
+    throw new BadRequestError(`format ${quoted(format)} is none of ${Object.keys(MEDIA_TYPES).join(', ')}`)
   }
-  const accepted = (request.headers.accept ?? '').split(',').map((type) => type.split(';', 1)[0]!.trim().toLowerCase())
-  const type = accepted.find((name) => Object.hasOwn(MEDIA_TYPES, name))
-  return type === undefined ? 'file' : MEDIA_TYPES[type]!
+  if (!request.headers.accept?.toLowerCase().includes('application/')) return 'file'
+  const accepted = acceptedTypes(request)
+  const forms = accepted.flatMap((type) => FORMS.get(type) ?? [])
+  // All content has these forms. Only some has those of JSON and CBOR, so they bind only if nothing else is accepted.
+  const form = forms.find((name) => !/json|cbor/.test(name))
+  return (
+    form ?? (forms.length === accepted.length ? forms.find((name) => name.startsWith('dag-')) : undefined) ?? 'file'
+  )
 }
+
+/** The entries of `Accept`, the preferred ones first, each as its type and its parameters. */
+function acceptEntries({ headers }: IncomingMessage): string[][] {
+  const weight = (entry: readonly string[]): number =>
+    Number(entry.find((part) => part.startsWith('q='))?.slice(2) ?? 1)
+  return (headers.accept ?? '')
+    .toLowerCase()
+    .split(',')
+    .map((entry) => entry.split(';').map((part) => part.trim()))
+    .filter((entry) => weight(entry) !== 0)
+    .sort((a, b) => weight(b) - weight(a))
+}
+
+export const acceptedTypes = (request: IncomingMessage): string[] => acceptEntries(request).map(([type]) => type!)
+
+/** The parameters of each accepted CAR type, the preferred one first. */
+export const acceptedCars = (request: IncomingMessage): URLSearchParams[] =>
+  acceptEntries(request)
+    .filter(([type]) => type === MEDIA_TYPES.car)
+    .map((entry) => new URLSearchParams(entry.slice(1).join('&').replaceAll('"', '')))

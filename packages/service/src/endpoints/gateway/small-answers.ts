@@ -21,14 +21,14 @@ export interface SmallAnswer {
 export class SmallAnswers {
   readonly #cache = new ByteCache<SmallAnswer>(CACHE_BYTES)
 
-  /** @returns undefined if the answer depends on more than the address */
+  /** @returns undefined if the answer depends on more than the address, as it does for a name */
   static keyOf(
     { method, url, headers }: IncomingMessage,
-    { form, isSubdomain, root }: ContentRequest
+    { address, hasOwnHost, root, ttlMs }: ContentRequest
   ): string | undefined {
-    if (method !== 'GET' || form !== 'file') return undefined
+    if (method !== 'GET' || address.form !== 'file' || ttlMs !== undefined) return undefined
     if (headers.range !== undefined || headers['if-none-match'] !== undefined) return undefined
-    return isSubdomain ? `${cidText(root)} ${url}` : url
+    return hasOwnHost ? `${cidText(root)} ${url}` : url
   }
 
   get(key: string): SmallAnswer | undefined {

@@ -32,7 +32,6 @@ export async function* tarFile(
     const common = { path, mode: unixfs?.mode, mtimeSeconds: Number(unixfs?.mtime?.secs ?? 0n) }
     if (entry.type === 'object') throw new BadRequestError(`${entry.cid} is neither a file nor a directory`)
     if (entry.type === 'directory') {
-      yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
       const children: typeof waiting = []
       let characters = 0
       for await (const { name: child, cid } of entry.entries({ signal })) {
@@ -45,6 +44,8 @@ export async function* tarFile(
         if (characters > MAX_NAME_CHARACTERS)
           throw new BadRequestError(`the names in ${entry.cid} have more than ${MAX_NAME_CHARACTERS} characters`)
       }
+      // The names are checked first, so that a fault in the root gets an error and not a broken download.
+      yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
       for (const child of children.reverse()) waiting.push(child)
     } else if (unixfs?.type === 'symlink') {
       yield* tarHeader({ ...common, type: 'SymbolicLink', target: Buffer.from(unixfs.data ?? []).toString() })

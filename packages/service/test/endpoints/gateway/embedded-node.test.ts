@@ -23,7 +23,7 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
     logger: silent
   })
   const pins = { get: async () => undefined, refresh: async () => false }
-  const gateway = createGateway({ pins, connector, logger: silent }, section)
+  const gateway = createGateway({ pins, connector, peer: {} as never, names: {} as never, logger: silent }, { ...section, subdomainHosts: [] })
   t.after(async () => {
     await gateway.stop()
     await connector.stop()

@@ -3,11 +3,14 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import { ApiError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { blockKey, matchesCid } from '@quorate/ipfs/dag'
 import { type ImporterOptions, importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
+import type { GatewaySection } from '../../../src/config/sections/api.ts'
 import { createGateway } from '../../../src/endpoints/gateway/gateway.ts'
+import type { ResolvedName } from '../../../src/ports.ts'
 import { silent } from '../../consensus/fakes.ts'
 import { examplePin, section } from '../rest/api-server.ts'
 
@@ -20,7 +23,8 @@ export interface Answer {
 /** Serves the files, whose common first folder is pinned. Its blocks are on another node. */
 export async function serveFiles(
   files: readonly { path: string; content: string | Buffer }[],
-  options: ImporterOptions = {}
+  options: ImporterOptions = {},
+  settings: Partial<GatewaySection> = {}
 ) {
   const blocks = new Map<string, Uint8Array>()
   /** CIDs by path. */
@@ -28,6 +32,11 @@ export async function serveFiles(
   const pinned = new Set<string>()
   /** Pins that the cluster has committed and this peer has not applied yet. */
   const committed = new Set<string>()
+  /** The blocks that other members send, and the number of CIDs in each question to them. */
+  const onMembers = new Map<string, Uint8Array>()
+  const rounds: number[] = []
+  const names = new Map<string, ResolvedName | Error>()
+  const resolved: string[] = []
   const api = createGateway(
     {
       pins: {
@@ -44,9 +53,33 @@ export async function serveFiles(
           return bytes
         }
       },
+      peer: {
+        backup: {
+          async *blocks(asked) {
+            rounds.push(asked.length)
+            for (const cid of asked) yield { cid, bytes: onMembers.get(blockKey(cid)) }
+          }
+        }
+      },
+      names: {
+        resolve: async (name) => {
+          resolved.push(name)
+          const found = names.get(name) ?? new ApiError('content-not-found', `${name} has no value`)
+          if (found instanceof Error) throw found
+          return found
+        },
+        record: async () => ({
+          bytes: Buffer.from('record'),
+          value: '',
+          sequence: 1n,
+          ttlMs: 60_000,
+          expiresAtMs: Infinity
+        }),
+        put: async () => undefined
+      },
       logger: silent
     },
-    { ...section, corsAllowedOrigins: ['*'] }
+    { ...section, corsAllowedOrigins: ['*'], subdomainHosts: [], ...settings }
   )
   const store = {
     put: async (cid: CID, bytes: Uint8Array) => {
@@ -68,7 +101,20 @@ export async function serveFiles(
     for await (const part of response) parts.push(part as Buffer)
     return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }
   }
-  return { blocks, cids, pinned, committed, root, port, get, stop: () => api.stop() }
+  return {
+    blocks,
+    cids,
+    pinned,
+    committed,
+    onMembers,
+    rounds,
+    names,
+    resolved,
+    root,
+    port,
+    get,
+    stop: () => api.stop()
+  }
 }
 
 /** The CIDs of the blocks. Checks each block. */

@@ -1,0 +1,280 @@
+/** Follows the path of a request, and sends the file or directory at its end. Other forms are passed on. Called by `gateway.ts`. */
+
+import { threadTurns } from '@quorate/base'
+import { ApiError, decodeText } from '@quorate/client/api'
+import {
+  type ByteCache,
+  cidText,
+  contentOf,
+  isSymlink,
+  type NodeCache,
+  type OpenFile,
+  type ReadableBlocks
+} from '@quorate/ipfs/dag'
+import type { FastifyReply } from 'fastify'
+import type { ObjectNode, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { CID } from 'multiformats/cid'
+import { codeOf } from '../../http/error-response.ts'
+import { headersOf } from '../rest/route-server.ts'
+import { contentDisposition, FOR_A_WEEK, rangeOf } from './answer.ts'
+import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
+import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
+import { sendCar, sendRaw, sendTar } from './downloads.ts'
+import { quoted } from './errors.ts'
+import { endWith, piecesFor } from './file-body.ts'
+import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
+import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
+import type { ContentRequest } from './request.ts'
+import { Responder } from './responder.ts'
+import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
+import { loadUnixfs, type Walked, walk } from './walk.ts'
+
+const MAX_PAGE_ENTRIES = 10_000
+/** Limit of the names together. A few blocks can be a directory with any number of names of a megabyte each. */
+const MAX_PAGE_CHARACTERS = 2_000_000
+const ENTRIES_PER_TURN = 500
+
+/** What requests have learned about content, which never changes. It is used only after the check that the cluster holds the root. */
+export interface Caches {
+  readonly nodes: NodeCache
+  /** The media types that the first bytes of files have shown, by entity tag. */
+  readonly types: ByteCache<string>
+  readonly answers: SmallAnswers
+}
+
+export class ContentAnswer extends Responder {
+  readonly #caches: Caches
+  /** Set if the answer may be kept. */
+  readonly #key: string | undefined
+  /** The headers that say how the content was found. */
+  #pathHeaders: Readonly<Record<string, string>> = {}
+
+  constructor(
+    caches: Caches,
+    reply: FastifyReply,
+    wanted: ContentRequest,
+    blocks: ReadableBlocks,
+    signal: AbortSignal
+  ) {
+    super(reply, wanted, blocks, signal)
+    this.#caches = caches
+    this.#key = SmallAnswers.keyOf(reply.request.raw, wanted)
+  }
+
+  async send(): Promise<FastifyReply> {
+    const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
+    if (known !== undefined) return this.#sendAtOnce(200, known)
+    const { root, base, names, start, hasOwnHost, address } = this.wanted
+    const { form } = address
+    const above: CID[] = []
+    let walked: Walked
+    try {
+      const blocks = form === 'car' ? noting(this.blocks, above) : this.blocks
+      walked = await walk(root, base.length === 0 ? names : [...base, ...names], blocks, this.signal)
+    } catch (error) {
+      const hasRules = hasOwnHost && form === 'file' && codeOf(error) === 'content-not-found'
+      const redirect = hasRules ? await this.#redirectRule() : undefined
+      if (redirect === undefined) throw error
+      return this.#followRule(redirect)
+    }
+    const cid = walked.path.at(-1)!
+    this.#pathHeaders = {
+      'x-ipfs-path': [start, ...names.map(encodeURIComponent)].join('/') + (address.isDirectoryPath ? '/' : ''),
+      'x-ipfs-roots': walked.path.map(cidText).join(',')
+    }
+    this.reply.headers(this.#pathHeaders)
+    if (form !== 'file' && !address.query.has('format')) {
+      // Caches must not confuse the forms, which have the same address.
+      const search = address.search.length > 1 ? `${address.search}&` : '?'
+      this.reply.header('Content-Location', `${address.path}${search}format=${form}`)
+    }
+    if (form === 'raw') return sendRaw(this, cid)
+    if (form === 'car') return sendCar(this, cid, above)
+    if (walked.isInside)
+      throw new ApiError('bad-request', `${quoted(names.join('/'))} is a value inside ${cid}, and not a link: ask for that CID`, { status: 501 }
+      )
+    if (form === 'tar') return sendTar(this, cid, names.at(-1) ?? cid.toString())
+    if (formatOfCodec(cid.code) !== undefined) return sendDocument(this, cid)
+    // A file may contain plain JSON or CBOR.
+    if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
+    const { openEntry } = await loadUnixfs()
+    const entry = await openEntry(cid, this.blocks)
+    if (entry.type === 'directory') return this.#sendDirectory(cid)
+    return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', cid)
+  }
+
+  /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
+  async #redirectRule(): Promise<Redirect | undefined> {
+    const { base, names } = this.wanted
+    const { exporter } = await loadUnixfs()
+    let file: UnixFSEntry
+    try {
+      file = await exporter(await this.#find([...base, '_redirects']), this.blocks, { signal: this.signal })
+    } catch (error) {
+      if (codeOf(error) === 'content-not-found') return undefined
+      throw error
+    }
+    if (file.type === 'directory' || file.type === 'object') return undefined
+    if (file.size > MAX_REDIRECTS_BYTES)
+      throw new Error(`could not parse _redirects: the redirects file size cannot exceed ${MAX_REDIRECTS_BYTES} bytes`)
+    const parts: Uint8Array[] = []
+    for await (const part of contentOf(file, { signal: this.signal })) parts.push(part)
+    return findRedirect(decodeText(Buffer.concat(parts)), `/${names.join('/')}`)
+  }
+
+  async #followRule({ status, to }: Redirect): Promise<FastifyReply> {
+    // A header can only have ASCII.
+    if (status >= 300 && status < 400)
+      return this.reply.redirect(to.replace(/[^\x21-\x7e]+/gu, encodeURIComponent), status)
+    const names = decodeURIComponent(to.split(/[?#]/, 1)[0]!)
+      .split('/')
+      .filter((name) => name !== '')
+    const { openEntry } = await loadUnixfs()
+    const cid = await this.#find([...this.wanted.base, ...names])
+    const entry = await openEntry(cid, this.blocks)
+    const page = entry.type === 'directory' ? await this.#indexOf(cid) : entry
+    if (page === undefined) throw new Error(`_redirects leads to ${to}, which is not a page`)
+    return this.#sendFile(page, names.at(-1) ?? 'index.html', page.cid, status)
+  }
+
+  async #find(names: readonly string[]): Promise<CID> {
+    return (await walk(this.wanted.root, names, this.blocks, this.signal)).path.at(-1)!
+  }
+
+  /**
+   * @param tagged - the node that the address names, which is the directory for its `index.html`
+   * @param rewritten - the status of a page that a rule of the site sends instead
+   */
+  async #sendFile(entry: OpenFile | ObjectNode, name: string, tagged: CID, rewritten?: number): Promise<FastifyReply> {
+    const { query } = this.wanted.address
+    if (entry.type === 'object') {
+      throw new ApiError(
+        'bad-request',
+        `${entry.cid} is neither a file nor a directory: add ?format=raw to get its block`
+      )
+    }
+    const etag = `"${cidText(tagged)}"`
+    const isError = rewritten !== undefined && rewritten !== 200
+    if (!isError && this.isCached(etag)) return this.notModified(etag)
+    const size = Number(entry.size)
+    const range = isError ? undefined : rangeOf(this.request.raw, size, etag)
+    if (range === 'unsatisfiable') return this.unsatisfiable(size)
+    const { start, length } = range ?? { start: 0, length: size }
+    const filename = query.get('filename') ?? name
+    const kind = query.get('download') === 'true' ? 'attachment' : 'inline'
+    const isHead = this.request.method === 'HEAD'
+    const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.signal })
+    const sniffedBytes = Math.min(size, SNIFFED_BYTES)
+    // An answer without a body reads a block too, so that it fails if the content is not there.
+    const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
+    const chunks = entry.bytes === undefined ? content(from, count) : undefined
+    await using _chunks = chunks
+    const first: Uint8Array =
+      entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
+    // As in Kubo, a link is not followed.
+    let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#caches.types.get(etag))
+    if (type === undefined && (isHead || (start === 0 && length >= sniffedBytes))) type = mediaTypeOf(filename, first)
+    else if (type === undefined) {
+      type = mediaTypeOf(filename, await firstOf(content(0, sniffedBytes)))
+      this.#caches.types.add(etag, type, 2 * type.length)
+    }
+    const headers: Record<string, string> = {
+      'content-type': type,
+      'content-length': String(length),
+      'accept-ranges': 'bytes',
+      'cache-control': this.cacheControl(),
+      etag
+    }
+    if (filename !== '' || kind !== 'inline')
+      headers['content-disposition'] = contentDisposition(kind, filename || `${entry.cid}`)
+    if (range !== undefined) headers['content-range'] = `bytes ${start}-${start + length - 1}/${size}`
+    const status = range === undefined ? (rewritten ?? 200) : 206
+    if (isHead) return this.reply.headers(headers).code(status).send()
+    if (chunks !== undefined && first.length < length)
+      return await this.stream(status, headers, piecesFor(this.reply.raw, first, chunks))
+    const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
+    // The memory of other pieces is used again.
+    if (this.#key !== undefined && rewritten === undefined && entry.bytes !== undefined)
+      this.#caches.answers.add(this.#key, answer)
+    return this.#sendAtOnce(status, answer)
+  }
+
+  #sendAtOnce(status: number, { headers, body }: SmallAnswer): FastifyReply {
+    // The access log reads the length from the reply.
+    const reply = this.reply.header('content-length', body.length).hijack()
+    endWith(reply.raw.writeHead(status, Object.assign(headersOf(reply), headers)), body)
+    return reply
+  }
+
+  /** Sends the `index.html` of a directory, or a list of its entries. */
+  async #sendDirectory(cid: CID): Promise<FastifyReply> {
+    const { start, names, hasOwnHost } = this.wanted
+    const { path, search, isDirectoryPath } = this.wanted.address
+    if (!isDirectoryPath && !(hasOwnHost && names.length === 0)) {
+      // One slash at the beginning, because two would be the beginning of a host name.
+      return this.reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${search}`, 301)
+    }
+    const index = await this.#indexOf(cid)
+    if (index !== undefined) return this.#sendFile(index, 'index.html', cid)
+    const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
+    if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
+    const { exporter } = await loadUnixfs()
+    const directory = (await exporter(cid, this.blocks, { signal: this.signal })) as UnixFSDirectory
+    const entries: PageEntry[] = []
+    let characters = 0
+    let isCut = false
+    const listed = directory.entries({ length: MAX_PAGE_ENTRIES + 1, signal: this.signal })
+    for await (const { name, size } of threadTurns.pace(listed, ENTRIES_PER_TURN)) {
+      isCut = entries.length === MAX_PAGE_ENTRIES || characters > MAX_PAGE_CHARACTERS
+      if (isCut) break
+      entries.push({ name, size })
+      characters += name.length
+    }
+    const page = directoryPage({
+      path: [start, ...names].join('/'),
+      // A proxy may have removed the beginning of a path, but not on the host of a site.
+      linkBase: hasOwnHost
+        ? `/${names
+            .filter((name) => name !== '')
+            .map((name) => `${encodeURIComponent(name)}/`)
+            .join('')}`
+        : './',
+      cid: directory.cid.toString(),
+      hasParent: names.length > 0,
+      entries,
+      isCut
+    })
+    return this.sendPage(etag, page)
+  }
+
+  async #indexOf(directory: CID): Promise<OpenFile | undefined> {
+    const { followPath, openEntry } = await loadUnixfs()
+    try {
+      const path = await followPath(directory, ['index.html'], this.blocks)
+      const entry = await openEntry(path.at(-1)!, this.blocks)
+      return entry.type === 'directory' || entry.type === 'object' ? undefined : entry
+    } catch (error) {
+      if ((error as Error).name === 'NotFoundError') return undefined
+      throw error
+    }
+  }
+}
+
+/** Adds each block that is read to `needed`, also the shards of large directories. The cache is not used, because it would hide some. */
+function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
+  const read = (cid: CID): Promise<Uint8Array> => {
+    needed.push(cid)
+    return blocks.read(cid)
+  }
+  return {
+    read,
+    async *get(cid) {
+      yield await read(cid)
+    }
+  }
+}
+
+async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  for await (const chunk of chunks) return chunk
+  return new Uint8Array(0)
+}

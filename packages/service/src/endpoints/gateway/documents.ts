@@ -1,0 +1,52 @@
+/**
+ * Sends blocks of JSON and CBOR. A block is sent as it is and never converted (IPIP-524), so a request chooses only its media type. Called by
+ * `content-answer.ts`.
+ */
+
+import { BadRequestError } from '@quorate/client/api'
+import { DAG_CBOR, DAG_JSON } from '@quorate/ipfs/dag'
+import type { FastifyReply } from 'fastify'
+import type { CID } from 'multiformats/cid'
+import { contentDisposition, FOR_A_WEEK } from './answer.ts'
+import { documentPage, PAGE_VERSION } from './directory-page.ts'
+import { acceptedTypes, type Form, MEDIA_TYPES } from './request.ts'
+import type { Responder } from './responder.ts'
+
+const FORMATS = new Map<number, keyof typeof MEDIA_TYPES>([
+  [DAG_JSON, 'dag-json'],
+  [DAG_CBOR, 'dag-cbor'],
+  [0x0200, 'json'],
+  [0x51, 'cbor']
+])
+
+/** Undefined if blocks of this codec are not documents. */
+export const formatOfCodec = (code: number): keyof typeof MEDIA_TYPES | undefined => FORMATS.get(code)
+
+export const notConvertible = (cid: CID, wanted: Form): Error =>
+  new BadRequestError(`${cid} is not ${wanted}, and the gateway does not convert blocks: use ?format=raw`, { status: 406 })
+
+/** @throws {BadRequestError} if the request accepts no type that the block has */
+export async function sendDocument(to: Responder, cid: CID): Promise<FastifyReply> {
+  const { form, query } = to.wanted.address
+  const own = formatOfCodec(cid.code)!
+  const plain = own.endsWith('json') ? 'json' : 'cbor'
+  const isDownload = query.get('download') === 'true'
+  const accepted = form !== 'file' && query.has('format') ? [MEDIA_TYPES[form]] : acceptedTypes(to.request.raw)
+  // Browsers show JSON themselves.
+  const page = own === 'json' || isDownload ? [] : ['text/html']
+  const offered = [MEDIA_TYPES[own], MEDIA_TYPES[plain], ...page]
+  const type = accepted.find((name) => offered.includes(name))
+  if (type === undefined && form !== 'file') throw notConvertible(cid, form)
+  to.reply.header('Vary', 'Origin, Accept')
+  if (type === 'text/html') {
+    const etag = `"DagIndex-${PAGE_VERSION}_CID-${cid}"`
+    if (to.isCached(etag)) return to.notModified(etag, FOR_A_WEEK)
+    return to.sendPage(etag, documentPage(cid.toString(), own, (await to.blocks.read(cid)).length))
+  }
+  const format = type === MEDIA_TYPES[plain] ? plain : own
+  const kind = plain === 'json' && !isDownload ? 'inline' : 'attachment'
+  return await to.sendBlock(cid, `"${cid}.${format}"`, {
+    'content-type': MEDIA_TYPES[format],
+    'content-disposition': contentDisposition(kind, query.get('filename') ?? `${cid}.${plain}`)
+  })
+}

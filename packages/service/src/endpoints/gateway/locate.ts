@@ -1,0 +1,156 @@
+/**
+ * Finds the content that an address names: by its CID, by an IPNS name, or by the DNSLink of its host. Called by `gateway.ts`.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/dnslink-gateway/
+ */
+
+import { ApiError, RouteNotFoundError } from '@quorate/client/api'
+import { cidText } from '@quorate/ipfs/dag'
+import type { FastifyRequest } from 'fastify'
+import { codeOf } from '../../http/error-response.ts'
+import { clientOf, mayBeForwarded } from '../../http/forwarded.ts'
+import type { Names, ResolvedName } from '../../ports.ts'
+import { quoted } from './errors.ts'
+import { checkedLabel, domainOf, type Host, keyOf, labelOfCid, labelOfName } from './hosts.ts'
+import { type Address, type ContentRequest, parseRoot } from './request.ts'
+
+/** How long a host without a DNSLink serves `/ipfs/…` before DNS is asked again. */
+const RECHECK_MS = 60_000
+const MAX_HOSTS = 1024
+
+export type Located =
+  | ContentRequest
+  | { readonly redirect: string; readonly status: 301 | 302 }
+  | { readonly recordOf: string }
+
+export class Locator {
+  readonly #names: Pick<Names, 'resolve'>
+  readonly #stopping: AbortSignal
+  /** For hosts without a DNSLink, when to ask again, by `performance.now()`. For the others, `site`. */
+  readonly #known = new Map<string, number | 'site'>()
+
+  constructor(names: Pick<Names, 'resolve'>, stopping: AbortSignal) {
+    this.#names = names
+    this.#stopping = stopping
+  }
+
+  /** Returns a promise only if a name must be resolved. @throws {ApiError} if the address names nothing */
+  locate(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Located | Promise<Located> {
+    if (host.kind === 'domain' && !this.#isForPaths(host.name, address))
+      return this.#byDnsLink(request, host, address, signal)
+    if (host.kind !== 'subdomain') return this.#byPath(request, host, address, signal)
+    const { namespace, id, parent } = host
+    if (namespace === 'ipfs') return byCid(checkedLabel(id, 'CID'), address.parts, address, true)
+    const key = keyOf(id)
+    if (key !== undefined && key !== id)
+      return { redirect: `${schemeOf(request)}://${key}.ipns.${parent}${address.path}${address.search}`, status: 301 }
+    return this.#byName(key ?? domainOf(id), address.parts, address, true, signal)
+  }
+
+  #byPath(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Located | Promise<Located> {
+    const [namespace, id, ...names] = address.parts
+    if ((namespace !== 'ipfs' && namespace !== 'ipns') || id === undefined || id === '') throw new RouteNotFoundError()
+    const rest = (): string => address.path.split('/').slice(3).join('/') + address.search
+    // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
+    const hasSubdomains = host.kind === 'parent' || (host.kind === 'local' && !mayBeForwarded(request.raw))
+    if (address.form === 'file' && hasSubdomains) {
+      const label = namespace === 'ipfs' ? labelOfCid(parseRoot(id)) : labelOfName(id)
+      return { redirect: `${schemeOf(request)}://${label}.${namespace}.${request.headers.host}/${rest()}`, status: 301 }
+    }
+    if (namespace === 'ipfs') return byCid(id, names, address, false)
+    const key = address.form === 'file' && /^(?:1|Qm)/.test(id) ? keyOf(id) : undefined
+    if (key !== undefined) return { redirect: `/ipns/${key}/${rest()}`, status: 302 }
+    return this.#byName(id, names, address, false, signal)
+  }
+
+  async #byName(
+    name: string,
+    names: readonly string[],
+    address: Address,
+    hasOwnHost: boolean,
+    signal: AbortSignal
+  ): Promise<Located> {
+    try {
+      if (address.form !== 'ipns-record')
+        return ofName(name, await this.#names.resolve(name, { signal }), names, address, hasOwnHost)
+    } catch (cause) {
+      // Only a record can say what a key names, so the lack of one does not prove that there is nothing.
+      if (codeOf(cause) !== 'content-not-found' || keyOf(name) === undefined) throw cause
+      throw new ApiError('content-not-found', (cause as Error).message, { status: 502, cause })
+    }
+    if (names.length > 0 || keyOf(name) === undefined) throw notRecord(`/ipns/${[name, ...names].join('/')}`)
+    return { recordOf: name }
+  }
+
+  /**
+   * A site does not serve other content as pages, because they could read its data. Blocks, CAR files and records are harmless downloads.
+   * Requests to a host that is not a site do not wait for DNS, except for the first.
+   */
+  #isForPaths(name: string, address: Address): boolean {
+    if (!isContentPath(address)) return false
+    if (address.form === 'raw' || address.form === 'car' || address.form === 'ipns-record') return true
+    const known = this.#known.get(name)
+    if (typeof known !== 'number') return false
+    if (known <= performance.now()) {
+      this.#remember(name, performance.now() + RECHECK_MS)
+      this.#names.resolve(name, { signal: this.#stopping }).then(
+        () => this.#remember(name, 'site'),
+        () => undefined
+      )
+    }
+    return true
+  }
+
+  async #byDnsLink(
+    request: FastifyRequest,
+    host: Host & { kind: 'domain' },
+    address: Address,
+    signal: AbortSignal
+  ): Promise<Located> {
+    let resolved: ResolvedName
+    try {
+      resolved = await this.#names.resolve(host.name, { signal })
+    } catch (error) {
+      signal.throwIfAborted()
+      const code = codeOf(error)
+      const isAbsent = code === 'content-not-found' || code === 'bad-request'
+      // A gateway keeps working while DNS does not, but a site does not turn into a gateway.
+      if (!isContentPath(address) || (!isAbsent && this.#known.get(host.name) === 'site')) throw error
+      this.#remember(host.name, performance.now() + (code === 'rate-limited' ? 0 : RECHECK_MS))
+      return await this.#byPath(request, host, address, signal)
+    }
+    this.#remember(host.name, 'site')
+    if (address.form === 'ipns-record') throw notRecord(host.name)
+    return ofName(host.name, resolved, address.parts, address, true)
+  }
+
+  #remember(name: string, value: number | 'site'): void {
+    this.#known.delete(name)
+    if (this.#known.size >= MAX_HOSTS) this.#known.delete(this.#known.keys().next().value!)
+    this.#known.set(name, value)
+  }
+}
+
+const isContentPath = ({ parts }: Address): boolean => parts[0] === 'ipfs' || parts[0] === 'ipns'
+
+const schemeOf = (request: FastifyRequest): string => (clientOf(request.raw).isHttps ? 'https' : request.protocol)
+
+const notRecord = (what: string): ApiError =>
+  new ApiError('bad-request', `${quoted(what)} has no IPNS record: ask for /ipns/<key>`)
+
+function byCid(id: string, names: readonly string[], address: Address, hasOwnHost: boolean): ContentRequest {
+  const root = parseRoot(id)
+  if (address.form === 'ipns-record') throw notRecord(`/ipfs/${id}`)
+  return { address, root, base: [], names, start: `/ipfs/${cidText(root)}`, hasOwnHost, ttlMs: undefined }
+}
+
+function ofName(
+  name: string,
+  { root, segments, ttlMs }: ResolvedName,
+  names: readonly string[],
+  address: Address,
+  hasOwnHost: boolean
+): ContentRequest {
+  const start = `/ipns/${encodeURIComponent(name)}`
+  return { address, root: parseRoot(root), base: segments, names, start, hasOwnHost, ttlMs }
+}

@@ -1,0 +1,89 @@
+/**
+ * Reads blocks from the other members for requests whose root is not a pin, such as an inner block of a file. Anybody can ask for any CID, so the
+ * questions to the members are collected and paced. Created by `gateway.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError } from '@quorate/client/api'
+import { matchesCid } from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+import { codeOf } from '../../http/error-response.ts'
+import type { BackupApi } from '../../ports.ts'
+
+/** A backup shares the 16 reads that a peer allows at a time. */
+const MAX_ROUNDS = 4
+const CIDS_PER_ROUND = 32
+const MAX_WAITING = 1024
+/** The pause after a round with an unknown CID. So a member gets at most 40 such rounds in a second from this peer. */
+const PAUSE_MS = 100
+/** A member that is down would be awaited for much longer. */
+const ROUND_TIMEOUT_MS = 3000
+
+interface Wish extends PromiseWithResolvers<Uint8Array | undefined> {
+  readonly cid: CID
+}
+
+export class NearBlocks {
+  readonly #read: BackupApi['blocks']
+  readonly #stopping: AbortSignal
+  /** By CID, the oldest first. */
+  readonly #waiting = new Map<string, Wish>()
+  #roundCount = 0
+
+  constructor(read: BackupApi['blocks'], stopping: AbortSignal) {
+    this.#read = read
+    this.#stopping = stopping
+  }
+
+  /** @returns undefined if no member has sent the block @throws {ApiError} `rate-limited` if too many requests wait */
+  async get(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    signal.throwIfAborted()
+    const key = cid.toString()
+    let wish = this.#waiting.get(key)
+    if (wish === undefined) {
+      if (this.#waiting.size >= MAX_WAITING)
+        throw new ApiError('rate-limited', `cannot look for ${cid}: ${MAX_WAITING} other requests wait for the members`)
+      wish = { cid, ...Promise.withResolvers<Uint8Array | undefined>() }
+      this.#waiting.set(key, wish)
+      if (this.#roundCount < MAX_ROUNDS) void this.#work()
+    }
+    return await wish.promise
+  }
+
+  async #work(): Promise<void> {
+    this.#roundCount++
+    while (this.#waiting.size > 0) {
+      const wishes = new Map(this.#waiting.entries().take(CIDS_PER_ROUND))
+      for (const key of wishes.keys()) this.#waiting.delete(key)
+      await this.#ask(wishes)
+      if (wishes.size > 0) await delay(PAUSE_MS, undefined, { signal: this.#stopping }).catch(() => undefined)
+    }
+    this.#roundCount--
+  }
+
+  /** Settles each wish, and removes those whose block was found. */
+  async #ask(wishes: Map<string, Wish>): Promise<void> {
+    const timeout = new AbortController()
+    const timer = setTimeout(() => timeout.abort(), ROUND_TIMEOUT_MS)
+    const abort = (): void => timeout.abort()
+    this.#stopping.addEventListener('abort', abort)
+    try {
+      this.#stopping.throwIfAborted()
+      const cids = [...wishes.values()].map(({ cid }) => cid)
+      for await (const { cid, bytes } of this.#read(cids, timeout.signal)) {
+        if (bytes === undefined || !matchesCid(cid, bytes)) continue
+        wishes.get(cid.toString())?.resolve(bytes)
+        wishes.delete(cid.toString())
+        timer.refresh()
+      }
+    } catch (error) {
+      // A member that only stores may not ask the others.
+      const isAnswer = !this.#stopping.aborted && (timeout.signal.aborted || codeOf(error) === 'forbidden')
+      if (!isAnswer) for (const wish of wishes.values()) wish.reject(this.#stopping.reason ?? error)
+    } finally {
+      clearTimeout(timer)
+      this.#stopping.removeEventListener('abort', abort)
+    }
+    for (const wish of wishes.values()) wish.resolve(undefined)
+  }
+}
