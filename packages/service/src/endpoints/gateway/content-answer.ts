@@ -91,7 +91,10 @@ export class ContentAnswer extends Responder {
     if (form === 'raw') return sendRaw(this, cid)
     if (form === 'car') return sendCar(this, cid, above)
     if (walked.isInside)
-      throw new ApiError('bad-request', `${quoted(names.join('/'))} is a value inside ${cid}, and not a link: ask for that CID`, { status: 501 }
+      throw new ApiError(
+        'bad-request',
+        `${quoted(names.join('/'))} is a value inside ${cid}, and not a link: ask for that CID`,
+        { status: 501 }
       )
     if (form === 'tar') return sendTar(this, cid, names.at(-1) ?? cid.toString())
     if (formatOfCodec(cid.code) !== undefined) return sendDocument(this, cid)

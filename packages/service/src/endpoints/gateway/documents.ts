@@ -23,7 +23,9 @@ const FORMATS = new Map<number, keyof typeof MEDIA_TYPES>([
 export const formatOfCodec = (code: number): keyof typeof MEDIA_TYPES | undefined => FORMATS.get(code)
 
 export const notConvertible = (cid: CID, wanted: Form): Error =>
-  new BadRequestError(`${cid} is not ${wanted}, and the gateway does not convert blocks: use ?format=raw`, { status: 406 })
+  new BadRequestError(`${cid} is not ${wanted}, and the gateway does not convert blocks: use ?format=raw`, {
+    status: 406
+  })
 
 /** @throws {BadRequestError} if the request accepts no type that the block has */
 export async function sendDocument(to: Responder, cid: CID): Promise<FastifyReply> {

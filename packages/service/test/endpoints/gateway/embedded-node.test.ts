@@ -23,7 +23,10 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
     logger: silent
   })
   const pins = { get: async () => undefined, refresh: async () => false }
-  const gateway = createGateway({ pins, connector, peer: {} as never, names: {} as never, logger: silent }, { ...section, subdomainHosts: [] })
+  const gateway = createGateway(
+    { pins, connector, peer: {} as never, names: {} as never, logger: silent },
+    { ...section, subdomainHosts: [] }
+  )
   t.after(async () => {
     await gateway.stop()
     await connector.stop()

@@ -167,7 +167,7 @@ describe('the gateway', () => {
       [`/ipfs/${root}/a%2Fb`, 400, /contains a slash/],
       [`/ipfs/${root}/%zz`, 400, /not a valid url component/],
       [`/ipfs/${root}?format=zip`, 400, /"zip" is none of raw, car/],
-[`/ipfs/${root}?format=dag-json`, 406, /does not convert/],
+      [`/ipfs/${root}?format=dag-json`, 406, /does not convert/],
       [`/ipfs/${root}?format=car&dag-scope=x`, 400, /none of block/],
       ['/ipns/example.org', 404, /example.org/],
       ['/pins', 404, /not found/]

@@ -77,7 +77,10 @@ describe('the path gateway, request headers', () => {
   it('Range: one range of a file works, and of several the first is sent', async () => {
     const part = await get(`/ipfs/${root}/large.bin`, { Range: 'bytes=262140-262150' })
     assert.deepEqual([part.status, part.body], [206, large.subarray(262_140, 262_151)])
-    assert.equal((await get(`/ipfs/${root}/large.bin`, { Range: 'bytes=0-1,4-5' })).headers['content-range'], 'bytes 0-1/700000')
+    assert.equal(
+      (await get(`/ipfs/${root}/large.bin`, { Range: 'bytes=0-1,4-5' })).headers['content-range'],
+      'bytes 0-1/700000'
+    )
     assert.equal((await get(`/ipfs/${root}/large.bin`, { Range: 'bytes=700000-' })).status, 416)
   })
 
