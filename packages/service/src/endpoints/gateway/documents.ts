@@ -4,7 +4,7 @@
  */
 
 import { BadRequestError } from '@quorate/client/api'
-import { DAG_CBOR, DAG_JSON } from '@quorate/ipfs/dag'
+import { CBOR, DAG_CBOR, DAG_JSON, JSON_CODEC } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import { contentDisposition, FOR_A_WEEK } from './answer.ts'
@@ -15,8 +15,8 @@ import type { Responder } from './responder.ts'
 const FORMATS = new Map<number, keyof typeof MEDIA_TYPES>([
   [DAG_JSON, 'dag-json'],
   [DAG_CBOR, 'dag-cbor'],
-  [0x0200, 'json'],
-  [0x51, 'cbor']
+  [JSON_CODEC, 'json'],
+  [CBOR, 'cbor']
 ])
 
 /** Undefined if blocks of this codec are not documents. */

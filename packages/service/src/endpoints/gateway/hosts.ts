@@ -6,6 +6,7 @@
 
 import { isIP } from 'node:net'
 import { BadRequestError } from '@quorate/client/api'
+import { parseCid } from '@quorate/ipfs/dag'
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -68,11 +69,9 @@ export class Hosts {
   }
 }
 
-export const parseCidText = (text: string): CID => (text.startsWith('k') ? CID.parse(text, base36) : CID.parse(text))
-
 function isCid(text: string): boolean {
   try {
-    parseCidText(text)
+    parseCid(text)
     return true
   } catch {
     return false
@@ -83,7 +82,7 @@ function isCid(text: string): boolean {
 export function keyOf(name: string): string | undefined {
   if (name.includes('.') || name.length > 128) return undefined
   try {
-    const hash = name.startsWith('1') ? decodeDigest(base58btc.baseDecode(name)) : parseCidText(name).multihash
+    const hash = name.startsWith('1') ? decodeDigest(base58btc.baseDecode(name)) : parseCid(name).multihash
     return CID.createV1(LIBP2P_KEY, hash).toString(base36)
   } catch {
     return undefined

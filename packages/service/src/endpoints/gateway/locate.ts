@@ -115,8 +115,9 @@ export class Locator {
       const code = codeOf(error)
       const isAbsent = code === 'content-not-found' || code === 'bad-request'
       // A gateway keeps working while DNS does not, but a site does not turn into a gateway.
-      if (!isContentPath(address) || (!isAbsent && this.#known.get(host.name) === 'site')) throw error
-      this.#remember(host.name, performance.now() + (code === 'rate-limited' ? 0 : RECHECK_MS))
+      const mayBeSite = code === 'rate-limited' || (!isAbsent && this.#known.get(host.name) === 'site')
+      if (mayBeSite || !isContentPath(address)) throw error
+      this.#remember(host.name, performance.now() + RECHECK_MS)
       return await this.#byPath(request, host, address, signal)
     }
     this.#remember(host.name, 'site')

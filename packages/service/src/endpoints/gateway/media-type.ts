@@ -53,6 +53,8 @@ function sniff(start: Uint8Array): string {
   if (known !== undefined) return known[2]
   if (bytes.some(isControl)) return UNKNOWN
   if (/^\s*(?:<!doctype html|<html|<head|<body)/i.test(text)) return 'text/html'
+  // An object with a key, or a list of such. One object in each line is not JSON.
+  if (/^\s*(?:\[\s*)?\{\s*"[^"\n]*"\s*:/.test(text) && !/\}\s*\{/.test(text)) return 'application/json'
   return /^\s*<svg/i.test(text) ? 'image/svg+xml' : 'text/plain'
 }
 

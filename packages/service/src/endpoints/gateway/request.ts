@@ -2,10 +2,9 @@
 
 import type { IncomingMessage } from 'node:http'
 import { BadRequestError } from '@quorate/client/api'
-import { ByteCache } from '@quorate/ipfs/dag'
+import { ByteCache, parseCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { quoted } from './errors.ts'
-import { parseCidText } from './hosts.ts'
 
 /** By the value of the parameter `format`. */
 export const MEDIA_TYPES = {
@@ -93,7 +92,7 @@ export function parseRoot(text: string): CID {
   try {
     // A part of a string would keep the whole address in memory.
     const copy = Buffer.from(text).toString()
-    const root = parseCidText(copy)
+    const root = parseCid(copy)
     roots.add(copy, root, CID_BYTES + CHARACTER_BYTES * copy.length)
     return root
   } catch (cause) {

@@ -49,14 +49,13 @@ it('repeats an answer only for a request that would get the same one', async (t)
   t.after(() => served.stop())
   const path = `/ipfs/${served.root}/a/page`
   const first = await served.get(path, { Origin: 'https://a.example' })
-  const {
-    'access-control-allow-origin': allowed,
-    'access-control-expose-headers': _exposed,
-    ...headers
-  } = first.headers
-  assert.equal(allowed, '*')
+  const { headers } = first
   const again = await served.get(path)
-  assert.deepEqual({ ...again.headers, date: '' }, { ...headers, date: '' })
+  // Only these depend on the origin.
+  const others = { date: '', 'access-control-allow-methods': '', 'access-control-allow-headers': '' }
+  assert.deepEqual({ ...again.headers, ...others }, { ...headers, ...others })
+  assert.equal(headers['access-control-allow-methods'], undefined)
+  assert.equal(again.headers['access-control-allow-methods'], 'GET')
   assert.equal((await served.get(path, { Range: 'bytes=0-4' })).body.toString(), 'first')
   assert.equal((await served.get(path, { 'If-None-Match': headers.etag! })).status, 304)
   const block = await served.get(path, { Accept: 'application/vnd.ipld.raw' })

@@ -147,7 +147,7 @@ describe('the gateway', () => {
     )
     const page = await other.get(`/ipfs/${other.root}/`)
     assert.match(page.body.toString('latin1', page.body.length - 100), /Only the first 3 entries are listed/)
-    await assert.rejects(other.get(`/ipfs/${other.root}?format=tar`))
+    assert.match(String((await other.get(`/ipfs/${other.root}?format=tar`)).body), /names in .* have more than/)
   })
 
   it('puts a name with a backslash into a TAR file, unless it leads out of the folder', async (t) => {
@@ -157,7 +157,7 @@ describe('the gateway', () => {
       return (await other.get(`/ipfs/${other.root}?format=tar`)).body
     }
     assert.ok((await tarOf('back\\slash')).includes('/back\\slash'))
-    await assert.rejects(tarOf('x\\..\\..\\y'))
+    assert.match(String(await tarOf('x\\..\\..\\y')), /^a TAR file cannot have the name/)
   })
 
   it('explains what is wrong with a request', async () => {

@@ -8,6 +8,8 @@ it('takes the media type from a known extension, and otherwise from the content'
     ['a.CSS', page, 'text/css; charset=utf-8'],
     ['a.txt', page, 'text/plain; charset=utf-8'],
     ['a.png', page, 'image/png'],
+    ['', '{ "a": 1 }', 'application/json'],
+    ['', '{"a":1}\n{"a":2}', 'text/plain; charset=utf-8'],
     ['a.json', '{}', 'application/json'],
     ['a.xml', '<a/>', 'text/xml; charset=utf-8'],
     ['a.ico', '\0', 'image/vnd.microsoft.icon'],
