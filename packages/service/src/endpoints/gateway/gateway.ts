@@ -11,13 +11,14 @@ import { ByteCache, readableBlocks } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { GatewaySection } from '../../config/sections/api.ts'
 import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
-import { type Gated, holdDuringStart, requestSignal } from '../../http/start-gate.ts'
+import { holdDuringStart, requestSignal } from '../../http/start-gate.ts'
 import type { AccessTokens, BackupApi, Names } from '../../ports.ts'
+import { type RoutingComponents, registerRouting } from '../routing/routing-api.ts'
 import { answerSignal } from './answer-signal.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
 import { sendRecord } from './downloads.ts'
 import { errorResponse } from './errors.ts'
-import { type HeldContentComponents, heldBlocks, isOnThisNode } from './held-content.ts'
+import { heldBlocks, isOnThisNode } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { Locator } from './locate.ts'
 import { NearBlocks } from './near-blocks.ts'
@@ -29,7 +30,7 @@ const ANSWERS_PER_TURN = 2
 const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
 
-export interface GatewayComponents extends Gated, HeldContentComponents {
+export interface GatewayComponents extends RoutingComponents {
   readonly peer: { readonly backup: Pick<BackupApi, 'blocks'> }
   readonly names: Names
   readonly tokens?: AccessTokens
@@ -78,6 +79,7 @@ function register(
   const locator = new Locator(parts.names, stopping)
   const near = new NearBlocks((cids, signal) => parts.peer.backup.blocks(cids, signal), stopping)
   const cors = publicHeaders(section)
+  registerRouting(app, context, parts, near, section)
 
   async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const address = readAddress(request.raw)

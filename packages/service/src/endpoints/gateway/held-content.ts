@@ -16,11 +16,6 @@ export interface HeldContentComponents {
 
 type BlockSource = HeldContentComponents['connector']
 
-/** Content is held if it is pinned in the cluster, or if its first block is on this node. @throws {ApiError} if it is not */
-export async function assertHeld(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<void> {
-  await heldBlocks(parts, undefined, root, signal)
-}
-
 /**
  * Returns the source of the blocks below a root. Only for a pin may they come from outside of the cluster.
  *
@@ -29,7 +24,7 @@ export async function assertHeld(parts: HeldContentComponents, root: CID, signal
  */
 export async function heldBlocks(
   parts: HeldContentComponents,
-  near: NearBlocks | undefined,
+  near: NearBlocks,
   root: CID,
   signal: AbortSignal
 ): Promise<BlockSource> {
@@ -42,7 +37,7 @@ export async function heldBlocks(
   if (!asksServer && (await isPinned(parts, root))) return connector
   if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, near, root, signal)
   if (asksServer && (await isPinned(parts, root))) return connector
-  const first = isInline ? undefined : await near?.get(root, signal)
+  const first = isInline ? undefined : await near.get(root, signal)
   if (first !== undefined) return fromMembers(parts, near, root, signal, first)
   // Another peer may have acknowledged the pin before this one has applied it.
   await parts.pins.refresh('default', { signal })
@@ -53,7 +48,7 @@ export async function heldBlocks(
 /** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */
 function fromMembers(
   parts: HeldContentComponents,
-  near: NearBlocks | undefined,
+  near: NearBlocks,
   root: CID,
   signal: AbortSignal,
   first?: Uint8Array
@@ -72,7 +67,7 @@ function fromMembers(
       isRootPinned = await isPinned(parts, root)
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
-    const bytes = await near?.get(cid, signal)
+    const bytes = await near.get(cid, signal)
     if (bytes === undefined) throw notHeld(cid)
     return bytes
   }
