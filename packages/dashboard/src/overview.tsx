@@ -19,6 +19,7 @@ import { Connections } from './connections.tsx'
 import { explain, formatAgo, formatBytes, formatCount, formatShort, shortCid, shortName } from './format.ts'
 import { followCopies, overview, samples, summary } from './live.ts'
 import { failuresOf, readPins, readStatuses } from './pin-pages.ts'
+import { PublicNetwork } from './public-network.tsx'
 import { linkTo } from './route.ts'
 import { Mark, State, type Tone } from './status.tsx'
 
@@ -52,6 +53,7 @@ export function Overview() {
         </section>
       </div>
       <Backups />
+      <PublicNetwork />
       <Datacenters />
       <section aria-labelledby="activity">
         <h2 id="activity">Activity</h2>

@@ -60,6 +60,12 @@ export interface AnnounceStatus {
   readonly lastSweepMs: number
 }
 
+/**
+ * Whether the public network can find the content of a node. `reached`: it announces a public address, and a stranger has connected from the internet.
+ * `announced`: none has. `local`: it announces only addresses in the allowed networks. `silent`: the configuration turns announcing off.
+ */
+export type PublicReachState = 'reached' | 'announced' | 'local' | 'silent' | 'no-address' | 'no-dht'
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
@@ -158,6 +164,8 @@ export interface EmbeddedFeatures {
   setOwner(owner: PinOwner): void
   /** As of a few seconds ago. Undefined if the node announces nothing. */
   announceStatus(): AnnounceStatus | undefined
+  /** Undefined for a private node. */
+  publicReach?(options?: AbortOptions): Promise<PublicReachState | undefined>
   /** The background work of the node. If the node does not answer, the states are `unknown`. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }

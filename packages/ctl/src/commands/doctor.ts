@@ -7,6 +7,7 @@ import { backups } from '../doctor/backups.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
+import { publicNetwork } from '../doctor/public-network.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { layoutBytes, printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
@@ -65,6 +66,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ...unasked.map(({ name }) => name)
     ]),
     backups(facts, noCluster ?? failures.backups),
+    ...publicNetwork(facts),
     ...openApis(agent)
   ]
 }

@@ -12,6 +12,7 @@ import {
   type NodeCheck,
   type PeerInfo,
   type PeerMetric,
+  publicReachMetric,
   type RaftPeer
 } from '@quorate/client'
 import type { Context } from '../context.ts'
@@ -40,6 +41,7 @@ export interface Facts {
   readonly free: readonly PeerMetric[]
   readonly used: readonly PeerMetric[]
   readonly backups?: readonly PeerMetric[]
+  readonly publicReach?: readonly PeerMetric[]
   /** What the nodes have found out about each other. Missing if the peer has no cluster yet, or runs an earlier release. */
   readonly checks?: readonly NodeCheck[]
   /** Without `checks`: addresses of servers that cannot be reached from here, with the reason. */
@@ -84,7 +86,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
-  let [peers, wideArea, raft, alerts, free, used, backups, closed] = await Promise.all([
+  let [peers, wideArea, raft, alerts, free, used, backups, publicReach, closed] = await Promise.all([
     ask('peers', (options) => collect(client.peers(options))),
     ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
     ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
@@ -92,6 +94,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     ask('disks', (options) => client.metrics('freespace', options)),
     ask('disks', (options) => client.metrics('reposize', options)),
     ask('backups', (options) => client.metrics(backupsMetric, options)),
+    ask(undefined, (options) => client.metrics(publicReachMetric, options)),
     // A client may be behind a router.
     Promise.all(
       members
@@ -106,7 +109,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
-  const observed = { agent, members, wideArea, peers, raft, alerts, free, used, backups }
+  const observed = { agent, members, wideArea, peers, raft, alerts, free, used, backups, publicReach }
   return { ...observed, ...(checks.length > 0 && { checks }), closedPorts: closed.flat(), failures }
 }
 

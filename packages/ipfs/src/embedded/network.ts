@@ -11,7 +11,7 @@ import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers, hostOf } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
-import type { SwarmRoles } from '../connector.ts'
+import type { PublicReachState, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
@@ -31,12 +31,14 @@ import { DhtClient } from './routing/dht-client.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
 import type { PublicRouting } from './routing/public-routing.ts'
 import { peerOf, Swarm } from './swarm.ts'
-import { AddressGuard } from './transport/address-guard.ts'
+import { AddressGuard, isPublicIp } from './transport/address-guard.ts'
 import { DialGuard } from './transport/dial-guard.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
+/** How long a connection from the internet counts as proof that this node can be reached. */
+const REACHED_MS = 24 * 3_600_000
 
 /** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
@@ -94,6 +96,7 @@ export class Network {
   readonly #reader: RemoteReader
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
+  #reachedAtMs = Number.NEGATIVE_INFINITY
 
   private constructor(libp2p: Libp2p, components: NetworkComponents, publicParts: PublicParts | undefined) {
     const isPublic = publicParts !== undefined
@@ -144,6 +147,10 @@ export class Network {
       askSources: (cid, signal) => this.#client.ask(cid, signal),
       answersDirectly: (peer) => this.#client.answers(peer.toString()),
       hasOtherPeers: () => this.#client.hasOthers()
+    })
+    libp2p.addEventListener('connection:open', ({ detail: { direction, remoteAddr, remotePeer } }) => {
+      if (isPublic && direction === 'inbound' && !isSource(remotePeer.toString()) && isPublicIp(hostOf(remoteAddr)))
+        this.#reachedAtMs = performance.now()
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
       if (!isSource(detail.toString())) return
@@ -224,10 +231,19 @@ export class Network {
   }
 
   /** The addresses that are announced to the DHT: the public ones, and those in the allowed networks. */
-  announcedAddresses(): Multiaddr[] {
+  #announcedAddresses(): Multiaddr[] {
     return this.#libp2p
       .getMultiaddrs()
       .filter((address) => !isPrivate(address) || this.#public?.addresses.isListed(hostOf(address)))
+  }
+
+  /** Undefined on a private node. */
+  publicReach(): PublicReachState | undefined {
+    if (this.#public === undefined) return undefined
+    if (this.#public.routing.dhtPeerCount === 0) return 'no-dht'
+    const addresses = this.#announcedAddresses()
+    if (addresses.every(isPrivate)) return addresses.length === 0 ? 'no-address' : 'local'
+    return performance.now() - this.#reachedAtMs < REACHED_MS ? 'reached' : 'announced'
   }
 
   /** Access to the DHT of the public network. */
@@ -235,7 +251,7 @@ export class Network {
     return new DhtClient({
       libp2p: this.#libp2p,
       protocol: AMINO_DHT_PROTOCOL,
-      addresses: () => this.announcedAddresses()
+      addresses: () => this.#announcedAddresses()
     })
   }
 

@@ -14,7 +14,15 @@ import { errorMessage } from '@quorate/base'
 import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, PinProgress, RepoStat, SwarmRoles } from '../connector.ts'
+import type {
+  AnnounceStatus,
+  BlockCopies,
+  IpfsBlock,
+  PinProgress,
+  PublicReachState,
+  RepoStat,
+  SwarmRoles
+} from '../connector.ts'
 import { assertHashKnown, inlineBytes, parseCid, unpackCid } from '../dag/cids.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
@@ -210,6 +218,12 @@ export class EmbeddedNode {
   /** Undefined if this node does not announce content. */
   get announceStatus(): AnnounceStatus | undefined {
     return this.#announcer?.counts
+  }
+
+  /** Undefined for a private node. */
+  publicReach(): PublicReachState | undefined {
+    const state = this.#net.publicReach()
+    return state !== undefined && this.#announcer === undefined ? 'silent' : state
   }
 
   workers(): WorkerStatus[] {

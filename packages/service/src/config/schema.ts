@@ -44,7 +44,13 @@ import {
   tracingShape
 } from './sections/components.ts'
 import { type RaftSection, raftRules, raftShape } from './sections/consensus.ts'
-import { type EmbeddedSection, embeddedShape, type IpfsHttpSection, ipfshttpShape } from './sections/ipfs-connector.ts'
+import {
+  type EmbeddedSection,
+  embeddedRules,
+  embeddedShape,
+  type IpfsHttpSection,
+  ipfshttpShape
+} from './sections/ipfs-connector.ts'
 import type { Definitions } from './services/types.ts'
 
 /** The configuration of a peer, checked and complete. Times are milliseconds (`…Ms`), sizes bytes, paths absolute. Never changed. */
@@ -295,8 +301,7 @@ export const rules = {
       listenMultiaddress.filter((address) => !address.startsWith('/unix/')),
       '/ip4/127.0.0.1/tcp/9095'
     ),
-  embedded: ({ listenMultiaddress }: EmbeddedSection) =>
-    tcpRule('listen_multiaddress', listenMultiaddress, '/ip4/0.0.0.0/tcp/4001'),
+  embedded: embeddedRules,
   metrics: ({ prometheusEndpoint }: MetricsSection) =>
     tcpRule('prometheus_endpoint', [prometheusEndpoint], '/ip4/127.0.0.1/tcp/8888')
 } as const

@@ -25,6 +25,8 @@ function withOneNode(value: string): string {
   const ipfsId = [ping?.ipfsId].find((id) => id !== undefined && holds(() => peerIdFromString(id).toString() === id))
   const isOwn = (address: string): boolean => {
     const last = multiaddr(address).getComponents().at(-1)
+    // Other members trust these addresses, and a WebSocket begins with an HTTP request to whatever listens there.
+    if (/\/(?:wss?|unix)\//.test(address)) return false
     return last?.name === 'p2p' && last.value === ipfsId && address.endsWith(`/p2p/${ipfsId}`)
   }
   const ipfsAddresses = (ping?.ipfsAddresses ?? []).filter((address) => holds(() => isOwn(address)))

@@ -28,6 +28,8 @@ const CONCURRENT_PEERS = 16
 const CONCURRENT_PINS = 4
 /** If more new pins wait, they are left to the next sweep. */
 const MAX_WAITING_PINS = 1000
+const NO_ADDRESS =
+  'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
 
 export interface AnnouncerDht {
   readonly isReachable: boolean
@@ -113,6 +115,8 @@ export class Announcer implements BackgroundWorker {
 
   /** The progress is that of the sweep. */
   status(): WorkerStatus {
+    // Most nodes are behind a router, and work well there.
+    if (!this.#components.dht.isReachable) return { name: 'announcing', state: 'idle', detail: NO_ADDRESS }
     const status = this.#activity.status()
     if (this.#waitingPins === 0) return status
     const state = this.#isAddFailing ? 'failing' : status.state === 'idle' ? 'working' : status.state
@@ -180,10 +184,7 @@ export class Announcer implements BackgroundWorker {
   }
 
   #assertReachable(): void {
-    if (this.#components.dht.isReachable) return
-    throw new Error(
-      'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
-    )
+    if (!this.#components.dht.isReachable) throw new Error(NO_ADDRESS)
   }
 
   async #pause(ms: number): Promise<void> {

@@ -16,6 +16,7 @@ import type {
   IpfsPinOptions,
   PinOwner,
   PinProgress,
+  PublicReachState,
   PutBlocksOptions,
   RepoStat,
   SwarmOptions,
@@ -97,6 +98,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   workers: 'workers',
   getNameRecords: 'getNameRecords',
   putNameRecord: 'putNameRecord',
+  publicReach: 'publicReach',
   swarmPeers: 'swarmPeers',
   connectSwarm: 'connectSwarm'
 }
@@ -446,6 +448,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   async putNameRecord(name: string, record: Uint8Array, options?: AbortOptions): Promise<void> {
     await this.#ask(functions.putNameRecord, [name, record], options)
+  }
+
+  async publicReach(options?: AbortOptions): Promise<PublicReachState | undefined> {
+    return (await this.#ask(functions.publicReach, [], options)) as PublicReachState | undefined
   }
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {

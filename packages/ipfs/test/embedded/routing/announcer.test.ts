@@ -155,6 +155,8 @@ describe('the announcer', { timeout: 120_000 }, () => {
     announcer.add(multihash)
     await new Promise(setImmediate)
     assert.equal(dht.lookups, 0)
+    assert.equal(announcer.status().state, 'idle')
+    assert.match(announcer.status().detail, /announce_multiaddress/)
     dht.isReachable = true
     await until('it is announced', () => announcer.counts.announced === 1)
   })

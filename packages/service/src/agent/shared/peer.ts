@@ -18,6 +18,7 @@ import { createDiskInformer } from '../../monitor/informers/disk.ts'
 import { createPingInformer } from '../../monitor/informers/ping.ts'
 import { createPinqueueInformer } from '../../monitor/informers/pinqueue.ts'
 import { createPinProblemsInformer } from '../../monitor/informers/pins.ts'
+import { createPublicReachInformer } from '../../monitor/informers/public-reach.ts'
 import { createServicesInformer } from '../../monitor/informers/services.ts'
 import { createTagsInformer } from '../../monitor/informers/tags.ts'
 import type { MetricStore } from '../../monitor/metric-store.ts'
@@ -306,6 +307,9 @@ function createInformers(
     }),
     createServicesInformer(registry, ttlMs),
     createPinProblemsInformer({ failedPinCount: () => tracker.failedPinCount(), missingCopiesCount }, ttlMs),
+    ...(config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'public'
+      ? [createPublicReachInformer(connector, ttlMs)]
+      : []),
     ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
     ...(tags === undefined ? [] : [createTagsInformer(tags)]),
     ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)])
