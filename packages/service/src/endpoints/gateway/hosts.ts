@@ -57,7 +57,7 @@ export class Hosts {
     const [, label, namespace, parent] = /^([a-z\d]+)\.(ipfs|ipns)\.(.+)$/.exec(name) ?? []
     if (label !== undefined && isCid(idOf(label.length)))
       return { kind: 'subdomain', namespace: namespace as Namespace, id: idOf(label.length), parent: parent + port }
-    // `files.ipfs.example.org` is an ordinary name, unless its domain is set aside for content.
+    // `files.ipfs.example.org` is an ordinary name, unless its domain is reserved for content.
     for (const parent of this.#allowed.includes(name) ? [] : [...this.#parents, 'localhost'])
       for (const namespace of ['ipfs', 'ipns'] as const) {
         const ending = `.${namespace}.${parent}`
