@@ -57,7 +57,7 @@ export class ContentOperations implements ContentApi {
   constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
     this.#parts = components
     this.#init = init
-    this.#carParts = new CarParts(components)
+    this.#carParts = new CarParts(components, init.id)
   }
 
   /**

@@ -6,7 +6,7 @@
 
 import { encode } from '@ipld/dag-cbor'
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, Shortfall } from '@quorate/client/api'
+import type { CidString, PeerIdString, Shortfall } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import {
   DAG_CBOR,
@@ -83,10 +83,12 @@ export interface CarPartsComponents {
 
 export class CarParts {
   readonly #parts: CarPartsComponents
+  readonly #self: PeerIdString
   /** For the pin of each part, the root of its DAG. */
   readonly #roots = new Map<CidString, CidString>()
 
-  constructor(components: CarPartsComponents) {
+  constructor(components: CarPartsComponents, self: PeerIdString) {
+    this.#self = self
     this.#parts = components
   }
 
@@ -138,7 +140,9 @@ export class CarParts {
     const stored = await connector.putBlocks(listed(), { ...call, copyTo })
     try {
       const options = { ...pinOptions, name, metadata: {}, protected: false, expireAtMs: Date.now() + KEEP_PART_MS }
-      const pin = await pins.pin(cid, options, call)
+      // This peer should keep a copy, because it looks only at its own blocks to tell whether the DAG is complete.
+      const userAllocations = [...new Set([this.#self, ...pinOptions.userAllocations])]
+      const pin = await pins.pin(cid, { ...options, userAllocations }, call)
       if (root !== undefined && others.length === 0) this.#roots.set(cid, root)
       if (this.#roots.size > MAX_REMEMBERED_PARTS) this.#roots.delete(this.#roots.keys().next().value!)
       return await copies.wait(pin, call)
