@@ -30,6 +30,7 @@ export const pinParameters: readonly string[] = [
 /** The parameters of `/add`. */
 export const addParameters: readonly string[] = [
   ...pinParameters.filter((name) => name !== 'mode' && name !== 'pin-update'),
+  'profile',
   'layout',
   'chunker',
   'hash',

@@ -20,6 +20,7 @@ const samples: Readonly<Record<string, string>> = {
   format: 'car',
   hash: 'sha2-512',
   layout: 'trickle',
+  profile: 'unixfs-v1-2025',
   'meta-<key>': 'value',
   mode: 'direct',
   name: 'name',

@@ -64,6 +64,8 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly #requestTimeoutMs: number
   readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
+  /** The running call of each pin. */
+  readonly #attempts = new Map<CidString, AbortController>()
   readonly #uploads: UploadPins
   readonly #shared: SharedPins
   /** Tells whether a CID has a recursive pin. The result is undefined if a CID of its group has none, because it may be another one. */
@@ -137,10 +139,26 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     // Kubo cannot get an empty block from another node, so it would wait forever for a directory with an empty file.
     const timer = setInterval(() => void this.#storeEmptyBlock(root, options), EMPTY_BLOCK_DELAY_MS)
     try {
-      await this.#fetchAndPin(cid, options)
+      for (;;) {
+        const attempt = new AbortController()
+        this.#attempts.set(cid, attempt)
+        const either = signal === undefined ? attempt.signal : AbortSignal.any([signal, attempt.signal])
+        try {
+          return await this.#fetchAndPin(cid, { ...options, signal: either })
+        } catch (error) {
+          if (!attempt.signal.aborted || signal?.aborted === true) throw error
+        }
+        if (await this.#hasPin(cid, options)) return
+      }
     } finally {
+      this.#attempts.delete(cid)
       clearInterval(timer)
     }
+  }
+
+  /** A pin in Kubo that waits for a block does not notice its import, so the pin begins again. */
+  wakePin(cid: CidString): void {
+    this.#attempts.get(cid)?.abort()
   }
 
   /** A pin must not be made twice, because Kubo first removes the existing one with its name, and does not restore it if the call is interrupted. */

@@ -136,6 +136,7 @@ export class ContentOperations implements ContentApi {
       return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
     }
     if (roots.length === 0) return undefined
+    for (const root of roots) this.#parts.connector.wakePin?.(root)
     const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call)
     if (shortfall === undefined) await this.#carParts.drop(roots, call)
     return shortfall
