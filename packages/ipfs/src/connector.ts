@@ -113,7 +113,7 @@ export interface IpfsConnector extends Startable {
   resolve(path: string, options?: AbortOptions): Promise<CidString>
   /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. */
   putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: PutBlocksOptions): Promise<{ release(): void }>
-  /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Absent if it notices them by itself. */
+  /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Not needed if it notices them by itself. */
   wakePin?(cid: CidString): void
   /** Returns a block, from the network if necessary. @param options - `isLocal`: only if this node has it */
   getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array>

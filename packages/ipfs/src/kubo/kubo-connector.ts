@@ -147,11 +147,12 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
           return await this.#fetchAndPin(cid, { ...options, signal: either })
         } catch (error) {
           if (!attempt.signal.aborted || signal?.aborted === true) throw error
+        } finally {
+          if (this.#attempts.get(cid) === attempt) this.#attempts.delete(cid)
         }
         if (await this.#hasPin(cid, options)) return
       }
     } finally {
-      this.#attempts.delete(cid)
       clearInterval(timer)
     }
   }

@@ -53,6 +53,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
           throw error
         }
       },
+      wakePin: (cid) => connector.wakePin?.(cid),
       getBlock: (cid, options) => connector.getBlock(cid, options),
       cat: (cid, options) => connector.cat(cid, options),
       repoGc: (options) => connector.repoGc(options),
