@@ -84,7 +84,7 @@ export class WebSocketListener extends TypedEventEmitter<ListenerEvents> impleme
     const server = createServer({ ...TIMEOUTS, handshakeTimeout: HANDSHAKE_TIMEOUT_MS, ...(await read()) })
     // Files that are being replaced may not match each other. The previous certificate then stays.
     const renew = () => read().then((next) => server.setSecureContext(next))
-    this.#renewal = setInterval(() => renew().catch(() => undefined), CERTIFICATE_INTERVAL_MS).unref()
+    this.#renewal = setInterval(() => void renew().catch(() => undefined), CERTIFICATE_INTERVAL_MS).unref()
     return server
   }
 

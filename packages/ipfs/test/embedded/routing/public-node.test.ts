@@ -151,9 +151,11 @@ describe('a public node', { timeout: 120_000 }, () => {
 
   it('puts an IPNS record at a router, and gets it back only for its own name', async (t) => {
     let stored: Buffer | undefined
-    const router = await serve(t, async (request, response) => {
-      if (request.method === 'PUT') stored = await buffer(request)
-      response.writeHead(200, { 'content-type': 'application/vnd.ipfs.ipns-record' }).end(stored)
+    const router = await serve(t, (request, response) => {
+      void buffer(request).then((body) => {
+        if (request.method === 'PUT') stored = body
+        response.writeHead(200, { 'content-type': 'application/vnd.ipfs.ipns-record' }).end(stored)
+      })
     })
     const node = await publicNode(t, { routers: [router.url] })
     const key = await generateKeyPair('Ed25519')
