@@ -19,6 +19,7 @@ import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
 import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 import { SharedPins } from './shared-pins.ts'
+import { updatePin } from './update-pin.ts'
 import { UploadPins } from './upload-pins.ts'
 
 /** The maximum number of origins of a pin to connect to. */
@@ -196,9 +197,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       updateFrom !== undefined &&
       (await this.pinLsCid(updateFrom, options)) === 'recursive'
     ) {
-      const update = { args: [updateFrom, cid], params: { unpin: 'false' }, signal }
-      await this.#rpc.run('pin/update', update)
-      return
+      return await updatePin(this.#rpc, updateFrom, cid, options)
     }
     let blocks = 0
     let pinned = false

@@ -1,0 +1,51 @@
+/**
+ * Runs Kubo's `pin update`, which reports no progress. The owner of a pin cancels one without progress, so the blocks that the whole daemon receives
+ * meanwhile count as that. An update without a provider therefore ends only when the daemon has no other downloads. Called by `kubo-connector.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { IpfsPinOptions } from '../connector.ts'
+import type { CidString } from '../types.ts'
+import type { KuboRpc } from './rpc.ts'
+
+const POLL_MS = 250
+
+interface Received {
+  readonly BlocksReceived?: number
+  readonly DataReceived?: number
+}
+
+export async function updatePin(
+  rpc: Pick<KuboRpc, 'run'>,
+  from: CidString,
+  to: CidString,
+  { signal, onProgress }: IpfsPinOptions
+): Promise<void> {
+  const ended = new AbortController()
+  const watching = onProgress && watch(rpc, onProgress, ended.signal)
+  try {
+    await rpc.run('pin/update', { args: [from, to], params: { unpin: 'false' }, signal })
+  } finally {
+    ended.abort()
+    await watching
+  }
+}
+
+/** Never rejects. A daemon that is offline has no such counters. */
+async function watch(
+  rpc: Pick<KuboRpc, 'run'>,
+  onProgress: NonNullable<IpfsPinOptions['onProgress']>,
+  signal: AbortSignal
+): Promise<void> {
+  let first: Received | undefined
+  const onLine = (line: unknown): void => {
+    const now = (line ?? {}) as Received
+    first ??= now
+    const blocks = (now.BlocksReceived ?? 0) - (first.BlocksReceived ?? 0)
+    if (blocks > 0) onProgress({ blocks, bytes: (now.DataReceived ?? 0) - (first.DataReceived ?? 0) })
+  }
+  while (!signal.aborted) {
+    await rpc.run('bitswap/stat', { signal }, onLine).catch(() => undefined)
+    await delay(POLL_MS, undefined, { signal }).catch(() => undefined)
+  }
+}
