@@ -129,9 +129,9 @@ describe('createBackup', () => {
     for (const path of [first, second]) assert.deepEqual(target.files.get(path)?.bytes, before.files.get(path)?.bytes)
   })
 
-  it('ends a CAR file at 16 MiB', async () => {
+  it('ends a CAR file at 16 MiB, whatever size is asked for', async () => {
     for (let number = 0; number < 17; number++) source.pin(source.add(RAW, Buffer.alloc(2 ** 20, number)))
-    await create({})
+    await create({ carBytes: 2 ** 30 })
     const sizes = target.paths('blocks').map((path) => Math.ceil(target.files.get(path)!.bytes.length / 2 ** 20))
     assert.deepEqual(sizes, [16, 3])
     await assertWhole(target)

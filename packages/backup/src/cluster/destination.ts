@@ -1,6 +1,13 @@
 /** Restores into a cluster, through the HTTP API of one of its peers. */
 
-import { ApiError, type BlockFrame, backupLimits, cidToBytes, type QuorateClient, TransportError } from '@quorate/client'
+import {
+  ApiError,
+  type BlockFrame,
+  backupLimits,
+  cidToBytes,
+  type QuorateClient,
+  TransportError
+} from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/dag'
 import type { Block, RestoreDestination } from '../ports.ts'
 import { ClusterCalls } from './calls.ts'
@@ -10,7 +17,8 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
   const calls = new ClusterCalls()
   return {
     // A peer that refuses a request may close the connection before its answer is read.
-    mayBeDamage: (error) => (error instanceof ApiError ? error.code === 'bad-request' : error instanceof TransportError),
+    mayBeDamage: (error) =>
+      error instanceof ApiError ? error.code === 'bad-request' : error instanceof TransportError,
     async has(lines, signal) {
       const answers: boolean[] = []
       for (let from = 0; from < lines.length; from += backupLimits.cids) {
