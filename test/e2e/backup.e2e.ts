@@ -131,7 +131,8 @@ describe('backups', { skip: withoutS3 }, () => {
     await interrupt('SIGKILL', ['create', folder], async () => (await readdir(join(folder, 'index'))).length > 0)
     assert.equal(await backup(0, ['ls', folder, '--enc', 'json']), '')
     const first = JSON.parse((await backup(0, ['create', folder, '--enc', 'json'])).replace(/(?<=^}).*/ms, ''))
-    assert.ok(first.complete && first.bytes > 30 * MB && first.new_bytes < 20 * MB, JSON.stringify(first))
+    // At least one CAR file of 8 MiB is not written again.
+    assert.ok(first.complete && first.bytes > 30 * MB && first.new_bytes < 23 * MB, JSON.stringify(first))
     assert.match(await backup(0, ['create', folder]), /3 pins, 30 MB, of which 0 B are new/)
   })
 

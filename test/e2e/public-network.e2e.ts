@@ -67,7 +67,8 @@ it('pins from a Kubo over HTTP and over WebSockets, and remembers it', options, 
   await doctorSays(/warning public +peer is connected to no node of the DHT/)
   await pin(overWebSockets, '/ip4/10.0.0.2/tcp/4001/ws')
   await doctorSays(/warning public +peer has no public address.*\n.*announce_multiaddress/)
-  assert.match(await peer.run('quorate-ctl workers'), /announcing +idle .*no public address/)
+  const rests = /announcing +idle .*no public address/
+  await until('announcing rests', async () => rests.test(await peer.run('quorate-ctl workers')))
 
   await daemon.stop()
   await peer.start('quorate-service daemon').ready()

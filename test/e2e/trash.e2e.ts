@@ -104,7 +104,7 @@ describe('by default', () => {
     await fetch(`http://127.0.0.1:${ports.proxy}/api/v0/pin/rm?arg=${cids[1]}`, { method: 'POST' })
     const headers = { authorization: `Bearer ${token}` }
     await fetch(`http://127.0.0.1:${ports.pinning}/pins/${cids[2]}`, { method: 'DELETE', headers })
-    await server.client.pin(cids[3], { expireAtMs: Date.now() + 2000 })
+    await server.client.pin(cids[3], { expireAtMs: Date.now() + 4000 })
     await until('the pin has expired', async () => (await removed()).length === 4)
     assert.deepEqual(
       (await removed(...cids)).map(({ by }) => by),
