@@ -3,7 +3,7 @@
  * sees the other.
  *
  * A holder renews a second file. If it stops doing so, or its process is gone, another command deletes the lock before it goes on. The lock is never
- * written again, so a holder that finds it still there knows that nobody has gone on. Clocks only decide how long a command waits.
+ * written again, so a holder that still finds it knows that no other command has taken over. Clocks only decide how long a command waits.
  *
  * @see docs/decisions/0050-backups-are-car-files.md for a holder that is paused right after that check
  */
