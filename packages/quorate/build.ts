@@ -40,6 +40,15 @@ const lazy: Plugin = {
   }
 }
 
+const nativeCipher: Plugin = {
+  name: 'native-cipher',
+  setup({ onResolve }) {
+    onResolve({ filter: /^@noble\/ciphers\/chacha\.js$/ }, ({ importer }) =>
+      /age-encryption.dist.stream\.js$/.test(importer) ? { path: join(own, 'native-cipher.ts') } : undefined
+    )
+  }
+}
+
 /** At the start of each file, so before anything that an older version lacks. */
 const checkVersion = [
   'if(Number.parseInt(process.versions.node)<24){',
@@ -70,7 +79,7 @@ const { metafile } = await build({
   external: ['classic-level', '@quorate/dashboard'],
   // Its main file is UMD, whose `require` calls a bundler cannot follow.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-  plugins: [lazy],
+  plugins: [lazy, nativeCipher],
   // Libraries in CommonJS call `require` for modules of Node.
   banner: {
     js: `${checkVersion}const require=process.getBuiltinModule('module').createRequire(import.meta.url);`

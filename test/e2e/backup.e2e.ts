@@ -10,6 +10,7 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { readCar } from '../../packages/backup/src/format/car-file.ts'
 import { openTarget } from '../../packages/backup/src/targets/open-target.ts'
 import { targetSuite } from '../../packages/backup/test/targets/target-suite.ts'
 import { whyNoNamespaces } from '../nemesis/sandbox.ts'
@@ -128,7 +129,7 @@ describe('backups', { skip: withoutS3 }, () => {
   })
 
   it('continue after kill -9, and are listed only when they have finished', async () => {
-    await interrupt('SIGKILL', ['create', folder], async () => (await readdir(join(folder, 'index'))).length > 0)
+    await interrupt('SIGKILL', ['create', folder], async () => (await cars()).length > 0)
     assert.equal(await backup(0, ['ls', folder, '--enc', 'json']), '')
     const first = JSON.parse((await backup(0, ['create', folder, '--enc', 'json'])).replace(/(?<=^}).*/ms, ''))
     // At least one CAR file of 8 MiB is not written again.
@@ -179,6 +180,19 @@ describe('backups', { skip: withoutS3 }, () => {
       /password .* is wrong/
     )
     assert.match(await backup(1, ['ls', s3.target('encrypted')]), /is encrypted.*--password-file/)
+  })
+
+  it('are encrypted as the library does it, and show a flipped byte', async () => {
+    const root = join(scratch, 'encrypted')
+    await backup(0, ['create', root], password)
+    await using target = await openTarget(root, { env: password })
+    const [name = ''] = await readdir(join(root, 'blocks'))
+    const read = await readCar(target, `blocks/${name.replace(/\.age$/, '')}`, new AbortController().signal)
+    assert.deepEqual([read.damage, read.blocks.length > 0], [undefined, true])
+    const bytes = await readFile(join(root, 'blocks', name))
+    bytes[bytes.length - 1]! ^= 1
+    await writeFile(join(root, 'blocks', name), bytes)
+    assert.match(await backup(5, ['verify', root], password), /does not decrypt/)
   })
 
   it('name the content that the cluster lacks', async () => {

@@ -18,7 +18,7 @@ export interface Target extends AsyncDisposable {
   readonly name: string
   /** The file appears whole or not at all, and survives a loss of power when this resolves. The caller may then overwrite the memory of the parts. */
   put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void>
-  /** Undefined if there is no such file. An error with the code `damaged` means that the file exists, but has no valid content. */
+  /** Undefined if there is no such file. The caller may change the bytes. An error with the code `damaged` means that the file exists, but has no valid content. */
   get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined>
   /** All files below a folder, such as `locks`, or `''` for the whole target, in any order. It has every file whose `put` has resolved. */
   list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
@@ -47,7 +47,7 @@ export type ExtraKind = 'services' | 'tokens'
 
 export interface BackupSource {
   pinset(signal: AbortSignal): Promise<PinsetSnapshot>
-  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified. */
+  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified, and last only until the next answer. */
   blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
 }

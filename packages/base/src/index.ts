@@ -7,6 +7,7 @@
 export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.ts'
 export { CallGroups, type CallGroupsInit } from './call-groups.ts'
 export { Deadline } from './deadline.ts'
+export { freeBytes } from './free-bytes.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
 export {
   isContainerBridge,

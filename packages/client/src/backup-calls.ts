@@ -65,11 +65,15 @@ export class BackupCalls {
    * verified.
    *
    * @param cids - binary, at most `backupLimits.cids`
+   * @param options - `onUnused` gets parts of the answer whose memory is not needed any more
    */
-  async *blocks(cids: readonly Uint8Array[], options: AbortOptions = {}): AsyncGenerator<readonly BlockFrame[]> {
+  async *blocks(
+    cids: readonly Uint8Array[],
+    { onUnused, ...options }: AbortOptions & { readonly onUnused?: (chunk: Uint8Array) => void } = {}
+  ): AsyncGenerator<readonly BlockFrame[]> {
     const exchange = await this.#send.exchange(routes.backupBlocks, {}, {}, options, cidsPayload(cids))
     try {
-      for await (const frames of decodeFrames(exchange.response.body)) {
+      for await (const frames of decodeFrames(exchange.response.body, onUnused)) {
         const failure = frames.find(({ cid }) => cid.length === 0)
         yield failure === undefined ? frames : frames.slice(0, frames.indexOf(failure))
         if (failure === undefined) continue

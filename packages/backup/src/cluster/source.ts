@@ -1,5 +1,6 @@
 /** Reads a cluster for a backup, through the HTTP API of one of its peers. */
 
+import { freeBytes } from '@quorate/base'
 import { backupLimits, type QuorateClient, TransportError } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
@@ -18,7 +19,7 @@ export function clusterSource(client: QuorateClient): BackupSource {
   async function* read(wanted: Map<string, CID>, signal: AbortSignal): AsyncGenerator<readonly Answer[]> {
     async function* request(): AsyncGenerator<readonly Answer[]> {
       const cids = [...wanted.values()].map(({ bytes }) => bytes)
-      for await (const frames of client.backup.blocks(cids, { signal })) {
+      for await (const frames of client.backup.blocks(cids, { signal, onUnused: freeBytes })) {
         const answers = frames.flatMap(({ cid: binary, bytes }) => {
           const key = keyOf(binary)
           const cid = wanted.get(key)
@@ -58,7 +59,12 @@ export function clusterSource(client: QuorateClient): BackupSource {
           if (bytes === undefined) wanted.set(keyOf(cid.bytes), cid)
           else yield { cid, bytes }
         }
-        for await (const answers of read(wanted, signal)) yield* answers
+        for await (const answers of read(wanted, signal)) {
+          for (const answer of answers) {
+            yield answer
+            if (answer.bytes !== undefined) freeBytes(answer.bytes)
+          }
+        }
       }
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal)

@@ -1,6 +1,7 @@
 /** A target around another. It stores each file as `<path>.age`, which the program `age` can decrypt. Names and sizes are not hidden. */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { freeBytes } from '@quorate/base'
 import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
 import type { Target, TargetEntry } from '../ports.ts'
 import { ENCRYPTED_SUFFIX, KEYS } from './key-files.ts'
@@ -49,6 +50,7 @@ export class EncryptedTarget implements Target {
   async put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const encrypted = await Array.fromAsync(await this.#encrypter.encrypt(streamOf(parts)))
     await this.#inner.put(path + ENCRYPTED_SUFFIX, encrypted, signal)
+    for (const chunk of encrypted) freeBytes(chunk)
   }
 
   /** @throws {TargetError} with the code `damaged` if the file does not decrypt. The key is known to be right */
@@ -56,11 +58,13 @@ export class EncryptedTarget implements Target {
     const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal)
     if (bytes === undefined) return undefined
     try {
-      const plain = Buffer.allocUnsafeSlow(bytes.length)
+      // A chunk is shorter than its encrypted form, so it overwrites only bytes that were read.
+      const plain = bytes
       let length = 0
       for await (const chunk of await this.#decrypter.decrypt(streamOf([bytes]))) {
         plain.set(chunk, length)
         length += chunk.length
+        freeBytes(chunk)
       }
       return plain.subarray(0, length)
     } catch (cause) {

@@ -30,7 +30,8 @@ export class MemoryTarget implements Target {
 
   async get(path: string): Promise<Uint8Array | undefined> {
     await this.#begin('get', path)
-    return this.files.get(path)?.bytes
+    const bytes = this.files.get(path)?.bytes
+    return bytes && Buffer.from(bytes)
   }
 
   async *list(folder: string): AsyncIterable<TargetEntry> {

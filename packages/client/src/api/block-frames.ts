@@ -71,9 +71,13 @@ export async function* encodeFrames(
 /**
  * Yields the frames that end in each chunk. Content that lies within one chunk shares its memory, and other content has its own.
  *
+ * @param onUnused - gets each chunk in which no frame ends, after it was copied
  * @throws {DecodeError} if a frame exceeds `frameLimits`, or the source ends within one
  */
-export async function* decodeFrames(source: AsyncIterable<Uint8Array>): AsyncGenerator<readonly BlockFrame[]> {
+export async function* decodeFrames(
+  source: AsyncIterable<Uint8Array>,
+  onUnused?: (chunk: Uint8Array) => void
+): AsyncGenerator<readonly BlockFrame[]> {
   /** The field that is being read: the head, the CID or the content. */
   let step: 'head' | 'cid' | 'content' = 'head'
   let wanted = HEAD_BYTES
@@ -114,6 +118,7 @@ export async function* decodeFrames(source: AsyncIterable<Uint8Array>): AsyncGen
       }
     }
     if (frames.length > 0) yield frames
+    else onUnused?.(chunk)
   }
   if (step !== 'head' || filled > 0) throw new DecodeError('a frame', 'the body ends in the middle of it')
 }

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { errorMessage, threadTurns } from '@quorate/base'
+import { errorMessage, freeBytes, threadTurns } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -114,7 +114,7 @@ async function* readFrames(request: IncomingMessage, sender: Sender | undefined)
     throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
   try {
     const chunks = whileAdmitted(sender, threadTurns.pace(request.iterator({ destroyOnReturn: false })))
-    for await (const frames of decodeFrames(chunks)) yield* frames
+    for await (const frames of decodeFrames(chunks, freeBytes)) yield* frames
   } catch (error) {
     throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
   }

@@ -1,0 +1,12 @@
+/**
+ * Gives the memory of a buffer back at once. Buffers that wait for garbage collection make it run much more often, which can cost more than the
+ * work on them.
+ */
+
+/** Smaller buffers may be parts of Node's shared pool. */
+const MIN_BYTES = 32 * 1024
+
+/** The bytes are empty afterwards, so nobody else may have them, and no write may be using them. Does nothing to a small buffer, or to a part of one. */
+export function freeBytes({ buffer, byteLength }: Uint8Array): void {
+  if (byteLength >= MIN_BYTES && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
+}
