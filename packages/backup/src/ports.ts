@@ -47,7 +47,7 @@ export type ExtraKind = 'services' | 'tokens'
 
 export interface BackupSource {
   pinset(signal: AbortSignal): Promise<PinsetSnapshot>
-  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified, and last only until the next answer. */
+  /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified, and belong to the caller. */
   blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
 }

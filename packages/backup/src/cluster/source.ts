@@ -59,12 +59,7 @@ export function clusterSource(client: QuorateClient): BackupSource {
           if (bytes === undefined) wanted.set(keyOf(cid.bytes), cid)
           else yield { cid, bytes }
         }
-        for await (const answers of read(wanted, signal)) {
-          for (const answer of answers) {
-            yield answer
-            if (answer.bytes !== undefined) freeBytes(answer.bytes)
-          }
-        }
+        for await (const answers of read(wanted, signal)) yield* answers
       }
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal)

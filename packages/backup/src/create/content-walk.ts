@@ -3,7 +3,7 @@
  * never fetched: its links are in the graph.
  */
 
-import { threadTurns } from '@quorate/base'
+import { freeBytes, threadTurns } from '@quorate/base'
 import { hashFunctionOf } from '@quorate/ipfs/dag'
 import { type BlockGraph, NONE, withRoom } from '../format/block-graph.ts'
 import { storedLinks } from '../format/block-index.ts'
@@ -94,6 +94,7 @@ export class ContentWalk {
       graph.add(graph.cars.length, { cid: cid.bytes, offset: 0, length: bytes.length, links })
       await writer.add(block, links)
       onStored(bytes.length)
+      freeBytes(bytes)
       follow(node)
     }
     for (const node of wanted) this.#states[node] = ABSENT

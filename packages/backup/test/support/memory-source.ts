@@ -55,7 +55,10 @@ export class MemorySource implements BackupSource {
 
   async *blocks(cids: readonly CID[]): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }> {
     this.requests.push(cids.map(String))
-    for (const cid of cids) yield { cid, bytes: this.content.get(blockKey(cid)) }
+    for (const cid of cids) {
+      const bytes = this.content.get(blockKey(cid))
+      yield { cid, bytes: bytes && Buffer.from(bytes) }
+    }
   }
 
   async extra(kind: ExtraKind): Promise<unknown> {
