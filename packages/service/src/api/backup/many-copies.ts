@@ -4,8 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { CidString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { nameOfPeer } from '../../peer-names.ts'
-import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
-import { awaitCopies, holderIds, holdersOf, leastCopies } from '../../pins/upload/copies.ts'
+import { awaitCopies, copyStatusOf, holderIds, holdersOf, leastCopies } from '../../pins/upload/copies.ts'
 import type { Members, PinTracker } from '../../ports.ts'
 import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
@@ -136,20 +135,11 @@ export class ManyCopies {
 
   /** @returns why the peer has no copy; undefined when it has one */
   async #awaitOne(peer: PeerIdString, cid: CidString, signal: AbortSignal): Promise<string | undefined> {
-    const { tracker, rpc } = this.#parts
     let cause: (() => string) | undefined
     const copies = await awaitCopies({
       holders: [peer],
       count: 1,
-      statusOf: (_peer, signal) =>
-        peer === this.#self
-          ? tracker.status(cid, { signal, isAwaited: true })
-          : rpc.call(
-              peer,
-              rpcMethods.tracker.status,
-              { cid, isAwaited: true },
-              { signal, timeoutMs: STATUS_TIMEOUT_MS }
-            ),
+      statusOf: copyStatusOf(cid, this.#self, this.#parts),
       onStatus: (_peer, latest) => {
         cause = latest
       },

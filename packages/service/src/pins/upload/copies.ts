@@ -90,7 +90,7 @@ export class Copies {
    * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
    */
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
-    const { members, tracker, rpc, blockerTo, logger } = this.#components
+    const { members, blockerTo, logger } = this.#components
     const { cid } = pin
     const count = leastCopies(pin, members)
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
@@ -101,15 +101,7 @@ export class Copies {
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
-      statusOf: (peer, signal) =>
-        peer === this.#self
-          ? tracker.status(cid, { signal, isAwaited: true })
-          : rpc.call(
-              peer,
-              rpcMethods.tracker.status,
-              { cid, isAwaited: true },
-              { signal, timeoutMs: STATUS_TIMEOUT_MS }
-            ),
+      statusOf: copyStatusOf(cid, this.#self, this.#components),
       signal: call.signal ?? new AbortController().signal
     }
     let copies = await awaitCopies({ ...asking, holders, count })
@@ -133,6 +125,18 @@ export class Copies {
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
     return copies < count || causes.length > 0 ? { copies, wanted: Math.max(count, holders.length), causes } : undefined
   }
+}
+
+/** Asks this peer or another one how far it is with a copy that a caller waits for. */
+export function copyStatusOf(
+  cid: Pin['cid'],
+  self: PeerIdString,
+  { tracker, rpc }: { readonly tracker: Pick<PinTracker, 'status'>; readonly rpc: PeerRpc }
+): AwaitCopiesInit['statusOf'] {
+  return (peer, signal) =>
+    peer === self
+      ? tracker.status(cid, { signal, isAwaited: true })
+      : rpc.call(peer, rpcMethods.tracker.status, { cid, isAwaited: true }, { signal, timeoutMs: STATUS_TIMEOUT_MS })
 }
 
 /** Of the shortfalls of several pins in one upload, the one with the fewest copies. */
