@@ -14,7 +14,7 @@ const folders = [
   'bootstrap', // forms, joins and recovers a cluster
   'backups', // backups on a schedule
   'pins', // requests, allocation, status, placement, uploads
-  'names', // resolves IPNS names and DNSLink
+  'names', // resolves IPNS names and DNSLink, and has the cluster's own names
   'events', // the stream of events
   'monitor', // metrics between peers, alerts, port checks
   'swarm', // keeps the IPFS nodes of the members connected
@@ -32,7 +32,7 @@ const folders = [
 ]
 /** Files beside the folders. The entries may import every folder. The shared files import none, and every folder may import them. */
 const entries = ['bin', 'index', 'deprecated']
-const shared = ['ports', 'errors', 'peer-names', 'version']
+const shared = ['ports', 'name-ports', 'errors', 'peer-names', 'version']
 
 const endpoints = ['endpoints', 'discovery/consul', 'discovery/dns']
 /** Further files that endpoints may import: interfaces, types, and helpers that reach the peer only through their arguments. */

@@ -28,6 +28,9 @@ export type ErrorCode =
   | 'pin-not-found'
   | 'member-not-found'
   | 'token-not-found'
+  | 'name-not-found'
+  | 'name-exists'
+  | 'name-changed'
   | 'unknown-datacenter'
   | 'datacenter-unreachable'
   | 'method-not-allowed'
@@ -121,6 +124,25 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     meaning: 'No access token has this ID.',
     message: 'no access token has this ID',
     pattern: /^no access token has the ID/
+  },
+  'name-not-found': {
+    status: 404,
+    retryable: false,
+    meaning: 'The cluster has no IPNS name with this label or key.',
+    message: 'the cluster has no such name',
+    pattern: /^the cluster has no (such )?name/
+  },
+  'name-exists': {
+    status: 409,
+    retryable: false,
+    meaning: 'The cluster has an IPNS name with this label or key already. Nothing was changed.',
+    message: 'the name exists already'
+  },
+  'name-changed': {
+    status: 409,
+    retryable: false,
+    meaning: 'Another request has changed the IPNS name in the meantime. This one changed nothing.',
+    message: 'the name has changed'
   },
   'unknown-datacenter': {
     status: 404,

@@ -121,6 +121,9 @@ export function createApiError(code: ErrorCode, message: string, options?: ApiEr
     case 'forbidden':
     case 'role-missing':
     case 'token-not-found':
+    case 'name-not-found':
+    case 'name-exists':
+    case 'name-changed':
     case 'member-not-found':
     case 'unknown-datacenter':
     case 'datacenter-unreachable':

@@ -22,6 +22,7 @@ import type { Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
+import { decodeName, encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
 export interface PeerRecord {
@@ -98,6 +99,7 @@ export type Operation =
   | { readonly kind: 'token-restore'; readonly record: StoredToken }
   /** Does nothing if there is no such token. `isRemembered`: it cannot be restored. Only for groups of feature level 6. */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
+  | NameOperation
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
   | { readonly kind: 'session-open' }
 
@@ -156,6 +158,7 @@ export type OpErrorCode =
   | 'TOKEN_PRESENT'
   /** The token to restore was revoked. */
   | 'TOKEN_REVOKED'
+  | NameErrorCode
   /** The command cannot be decoded. */
   | 'MALFORMED'
   /** This release does not know the kind or version of the command. */
@@ -194,7 +197,10 @@ const KIND = {
   withRemoval: 17,
   purge: 18,
   tokenRevokeRemembered: 19,
-  tokenRestore: 20
+  tokenRestore: 20,
+  nameCreate: 21,
+  nameUpdate: 22,
+  nameRemove: 23
 } as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
@@ -212,6 +218,7 @@ export type DecodedPinChange =
   | { readonly kind: 'unpin'; readonly cid: CidString; readonly cidBytes: CidBytes }
 
 type DecodedKind =
+  | NameOperation
   | DecodedPinChange
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
@@ -327,6 +334,15 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     case 'token-revoke':
       writer.u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
       writer.string(operation.id)
+      break
+    case 'name-create':
+      writer.u8(KIND.nameCreate).raw(encodeName(operation.name))
+      break
+    case 'name-update':
+      writer.u8(KIND.nameUpdate).raw(encodeName(withoutKey(operation.name)))
+      break
+    case 'name-remove':
+      writer.u8(KIND.nameRemove).string(operation.id)
       break
     case 'session-open':
       writer.u8(KIND.sessionOpen)
@@ -445,6 +461,15 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       const id = reader.string()
       reader.end()
       return { kind: 'token-revoke', id, ...(kind === KIND.tokenRevokeRemembered && { isRemembered: true }) }
+    }
+    case KIND.nameCreate:
+      return { kind: 'name-create', name: decodeName(reader.raw(reader.remaining)) }
+    case KIND.nameUpdate:
+      return { kind: 'name-update', name: decodeName(reader.raw(reader.remaining)) }
+    case KIND.nameRemove: {
+      const id = reader.string()
+      reader.end()
+      return { kind: 'name-remove', id }
     }
     case KIND.sessionOpen:
       reader.end()

@@ -25,6 +25,7 @@ import { nextPeerRecord } from './peer-changes.ts'
 import { decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import { decodeEntry, nextEntry } from './removed-pin.ts'
 import {
+  NAME_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
   REVOKED_PREFIX,
@@ -35,6 +36,7 @@ import {
   type Totals,
   TRASH_PREFIX
 } from './state-store.ts'
+import { encodeName, nextName, type StoredNames, withoutKey } from './stored-name.ts'
 
 export function pinKey(cidBytes: Uint8Array): string {
   return PIN_PREFIX + idOfCid(cidBytes)
@@ -58,7 +60,8 @@ const OUTCOME = {
   /** Added before the outcome of the unpin. */
   trashed: 9,
   purged: 10,
-  revoked: 11
+  revoked: 11,
+  name: 12
 } as const
 
 const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
@@ -78,6 +81,7 @@ export class PinBatch {
   digest: number | undefined
   peers: Map<PeerIdString, PeerRecord>
   tokens: ReadonlyMap<string, StoredToken>
+  names: StoredNames
   readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
   /** The current value of each pin, entry of the trash and revoked token that a command names; undefined if there is none. `load` reads them. */
   readonly #values = new Map<string, Uint8Array | undefined>()
@@ -93,12 +97,14 @@ export class PinBatch {
     { pinCount, digest }: Totals,
     peers: Map<PeerIdString, PeerRecord>,
     tokens: ReadonlyMap<string, StoredToken>,
-    sessions: SessionTable
+    sessions: SessionTable,
+    names: StoredNames = new Map()
   ) {
     this.pinCount = pinCount
     this.digest = digest
     this.peers = peers
     this.tokens = tokens
+    this.names = names
     this.#sessions = sessions
   }
 
@@ -324,6 +330,21 @@ export class PinBatch {
           }
         }
         return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
+      }
+      case 'name-create':
+      case 'name-update':
+      case 'name-remove': {
+        const next = nextName(this.names, operation, index)
+        if ('code' in next) return failed(next.code, next.message)
+        const { id, name } = next
+        const names = new Map(this.names)
+        if (name === undefined) names.delete(id)
+        else names.set(id, name)
+        this.names = names
+        this.#set(NAME_PREFIX + id, name && encodeName(name))
+        // Digests are shown to readers, so no key may go into them.
+        this.#chain(index, OUTCOME.name, name === undefined ? Buffer.from(id) : encodeName(withoutKey(name)))
+        return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       }
       case 'error':
         return failed(operation.code, operation.message)

@@ -37,6 +37,7 @@ import { searchPins } from './pin-search.ts'
 import { decodeEntry } from './removed-pin.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
 import {
+  NAME_PREFIX,
   type OnDamagedTable,
   PEER_PREFIX,
   PIN_PREFIX,
@@ -47,6 +48,7 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
+import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
 
 /** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
 const RESTORE_BATCH_ENTRIES = 2000
@@ -77,6 +79,10 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   readonly peerRecords: PeerRecords
   /** The access tokens by ID. Another map after each change. */
   tokens(): ReadonlyMap<string, StoredToken>
+  /** The cluster's own IPNS names, with their keys. Another map after each change, in which unchanged names are the same objects. */
+  names(): StoredNames
+  /** @param listener - is called after names have changed. Must not throw @returns stops the calls */
+  watchNames(listener: () => void): () => void
   /**
    * True if the state on disk was damaged, for example by a power loss. The new state starts empty at index 0, and is rebuilt from the newest
    * snapshot, if necessary that of another peer, and the log. The damaged database is kept in the folder `damaged`.
@@ -150,6 +156,8 @@ class LevelPinsetState implements PinsetState {
   #peers = new Map<PeerIdString, PeerRecord>()
   #sortedPeers: { readonly of: ReadonlyMap<PeerIdString, PeerRecord>; readonly list: readonly PeerRecord[] } | undefined
   #tokens: ReadonlyMap<string, StoredToken> = new Map()
+  #names: StoredNames = new Map()
+  readonly #nameListeners = new Set<() => void>()
   /** The same as in the database. `apply` changes it before it writes the batch. If the write fails, this object is no longer used. */
   #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
@@ -166,7 +174,22 @@ class LevelPinsetState implements PinsetState {
     return this.#tokens
   }
 
-  /** Loads the peer records, tokens and sessions into memory. */
+  names(): StoredNames {
+    return this.#names
+  }
+
+  watchNames(listener: () => void): () => void {
+    this.#nameListeners.add(listener)
+    return () => void this.#nameListeners.delete(listener)
+  }
+
+  #setNames(names: StoredNames): void {
+    if (names === this.#names) return
+    this.#names = names
+    for (const listener of this.#nameListeners) listener()
+  }
+
+  /** Loads the peer records, tokens, names and sessions into memory. */
   async load(): Promise<void> {
     const peers = new Map<PeerIdString, PeerRecord>()
     for await (const [, value] of scan(this.#store.store, PEER_PREFIX)) {
@@ -180,6 +203,12 @@ class LevelPinsetState implements PinsetState {
       tokens.set(record.id, record)
     }
     this.#tokens = tokens
+    const names = new Map<PeerIdString, StoredName>()
+    for await (const [, value] of scan(this.#store.store, NAME_PREFIX)) {
+      const name = decodeName(value)
+      names.set(name.id, name)
+    }
+    this.#setNames(names)
     this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))
   }
 
@@ -302,13 +331,14 @@ class LevelPinsetState implements PinsetState {
       throw new Error(`cannot apply ${first} to ${throughIndex}: the state is at index ${appliedIndex}`)
     }
     const operations = commands.map((command) => decodeOperation(command.payload))
-    const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions)
+    const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions, this.#names)
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
     const { pinCount, digest } = batch
     await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount, digest })
     this.#peers = batch.peers
     this.#tokens = batch.tokens
+    this.#setNames(batch.names)
     for (const { change, index } of batch.changes) this.#onChange(change, index)
     return results
   }
@@ -410,6 +440,7 @@ async function* records(store: StateStore, snapshot: LevelSnapshot, signal: Abor
   for await (const [, value] of scan(store.store, TRASH_PREFIX, { snapshot, signal })) yield { kind: 'removed', value }
   for await (const [, value] of scan(store.store, REVOKED_PREFIX, { snapshot, signal }))
     yield { kind: 'revoked', value }
+  for await (const [, value] of scan(store.store, NAME_PREFIX, { snapshot, signal })) yield { kind: 'name', value }
 }
 
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
@@ -472,6 +503,9 @@ class Filling {
         break
       case 'token':
         this.#write(TOKEN_PREFIX + decodeTokenRecord(record.value).id, record.value)
+        break
+      case 'name':
+        this.#write(NAME_PREFIX + decodeName(record.value).id, record.value)
         break
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)

@@ -1,0 +1,100 @@
+/** The interface of the cluster's own IPNS names (`names/own/`, decision 0053). It belongs to those of `ports.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+
+export type KeyType = 'ed25519' | 'rsa' | 'secp256k1' | 'ecdsa'
+/** The formats of `ipfs key export`. */
+export type KeyFormat = 'libp2p-protobuf-cleartext' | 'pem-pkcs8-cleartext'
+
+/** The newest record of a name. */
+export interface Publication {
+  /** A path below `/ipfs/` or `/ipns/`. */
+  readonly value: string
+  readonly sequence: bigint
+  /** How long a resolver may keep the value. */
+  readonly ttlMs: number
+  /** How long each record is valid. The leader signs a new one after half of it. */
+  readonly lifetimeMs: number
+  /** When the value was set. */
+  readonly publishedMs: number
+  readonly expiresAtMs: number
+}
+
+/** A name without its key. */
+export interface OwnName {
+  readonly label: string
+  /** In base58, like `12D3KooW…`. */
+  readonly id: PeerIdString
+  /** The same in base36, like `k51…`, as it is written after `/ipns/`. */
+  readonly name: string
+  readonly keyType: KeyType
+  readonly createdMs: number
+  /** The log index of its last change. */
+  readonly revision: number
+  /** Undefined until it has a value. */
+  readonly published?: Publication | undefined
+}
+
+/** What the leader has done with the newest record. */
+export interface Announcement {
+  /** `private`: the leader has a private node, so only the members resolve the name. `unknown`: the leader does not answer. */
+  readonly state: 'announced' | 'pending' | 'failing' | 'private' | 'unknown'
+  /** When the network last took it. */
+  readonly announcedMs?: number | undefined
+  readonly error?: string | undefined
+}
+
+export interface ListedName extends OwnName {
+  /** Undefined until it has a value. */
+  readonly announcement?: Announcement | undefined
+}
+
+export interface CreateNameOptions extends AbortOptions {
+  /** @default ed25519 */
+  readonly keyType?: 'ed25519' | 'rsa' | undefined
+  /** Of an RSA key: 2048, 3072 or 4096. @default 2048 */
+  readonly bits?: number | undefined
+}
+
+export interface PublishOptions extends AbortOptions {
+  /** @default that of the last record, or one minute */
+  readonly ttlMs?: number | undefined
+  /** @default that of the last record, or 48 hours */
+  readonly lifetimeMs?: number | undefined
+  /** Fails with `name-changed` unless the name has this value, or already the new one. The empty string: no value. */
+  readonly ifValue?: string | undefined
+}
+
+/** A name with its key, for a backup. */
+export interface SavedName {
+  readonly label: string
+  /** In the format `libp2p-protobuf-cleartext`. */
+  readonly key: Uint8Array
+  /** The highest sequence number that is known. */
+  readonly sequence: bigint
+  readonly published?: Pick<Publication, 'value' | 'ttlMs' | 'lifetimeMs'> | undefined
+}
+
+/**
+ * The names whose keys the cluster has. `which` is a label, or a name in any of its forms. Calls reject with an `ApiError`: `name-not-found`,
+ * `name-exists`, `name-changed`, `bad-request`, or `not-ready` while a server is too old. A change resolves once this peer resolves the name accordingly.
+ */
+export interface OwnNames {
+  /** Sorted by label. Without a quorum, what a server has. */
+  list(options?: AbortOptions): Promise<readonly ListedName[]>
+  get(which: string, options?: AbortOptions): Promise<OwnName>
+  create(label: string, options?: CreateNameOptions): Promise<OwnName>
+  /** Pins nothing. The leader announces the record afterwards. @param value - a CID or a path */
+  publish(which: string, value: string, options?: PublishOptions): Promise<OwnName>
+  rename(which: string, label: string, options?: AbortOptions): Promise<OwnName>
+  /** Deletes the key. @returns the name as it was */
+  remove(which: string, options?: AbortOptions): Promise<OwnName>
+  /** Recognises the format. If the network has a record of the key, the name keeps its value. The same key with the same label is no error. */
+  importKey(label: string, key: Uint8Array, options?: AbortOptions): Promise<OwnName>
+  exportKey(which: string, format: KeyFormat, options?: AbortOptions): Promise<Uint8Array>
+  /** All names with their keys. Needs a quorum. */
+  saved(options?: AbortOptions): Promise<readonly SavedName[]>
+  /** Creates a name of a backup, with a higher sequence number. `present`: the cluster has the key, and nothing is changed. */
+  restore(saved: SavedName, options?: AbortOptions): Promise<'restored' | 'present'>
+}

@@ -1,0 +1,143 @@
+/**
+ * The cluster's own IPNS names in the state: their record, and the commands that change them (decision 0053). `pin-batch.ts` applies the commands, and
+ * `names/own/` proposes them. Nothing here reads a key or a signed record, so applying needs no cryptography.
+ */
+
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import type { KeyType, Publication } from '../name-ports.ts'
+
+/** Limits the memory that names use on all peers. */
+export const MAX_NAMES = 1000
+export const MAX_LABEL_CHARACTERS = 128
+/** The limit of the IPNS specification. */
+export const MAX_RECORD_BYTES = 10 * 1024
+/** An RSA key of 8192 bits has about 4,700. */
+const MAX_KEY_BYTES = 8 * 1024
+const RECORD_VERSION = 1
+const KEY_TYPES: readonly KeyType[] = ['ed25519', 'rsa', 'secp256k1', 'ecdsa']
+
+export interface StoredPublication extends Publication {
+  /** The signed IPNS record. */
+  readonly record: Uint8Array
+}
+
+export interface StoredName {
+  readonly id: PeerIdString
+  readonly label: string
+  readonly keyType: KeyType
+  /** The private key, as a libp2p protobuf. Empty in a `name-update`. */
+  readonly key: Uint8Array
+  /** The key was made elsewhere, so the network may have records that the cluster has not seen. */
+  readonly isImported: boolean
+  readonly createdMs: number
+  /** The log index of the last change. In a `name-update`: the revision that it replaces. */
+  readonly revision: number
+  /** The highest sequence number that the cluster has signed or seen. `published.sequence <= highestSequence` */
+  readonly highestSequence: bigint
+  readonly published: StoredPublication | undefined
+}
+
+/** By ID. */
+export type StoredNames = ReadonlyMap<PeerIdString, StoredName>
+
+/** Only for groups of feature level 7. */
+export type NameOperation =
+  | { readonly kind: 'name-create'; readonly name: StoredName }
+  /** Replaces all but the key, unless the name has another revision. */
+  | { readonly kind: 'name-update'; readonly name: StoredName }
+  | { readonly kind: 'name-remove'; readonly id: PeerIdString }
+
+export type NameErrorCode = 'NAME_EXISTS' | 'NAME_NOT_FOUND' | 'NAME_CHANGED' | 'TOO_MANY_NAMES'
+
+export const withoutKey = (name: StoredName): StoredName => ({ ...name, key: new Uint8Array(0) })
+
+/** What a command at `index` makes of its name; `name` is undefined if it removes it. */
+export function nextName(
+  names: StoredNames,
+  operation: NameOperation,
+  index: number
+): { id: PeerIdString; name: StoredName | undefined } | { code: NameErrorCode; message: string } {
+  const { id } = operation.kind === 'name-remove' ? operation : operation.name
+  const before = names.get(id)
+  if (operation.kind !== 'name-create' && before === undefined)
+    return { code: 'NAME_NOT_FOUND', message: `the cluster has no name ${id}` }
+  if (operation.kind === 'name-remove') return { id, name: undefined }
+  const { name } = operation
+  if (operation.kind === 'name-update') {
+    if (before?.revision !== name.revision)
+      return { code: 'NAME_CHANGED', message: `the name "${before?.label}" was changed at the same time` }
+  } else if (before !== undefined)
+    return { code: 'NAME_EXISTS', message: `the cluster has this key already, with the label "${before.label}"` }
+  else if (names.size >= MAX_NAMES)
+    return { code: 'TOO_MANY_NAMES', message: `there are already ${MAX_NAMES} names. Remove some first` }
+  if (names.values().some((other) => other.label === name.label && other.id !== id))
+    return { code: 'NAME_EXISTS', message: `a name with the label "${name.label}" exists already` }
+  return { id, name: { ...name, key: before?.key ?? name.key, revision: index } }
+}
+
+export function encodeName(name: StoredName): Uint8Array {
+  const writer = new ByteWriter().u8(RECORD_VERSION)
+  writer.string(name.id).string(name.label).string(name.keyType).bytes(name.key)
+  writer.u8(name.isImported ? 1 : 0)
+  writer.varint(name.createdMs).varint(name.revision).string(String(name.highestSequence))
+  if (name.published !== undefined) {
+    const { value, sequence, ttlMs, lifetimeMs, publishedMs, expiresAtMs, record } = name.published
+    writer.string(value).string(String(sequence))
+    for (const number of [ttlMs, lifetimeMs, publishedMs, expiresAtMs]) writer.varint(number)
+    writer.bytes(record)
+  }
+  return writer.finish()
+}
+
+/** The result shares no memory with `bytes`. @throws {MalformedError} if the bytes are not exactly one record */
+export function decodeName(bytes: Uint8Array): StoredName {
+  const reader = new ByteReader(bytes)
+  const version = reader.u8()
+  if (version !== RECORD_VERSION) throw new MalformedError(`the record of a name has the unknown version ${version}`)
+  const [id, label, type] = [reader.string(), reader.string(), reader.string()]
+  const keyType = KEY_TYPES.find((known) => known === type)
+  // IDs are keys in the state.
+  if (!/^[A-Za-z0-9]{1,128}$/.test(id) || keyType === undefined || label.length > MAX_LABEL_CHARACTERS)
+    throw new MalformedError('it is not the record of a name')
+  const name = {
+    id,
+    label,
+    keyType,
+    key: readLimited(reader, MAX_KEY_BYTES),
+    isImported: reader.u8() === 1,
+    createdMs: reader.varint(),
+    revision: reader.varint(),
+    highestSequence: readSequence(reader),
+    published: reader.remaining === 0 ? undefined : readPublication(reader)
+  }
+  reader.end()
+  return name
+}
+
+function readPublication(reader: ByteReader): StoredPublication {
+  const value = reader.string()
+  if (value.length > MAX_RECORD_BYTES) throw new MalformedError('the value of a name is too long')
+  return {
+    value,
+    sequence: readSequence(reader),
+    ttlMs: reader.varint(),
+    lifetimeMs: reader.varint(),
+    publishedMs: reader.varint(),
+    expiresAtMs: reader.varint(),
+    record: readLimited(reader, MAX_RECORD_BYTES)
+  }
+}
+
+function readLimited(reader: ByteReader, maxBytes: number): Uint8Array {
+  const bytes = reader.bytes()
+  if (bytes.length > maxBytes) throw new MalformedError(`a part of a name has ${bytes.length} bytes`)
+  return new Uint8Array(bytes)
+}
+
+/** In decimal digits, because it has 64 bits. */
+function readSequence(reader: ByteReader): bigint {
+  const digits = reader.string()
+  if (!/^\d{1,20}$/.test(digits)) throw new MalformedError('the sequence of a name is not a number')
+  return BigInt(digits)
+}
