@@ -16,6 +16,8 @@ export interface TargetEntry {
 export interface Target extends AsyncDisposable {
   /** For messages. It contains no secret. */
   readonly name: string
+  /** Only such a target gets the keys of names. @default false */
+  readonly isEncrypted?: boolean
   /** The file appears whole or not at all, and survives a loss of power when this resolves. The caller may then overwrite the memory of the parts. */
   put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void>
   /** Undefined if there is no such file. The caller may change the bytes. An error with the code `damaged` means that the file exists, but has no valid content. */
@@ -43,13 +45,15 @@ export interface PinsetSnapshot extends AsyncDisposable {
 }
 
 /** What a backup can contain besides pins and content. Its JSON is that of the cluster. */
-export type ExtraKind = 'services' | 'tokens'
+export type ExtraKind = 'names' | 'services' | 'tokens'
 
 export interface BackupSource {
   pinset(signal: AbortSignal): Promise<PinsetSnapshot>
   /** Answers each CID once, in any order, from whichever peer has the block. Without bytes if the cluster lacks it. The bytes are not verified, and belong to the caller. */
   blocks(cids: readonly CID[], signal: AbortSignal): AsyncIterable<{ cid: CID; bytes: Uint8Array | undefined }>
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
+  /** The number of the cluster's own IPNS names. */
+  nameCount?(signal: AbortSignal): Promise<number>
 }
 
 export type PinOutcome = 'restored' | 'present' | { readonly refused: string }

@@ -114,13 +114,15 @@ export class BackupCalls {
     throw new DecodeError('the answer', `it has the outcomes of ${answers.length} of ${lines.length} pins`)
   }
 
-  /** The registered services of all nodes, or the hashes of the access tokens, as JSON for `restoreExtra`. */
-  async extra(kind: BackupExtra, options: AbortOptions = {}): Promise<unknown> {
+  /** The registered services of all nodes, the hashes of the access tokens, or the names with their private keys, as JSON for `restoreExtra`. */
+  async extra(kind: BackupExtra | 'names', options: AbortOptions = {}): Promise<unknown> {
+    if (kind === 'names') return await this.#send.object(routes.backupNames, {}, {}, options)
     return await this.#send.object(routes.backupExtra, { kind }, {}, options)
   }
 
-  /** Adds the services or tokens that the cluster lacks. @returns a sentence for each that was left out, such as a revoked token */
-  async restoreExtra(kind: BackupExtra, value: unknown, options: AbortOptions = {}): Promise<readonly string[]> {
+  /** Adds the services, tokens or names that the cluster lacks. @returns a sentence for each that was left out, such as a revoked token */
+  async restoreExtra(kind: BackupExtra | 'names', value: unknown, options: AbortOptions = {}): Promise<readonly string[]> {
+    if (kind === 'names') return await this.#send.object(routes.backupRestoreNames, {}, {}, options, value ?? null)
     return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
   }
 }

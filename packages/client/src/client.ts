@@ -54,6 +54,7 @@ import type {
 import type { WorkerStatus } from './api/worker-codec.ts'
 import { BackupCalls } from './backup-calls.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
+import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
@@ -90,11 +91,14 @@ const maxEventsPauseMs = 5_000
 export class QuorateClient {
   /** What `quorate-ctl backup` calls. */
   readonly backup: BackupCalls
+  /** The cluster's own IPNS names. */
+  readonly names: NameCalls
   readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
     this.backup = new BackupCalls(this.#send)
+    this.names = new NameCalls(this.#send)
   }
 
   /** Returns the identity of the peer, and the peers that it knows. */

@@ -16,6 +16,7 @@ export {
 export { type ClientOptions, createClient } from './create-client.ts'
 export { ClientConfigError } from './endpoint.ts'
 export type { AddContent, AddSource } from './multipart.ts'
+export type { NameCalls } from './name-calls.ts'
 export * from './overview.ts'
 export type { PinManyItem } from './payloads.ts'
 export * from './public-reach.ts'

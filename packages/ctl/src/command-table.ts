@@ -27,6 +27,7 @@ export interface CommandEntry {
 export const commandGroups: ReadonlyMap<string, string> = new Map([
   ['peers', 'The members of the cluster.'],
   ['pin', 'The pinset.'],
+  ['name', 'IPNS names, whose keys the cluster keeps.'],
   ['backup', 'Backups of the pins and their content, in a folder or an S3 bucket.'],
   ['token', 'Access tokens, with which others use the APIs of the cluster.'],
   ['health', 'Alerts, metrics and connections of the cluster.'],
@@ -183,6 +184,41 @@ export const commandTable: readonly CommandEntry[] = [
     name: 'pin ls',
     describe: 'List the pinset, or show one pin',
     load: async () => (await import('./commands/pin-ls.ts')).pinLs
+  },
+  {
+    name: 'name create',
+    describe: 'Create an IPNS name, whose key stays on the servers',
+    load: async () => (await import('./commands/name.ts')).nameCreate
+  },
+  {
+    name: 'name publish',
+    describe: 'Point a name to a CID or path, without pinning it',
+    load: async () => (await import('./commands/name.ts')).namePublish
+  },
+  {
+    name: 'name ls',
+    describe: 'List the names and their values',
+    load: async () => (await import('./commands/name.ts')).nameLs
+  },
+  {
+    name: 'name rename',
+    describe: 'Change the label of a name',
+    load: async () => (await import('./commands/name.ts')).nameRename
+  },
+  {
+    name: 'name rm',
+    describe: 'Remove a name, and delete its key',
+    load: async () => (await import('./commands/name.ts')).nameRm
+  },
+  {
+    name: 'name import',
+    describe: 'Create a name from a key of Quorate or Kubo',
+    load: async () => (await import('./commands/name.ts')).nameImport
+  },
+  {
+    name: 'name export',
+    describe: 'Save the private key of a name in a file',
+    load: async () => (await import('./commands/name.ts')).nameExport
   },
   {
     name: 'top',

@@ -35,16 +35,20 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
   })
 }
 
-/**
- * The address of the content for other people. It is that of the gateway if a browser on this machine can reach it, because the gateway shows files and
- * directories. Otherwise the API sends files as downloads.
- */
-export function contentUrl(cid: string): string {
+/** The origin of the gateway, if a browser on this machine can reach it. */
+function gatewayOrigin(): string | undefined {
   const gateway = URL.parse(document.documentElement.dataset.gateway ?? '')
-  if (gateway !== null) {
-    const isLocal = /^(127\.|\[::1\]$|localhost$)/
-    if (/^(0\.0\.0\.0|\[::\])$/.test(gateway.hostname)) gateway.hostname = location.hostname
-    if (!isLocal.test(gateway.hostname) || isLocal.test(location.hostname)) return `${gateway.origin}/ipfs/${cid}`
-  }
-  return `${baseUrl}/ipfs/${cid}`
+  if (gateway === null) return undefined
+  const isLocal = /^(127\.|\[::1\]$|localhost$)/
+  if (/^(0\.0\.0\.0|\[::\])$/.test(gateway.hostname)) gateway.hostname = location.hostname
+  return !isLocal.test(gateway.hostname) || isLocal.test(location.hostname) ? gateway.origin : undefined
+}
+
+/** The address of the content for other people. The gateway shows files and directories. Without it, the API sends files as downloads. */
+export const contentUrl = (cid: string): string => `${gatewayOrigin() ?? baseUrl}/ipfs/${cid}`
+
+/** Only the gateway resolves names. */
+export function nameUrl(id: string): string | undefined {
+  const origin = gatewayOrigin()
+  return origin && `${origin}/ipns/${id}/`
 }

@@ -8,6 +8,7 @@ import { client } from './api.ts'
 import { Cluster } from './cluster.tsx'
 import { Notices } from './dialog.tsx'
 import { connection, overview, refusal, startEvents, summary } from './live.ts'
+import { Names } from './names.tsx'
 import { Overview } from './overview.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
@@ -17,6 +18,7 @@ import { DropZone, Uploads } from './uploads.tsx'
 const pages: Readonly<Record<PageRoute['page'], { readonly title: string; readonly Page: ComponentType }>> = {
   overview: { title: 'Overview', Page: Overview },
   pins: { title: 'Pins', Page: Pins },
+  names: { title: 'Names', Page: Names },
   trash: { title: 'Trash', Page: Trash },
   cluster: { title: 'Cluster', Page: Cluster }
 }

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals'
 
 export interface PageRoute {
-  readonly page: 'overview' | 'pins' | 'trash' | 'cluster'
+  readonly page: 'overview' | 'pins' | 'names' | 'trash' | 'cluster'
   /** The open pin. */
   readonly cid: string
   /** Of the list of pins. */
@@ -16,7 +16,7 @@ function read(): PageRoute {
   const [page, cid = ''] = path.split('/')
   const parameters = new URLSearchParams(query)
   return {
-    page: page === 'pins' || page === 'trash' || page === 'cluster' ? page : 'overview',
+    page: page === 'pins' || page === 'names' || page === 'trash' || page === 'cluster' ? page : 'overview',
     cid,
     search: parameters.get('search') ?? '',
     filter: parameters.get('filter') ?? ''

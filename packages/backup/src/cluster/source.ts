@@ -1,7 +1,7 @@
 /** Reads a cluster for a backup, through the HTTP API of one of its peers. */
 
 import { freeBytes } from '@quorate/base'
-import { backupLimits, type QuorateClient, TransportError } from '@quorate/client'
+import { ApiError, backupLimits, type QuorateClient, TransportError } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
@@ -62,6 +62,16 @@ export function clusterSource(client: QuorateClient): BackupSource {
         for await (const answers of read(wanted, signal)) yield* answers
       }
     },
-    extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal)
+    extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal),
+    nameCount: (signal) =>
+      calls.repeated(async () => {
+        try {
+          return (await client.names.list({ signal })).length
+        } catch (error) {
+          // A release without names has no such route.
+          if (error instanceof ApiError && error.code === 'route-not-found') return 0
+          throw error
+        }
+      }, signal)
   }
 }

@@ -1,5 +1,6 @@
 /** Makes a backup: the pin files, then the blocks that the target lacks, and last the manifest. */
 
+import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
 import { CAR_PATH, listPaths, listRetired, PINS_PATH, prepareTarget, sha256 } from '../format/layout.ts'
@@ -59,7 +60,7 @@ type Content = Pick<ManifestContent, 'pinFiles' | 'blockCount' | 'bytes' | 'miss
 /**
  * Content that the cluster lacks does not make it fail: the backup is then incomplete. After a failure, the next call uses the files that were written.
  *
- * @throws {BackupError} `not-a-target`, `newer-format` or `locked`; and the errors of the source and the target
+ * @throws {BackupError} `not-a-target`, `newer-format` or `locked`, and `bad-request` for names in a target that is not encrypted; and the errors of the source and the target
  */
 export async function createBackup(
   components: CreateComponents,
@@ -67,6 +68,12 @@ export async function createBackup(
   signal: AbortSignal
 ): Promise<CreateResult> {
   const { source, target } = components
+  const hasNames = options.extras?.includes('names') === true
+  if (hasNames && target.isEncrypted !== true)
+    throw new BackupError(
+      `${target.name} is not encrypted, so it cannot hold the keys of names. Choose an empty target, with a password or an identity file`,
+      'bad-request'
+    )
   await prepareTarget(target, signal)
   await using lock = await lockTarget(target, 'create', options, signal)
   const retired = await listRetired(target, signal)
@@ -76,6 +83,7 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const extras: Partial<Record<ExtraKind, unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
+  const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
 
   const timeMs = Date.now()
   await using reading = new AsyncDisposableStack()
@@ -97,7 +105,7 @@ export async function createBackup(
   const backup = await commit(
     target,
     lock,
-    { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored },
+    { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored, ...(namesLeftOut > 0 && { namesLeftOut }) },
     signal
   )
   return { backup, missing, newBlockCount: run.progress.newBlockCount, newBytes: run.progress.newBytes, isUnchanged }

@@ -43,6 +43,8 @@ export interface BackupInfo {
   readonly isComplete: boolean
   readonly missingCount: number
   readonly extraKinds: readonly ExtraKind[]
+  /** The number of names that the cluster had, if the backup was made without them. */
+  readonly namesLeftOut?: number
 }
 
 export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 'extraKinds'> {
@@ -80,6 +82,7 @@ export function encodeManifest(content: ManifestContent): { manifest: Manifest; 
     nonce: randomName(),
     pin_files: content.pinFiles,
     missing: content.missing,
+    names_left_out: content.namesLeftOut,
     extras: content.extras
   }
   const file = Buffer.from(`${JSON.stringify(json, undefined, 2)}\n`)
@@ -91,7 +94,7 @@ const withId = (id: string, content: ManifestContent): Manifest => ({
   id,
   ...content,
   isComplete: content.missingCount === 0,
-  extraKinds: (['services', 'tokens'] as const).filter((kind) => content.extras[kind] !== undefined)
+  extraKinds: (['names', 'services', 'tokens'] as const).filter((kind) => content.extras[kind] !== undefined)
 })
 
 const isText = (value: unknown): value is string => typeof value === 'string'
@@ -127,6 +130,7 @@ export async function readManifest(target: Target, path: string, signal: AbortSi
     carsChecksum: field('cars_checksum', isText),
     pinFiles: field('pin_files', arePinFiles),
     missing: field('missing', areMissingPins),
+    ...(json?.names_left_out !== undefined && { namesLeftOut: field('names_left_out', isCount) }),
     extras: field('extras', isObject)
   })
 }

@@ -1,4 +1,4 @@
-/** Finds the services and tokens that a restore is asked for. */
+/** Finds the names, services and tokens that a restore is asked for. */
 
 import { BackupError } from '../errors.ts'
 import { listBackupIds, type Manifest, manifestPath, readManifest } from '../format/manifest.ts'

@@ -69,6 +69,12 @@ export async function restoreBackup(
   const { counts, bytes, failed } = restore.sender
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
 
+  if (!extras.has('names') && (options.select ?? []).length === 0) {
+    if (backup.extras.names !== undefined) notes.push('the names of the backup are not restored without --include names')
+    if (backup.namesLeftOut !== undefined)
+      notes.push(`the cluster had names (${backup.namesLeftOut}), but the backup was made without them`)
+  }
+
   // Last, because the first token may make the cluster ask for credentials.
   for (const [kind, source] of [...extras].sort(([a], [b]) => a.localeCompare(b))) {
     if (source.id !== backup.id) notes.push(`the ${kind} are those of the newer backup ${source.id}`)

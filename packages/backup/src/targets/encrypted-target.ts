@@ -30,6 +30,7 @@ function streamOf(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
 
 export class EncryptedTarget implements Target {
   readonly name: string
+  readonly isEncrypted = true
   readonly #inner: Target
   readonly #encrypter = new Encrypter()
   readonly #decrypter = new Decrypter()

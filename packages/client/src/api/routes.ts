@@ -102,8 +102,6 @@ import {
   type NameParams,
   type None,
   nameParams,
-  noParams,
-  noQuery,
   type PathParams,
   type PeerParams,
   type PinManyQuery,
@@ -117,6 +115,8 @@ import {
   type TransferQuery,
   transferQuery
 } from './route-parameters.ts'
+import { objectOf, plain, streamOf } from './route-shapes.ts'
+import { type NameRoutes, nameRoutes } from './name-routes.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from './status-codec.ts'
 import {
   type RemovedPin,
@@ -142,14 +142,9 @@ import type {
 } from './types.ts'
 import { type WorkerStatus, workerCodec } from './worker-codec.ts'
 
-const objectOf = <T>(codec: Codec<T>): ObjectAnswer<T> => ({ kind: 'object', codec })
-const streamOf = <T>(codec: Codec<T>): StreamAnswer<T> => ({ kind: 'stream', codec })
 const anyJson: Codec<JsonValue> = { encode: (value) => value, decode: (value) => value as JsonValue }
 const nothing: NoAnswer = { kind: 'none' }
 const added: AddAnswer = { kind: 'add', codec: addedOutputCodec, arrayCodec: addedOutputsCodec }
-
-/** The properties that most routes have. */
-const plain = { params: noParams, query: noQuery, body: 'none', bodyCodec: undefined } as const
 
 type PinPath = Route<PathParams, PinOptions, undefined, ObjectAnswer<Pin>>
 type UnpinPath = Route<PathParams, None, undefined, ObjectAnswer<Pin>>
@@ -173,7 +168,7 @@ function unpinPath(namespace: 'ipfs' | 'ipns' | 'ipld'): UnpinPath {
 }
 
 /** The routes by name. */
-export interface Routes {
+export interface Routes extends NameRoutes {
   readonly id: Route<None, None, undefined, ObjectAnswer<PeerInfo>>
   readonly version: Route<None, None, undefined, ObjectAnswer<VersionInfo>>
   readonly health: Route<None, None, undefined, NoAnswer>
@@ -605,6 +600,7 @@ export const routes: Routes = {
     params: nameParams,
     answer: nothing
   },
+  ...nameRoutes,
   mirrors: { ...plain, role: 'read', method: 'GET', path: '/mirrors', answer: streamOf(mirrorCodec) },
   // Like the log, the errors may contain paths and addresses.
   workers: { ...plain, role: 'admin', method: 'GET', path: '/workers', answer: streamOf(workerCodec) },

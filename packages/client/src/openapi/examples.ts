@@ -2,6 +2,7 @@
 
 import type { ClusterEvent } from '../api/event-codec.ts'
 import type { Alert } from '../api/health-codec.ts'
+import type { ClusterName } from '../api/name-codec.ts'
 import { defaultPinOptions } from '../api/pin-options.ts'
 import type { RaftPeer } from '../api/raft-codec.ts'
 import type {
@@ -38,6 +39,15 @@ const pin: Pin = {
 }
 
 const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
+
+const ownName: ClusterName = {
+  label: 'blog',
+  name: 'k51…',
+  id: peer,
+  keyType: 'ed25519',
+  createdMs: timestampMs,
+  published: { value: `/ipfs/${cid}`, sequence: 7n, ttlMs: 60_000, lifetimeMs: 172_800_000, publishedMs: timestampMs, expiresAtMs: timestampMs + 172_800_000 }
+}
 
 const copy: PinInfoShort = {
   peername: 'machine1',
@@ -159,6 +169,14 @@ export const examples = {
   statusCount: count,
   healthAlerts: [alert],
   events: event,
+  names: { ...ownName, announcement: { state: 'failing', announcedMs: timestampMs, error: 'the reason' } },
+  nameCreate: ownName,
+  nameRemove: ownName,
+  namePublish: ownName,
+  nameRename: ownName,
+  nameImport: ownName,
+  nameExport: new Uint8Array(3),
+  backupRestoreNames: ['what was left out'],
   backupPins: { cluster: '5f0c1e9a7b3d4c62a8e1f04b9d7c3a25', index: 42, count: 1, version: 'a hash of the pins' },
   backupStored: [true],
   backupRestore: { outcome: 'refused', note: 'the reason' },

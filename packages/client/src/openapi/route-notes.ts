@@ -196,6 +196,15 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: none
   },
   tokenRevoke: { meaning: 'Revokes the access token with this ID.', parameters: none },
+  names: { meaning: 'The [IPNS names](names.md) of the cluster, without their keys.', parameters: none },
+  nameCreate: { meaning: 'Creates a name with this label, and a new key.', parameters: ['type', 'size'] },
+  nameRemove: { meaning: 'Removes a name and deletes its key. This cannot be undone.', parameters: none },
+  namePublish: { meaning: 'Points a name to a CID or path. It pins nothing.', parameters: ['value', 'ttl', 'lifetime'] },
+  nameRename: { meaning: 'Changes the label of a name.', parameters: ['to'] },
+  nameImport: { meaning: 'Creates a name from a key file. The body is `{"key": "…"}`, in base64.', parameters: none },
+  nameExport: { meaning: 'The private key of a name, in base64.', parameters: ['format'] },
+  backupNames: { meaning: 'All names with their private keys, for a backup.', parameters: none },
+  backupRestoreNames: { meaning: 'Adds the names of the body that are missing.', parameters: none },
   backupPins: {
     meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.',
     parameters: none

@@ -40,5 +40,6 @@ export const backupJson = (backup: BackupInfo): object => ({
   bytes: backup.bytes,
   complete: backup.isComplete,
   missing_count: backup.missingCount,
-  includes: backup.extraKinds
+  includes: backup.extraKinds,
+  ...(backup.namesLeftOut !== undefined && { names_left_out: backup.namesLeftOut })
 })

@@ -87,7 +87,7 @@ const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PAS
 export function readExtras(args: Arguments): ExtraKind[] {
   const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
   return [...new Set(words)].map((word) => {
-    if (word === 'services' || word === 'tokens') return word
-    throw new CtlError(`option --include must be services, tokens or services,tokens, not ${JSON.stringify(word)}`)
+    if (word === 'names' || word === 'services' || word === 'tokens') return word
+    throw new CtlError(`option --include must be names, services or tokens, or several with commas, not ${JSON.stringify(word)}`)
   })
 }

@@ -11,7 +11,7 @@ const doing = 'backing up'
 
 export const backupCreate: Command = {
   options: {
-    include: { type: 'string', describe: 'Also back up services, tokens or services,tokens' },
+    include: { type: 'string', describe: 'Also back up some of names,services,tokens. Names need an encrypted target' },
     ...targetFlags
   },
   operands: targetOperand,
@@ -28,6 +28,10 @@ export const backupCreate: Command = {
       ...linesOf('missing', missing, (pin) => `${layoutNamedPin(pin)}: block ${pin.block}: ${pin.reason}`),
       `saved backup ${backup.id} in ${name}: ${counted(backup.pinCount, 'pin')}, ${layoutBytes(backup.bytes)}, of which ${layoutBytes(newBytes)} are new`
     ])
+    if (backup.namesLeftOut !== undefined)
+      await context.warn(
+        `the backup leaves out ${counted(backup.namesLeftOut, 'name')} of the cluster. To save the keys, use --include names with an encrypted target`
+      )
     if (backup.isComplete) return
     const message = `the backup is incomplete: it lacks content of ${counted(backup.missingCount, 'pin')}`
     throw new CtlError(message, { doing, exitCode: exitCodes.incomplete })

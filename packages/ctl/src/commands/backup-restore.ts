@@ -17,7 +17,7 @@ export const backupRestore: Command = {
       default: 'skip',
       describe: 'Pins that have expired since: skip, or keep without expiry'
     },
-    include: { type: 'string', describe: 'Also restore services, tokens or services,tokens' },
+    include: { type: 'string', describe: 'Also restore some of names,services,tokens' },
     ...targetFlags
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },

@@ -76,6 +76,7 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     { source: clusterSource(createClient(request.api)), target },
     {
       extras: [
+        ...(section.withNames ? (['names'] as const) : []),
         ...(section.withServices ? (['services'] as const) : []),
         ...(section.withTokens ? (['tokens'] as const) : [])
       ],
@@ -88,7 +89,8 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     const pins = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
     return { kind: 'content', message: `the cluster lacks content of ${pins}, such as ${missing[0]?.cid}` }
   }
-  send({ type: 'good', summary: { id: backup.id, pins: backup.pinCount, newBytes } })
+  const { id, pinCount: pins, namesLeftOut } = backup
+  send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
   const keep = {
     last: section.keepLast,
     daily: section.keepDaily,

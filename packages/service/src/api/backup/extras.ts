@@ -57,7 +57,7 @@ export class Extras {
   }
 
   async restoreTokens(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
-    const tokens = read('tokens', () => savedTokens.parse(value).tokens.map(tokenOf))
+    const tokens = readExtra('tokens', () => savedTokens.parse(value).tokens.map(tokenOf))
     const notes: string[] = []
     const restored: string[] = []
     for (const token of tokens) {
@@ -96,7 +96,7 @@ export class Extras {
   async restoreServices(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
     const { rpc, services } = this.#parts
     const notes: string[] = []
-    for (const { id, name, error, ...saved } of read('services', () => savedNodes.parse(value).nodes)) {
+    for (const { id, name, error, ...saved } of readExtra('services', () => savedNodes.parse(value).nodes)) {
       const named = this.#nodes().filter(({ peername }) => peername === name)
       const node = this.#nodes().find((member) => member.id === id) ?? (named.length === 1 ? named[0] : undefined)
       const label = `node ${JSON.stringify(name)}`
@@ -135,7 +135,7 @@ const reasonOf = (error: unknown): string =>
 const tokenOf = (json: { readonly sha256: string }): StoredToken =>
   decodeTokenRecord(encodeTokenRecord({ ...accessTokenCodec.decode(json), hash: Buffer.from(json.sha256, 'hex') }))
 
-function read<T>(kind: string, parse: () => T): T {
+export function readExtra<T>(kind: string, parse: () => T): T {
   try {
     return parse()
   } catch (error) {

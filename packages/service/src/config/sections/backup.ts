@@ -20,6 +20,7 @@ export const backupShape = {
   keepDaily: keep('Keep the last backup of each of so many days.'),
   keepWeekly: keep('The same for weeks.'),
   keepMonthly: keep('The same for months.'),
+  withNames: boolean(false, 'Include the names with their keys. It needs a password or an identity file.'),
   withServices: boolean(false, 'Include the registered services.'),
   withTokens: boolean(false, 'Include the access tokens.'),
   password: text('', 'Encrypts the target.', secret),
@@ -49,7 +50,10 @@ export function backupRules(section: BackupSection): readonly { readonly key: st
     if (second !== undefined) return [{ key: second, reason: `${first} is set too. Keep one of them` }]
     return isRequired && first === undefined ? [{ key: names[0]!, reason: `a bucket needs it, or ${names[1]}` }] : []
   }
+  const isEncrypted = [section.password, section.passwordFile, section.identityFile].some(Boolean)
   return [
+    ...(section.withNames && !isEncrypted
+ ? [{ key: 'with_names', reason: 'keys are only saved encrypted. Set password, password_file or identity_file' }] : []),
     ...(section.target === '' ? [{ key: 'target', reason: 'it is required. For no backups, remove the section' }] : []),
     ...oneOf(
       { password: section.password, password_file: section.passwordFile, identity_file: section.identityFile },

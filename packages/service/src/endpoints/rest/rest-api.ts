@@ -13,6 +13,7 @@ import { cleanLocation } from '../../http/clean-path.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, markIfStale, type Need } from '../../http/start-gate.ts'
+import type { OwnNames } from '../../name-ports.ts'
 import type { AccessTokens, ClusterEvents, ClusterPeer } from '../../ports.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
@@ -22,6 +23,7 @@ import { backupRoutes } from './routes/backup.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
+import { nameRoutes } from './routes/names.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
@@ -60,6 +62,8 @@ export interface RestApiComponents extends Gated {
   readonly agent?: HttpAgent | undefined
   /** Without them no access token is valid, and the routes `/tokens` are not served. */
   readonly tokens?: AccessTokens | undefined
+  /** Without them the routes `/names` are not served. */
+  readonly ownNames?: OwnNames | undefined
   readonly events?: ClusterEvents | undefined
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
@@ -147,6 +151,7 @@ function register(
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
+  if (parts.ownNames !== undefined) nameRoutes(server, parts.ownNames)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
   server.refuseOtherMethods()
 }

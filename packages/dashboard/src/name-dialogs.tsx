@@ -1,0 +1,101 @@
+/** The dialogs that change a name, or move its key. */
+
+import { type ClusterName, maxKeyFileBytes } from '@quorate/client'
+import { client } from './api.ts'
+import { Dialog, tell } from './dialog.tsx'
+
+export interface NameDialogProps {
+  readonly name: ClusterName
+  readonly onClose: () => void
+}
+
+const textOf = (values: FormData, field: string): string => String(values.get(field) ?? '').trim()
+
+const LabelField = () => (
+  <label>
+    Label
+    <input name="label" required autocomplete="off" autocapitalize="none" spellcheck={false} placeholder="blog" />
+  </label>
+)
+
+export function CreateName({ onClose }: Pick<NameDialogProps, 'onClose'>) {
+  const create = async (values: FormData): Promise<void> => {
+    tell(`${(await client.names.create(textOf(values, 'label'))).label} created`)
+  }
+  return (
+    <Dialog title="Create a name" action="Create" onSubmit={create} onClose={onClose}>
+      <LabelField />
+      <p class="quiet">The servers make a key and keep it. The label is known only in this cluster.</p>
+    </Dialog>
+  )
+}
+
+export function ImportKey({ onClose }: Pick<NameDialogProps, 'onClose'>) {
+  const importKey = async (values: FormData): Promise<void> => {
+    const file = values.get('key') as File
+    if (file.size > maxKeyFileBytes) throw new Error(`${file.name} is no key: it has over ${maxKeyFileBytes} bytes`)
+    const name = await client.names.import(textOf(values, 'label'), new Uint8Array(await file.arrayBuffer()))
+    tell(`${name.label} imported`)
+  }
+  return (
+    <Dialog title="Import a key" action="Import" onSubmit={importKey} onClose={onClose}>
+      <LabelField />
+      <label>
+        Key file <small>exported from Quorate or Kubo</small>
+        <input name="key" type="file" required />
+      </label>
+    </Dialog>
+  )
+}
+
+export function PublishName({ name, onClose }: NameDialogProps) {
+  const publish = async (values: FormData): Promise<void> => {
+    await client.names.publish(name.label, textOf(values, 'value'))
+    tell(`${name.label} published`)
+  }
+  return (
+    <Dialog title={`Publish ${name.label}`} action="Publish" onSubmit={publish} onClose={onClose}>
+      <label>
+        CID or path
+        <input name="value" required autocomplete="off" spellcheck={false} placeholder="bafy… or /ipfs/…" />
+      </label>
+      <p class="quiet">This does not pin the content.</p>
+    </Dialog>
+  )
+}
+
+/** The browser may read the file after the click has returned. */
+const DOWNLOAD_MS = 60_000
+
+export function ExportKey({ name, onClose }: NameDialogProps) {
+  const download = async (): Promise<void> => {
+    const key = await client.names.export(name.label)
+    const link = document.createElement('a')
+    link.href = URL.createObjectURL(new Blob([key.slice()], { type: 'application/octet-stream' }))
+    link.download = `${name.label}.key`
+    link.click()
+    setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
+  }
+  return (
+    <Dialog title={`Export the key of ${name.label}?`} action="Download" onSubmit={download} onClose={onClose}>
+      <p>The file is not encrypted. Anybody who has it can publish under this name, and a key cannot be revoked.</p>
+    </Dialog>
+  )
+}
+
+export function RemoveName({ name, onClose }: NameDialogProps) {
+  const remove = async (values: FormData): Promise<void> => {
+    if (textOf(values, 'label') !== name.label) throw new Error(`To remove this name, type ${name.label}`)
+    await client.names.remove(name.label)
+    tell(`${name.label} removed`)
+  }
+  return (
+    <Dialog title={`Remove ${name.label}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>
+      <p>This deletes the key, and cannot be undone. Without an exported key, the address is lost. No pin is removed.</p>
+      <label>
+        Type the label to confirm
+        <input name="label" required autocomplete="off" autocapitalize="none" spellcheck={false} />
+      </label>
+    </Dialog>
+  )
+}

@@ -1,0 +1,141 @@
+/** The page of the cluster's own IPNS names. */
+
+import type { ClusterName, NameAnnouncement } from '@quorate/client'
+import type { ComponentType } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { client, nameUrl } from './api.ts'
+import { copyText, messageOf } from './dialog.tsx'
+import { formatDate } from './format.ts'
+import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
+
+/** A change of a name causes no event. */
+const ASK_AGAIN_MS = 5_000
+
+const actions: readonly (readonly [string, ComponentType<NameDialogProps>])[] = [
+  ['Publish', PublishName],
+  ['Export', ExportKey],
+  ['Remove', RemoveName]
+]
+
+const announcementTexts: Readonly<Record<NameAnnouncement['state'], string>> = {
+  announced: 'The IPFS network has its record.',
+  pending: 'It is not announced yet.',
+  failing: 'It cannot be announced.',
+  private: 'Only members resolve it, because the IPFS node is private.',
+  unknown: 'The leader does not say whether it is announced.'
+}
+
+type Open = 'create' | 'import' | { readonly name: ClusterName; readonly Action: ComponentType<NameDialogProps> }
+
+export function Names() {
+  const [names, setNames] = useState<readonly ClusterName[] | undefined>(undefined)
+  const [error, setError] = useState('')
+  const [open, setOpen] = useState<Open | undefined>(undefined)
+  useEffect(() => {
+    const ending = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const ask = async (): Promise<void> => {
+      try {
+        setNames(await client.names.list({ signal: ending.signal }))
+        setError('')
+      } catch (failure) {
+        if (!ending.signal.aborted) setError(messageOf(failure))
+      }
+      if (!ending.signal.aborted) timer = setTimeout(ask, ASK_AGAIN_MS)
+    }
+    void ask()
+    return () => {
+      ending.abort()
+      clearTimeout(timer)
+    }
+  }, [open])
+  const onClose = (): void => setOpen(undefined)
+  return (
+    <main class="names">
+      <div class="heading">
+        <h1>Names</h1>
+        <div class="actions">
+          <button type="button" onClick={() => setOpen('import')}>
+            Import a key
+          </button>
+          <button type="button" class="primary" onClick={() => setOpen('create')}>
+            Create a name
+          </button>
+        </div>
+      </div>
+      {error !== '' ? (
+        <div class="empty" role="alert">
+          <h2>The names cannot be read</h2>
+          <p>{error}</p>
+        </div>
+      ) : names === undefined ? (
+        <p class="empty quiet">Reading the names…</p>
+      ) : names.length === 0 ? (
+        <div class="empty">
+          <h2>No names</h2>
+          <p>An IPNS name is an address that stays the same when its content changes.</p>
+        </div>
+      ) : (
+        <ul aria-label="Names">
+          {names.map((name) => (
+            <li key={name.id}>
+              <h2>{name.label}</h2>
+              <Facts name={name} />
+              <div class="actions">
+                <button
+                  type="button"
+                  aria-label={`Copy address of ${name.label}`}
+                  onClick={() => void copyText(`/ipns/${name.name}`, 'Address')}
+                >
+                  Copy address
+                </button>
+                {actions.map(([verb, Action]) => (
+                  <button
+                    key={verb}
+                    type="button"
+                    aria-label={`${verb} ${name.label}`}
+                    onClick={() => setOpen({ name, Action })}
+                  >
+                    {verb}
+                  </button>
+                ))}
+              </div>
+            </li>
+          ))}
+        </ul>
+      )}
+      {open === 'create' && <CreateName onClose={onClose} />}
+      {open === 'import' && <ImportKey onClose={onClose} />}
+      {typeof open === 'object' && <open.Action name={open.name} onClose={onClose} />}
+    </main>
+  )
+}
+
+function Facts({ name: { name, published, announcement } }: { readonly name: ClusterName }) {
+  const url = published && nameUrl(name)
+  const address = <code>/ipns/{name}</code>
+  return (
+    <>
+      <p>
+        {url === undefined ? (
+          address
+        ) : (
+          <a href={url} target="_blank" rel="noreferrer">
+            {address}
+          </a>
+        )}
+      </p>
+      <p class="quiet">
+        {published === undefined ? (
+          'Not published yet'
+        ) : (
+          <>
+            Leads to <code>{published.value}</code> since {formatDate(published.publishedMs)}.
+ {announcement && ` ${announcementTexts[announcement.state]}`}
+          </>
+        )}
+      </p>
+      {announcement?.error !== undefined && <p class="failure">{announcement.error}</p>}
+    </>
+  )
+}
