@@ -39,6 +39,7 @@ const endpoints = ['endpoints', 'discovery/consul', 'discovery/dns']
 const forEndpoints = [
   'discovery/catalog/(interfaces|snapshot|built-in|maintenance|revisions)',
   'datacenters/(http-datacenters|pass-on|mirrors/mirrors-metric)',
+  'api/backup/names',
   'pins/requests/pin-request',
   'state/(ops|recent-list)'
 ]

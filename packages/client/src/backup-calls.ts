@@ -121,7 +121,11 @@ export class BackupCalls {
   }
 
   /** Adds the services, tokens or names that the cluster lacks. @returns a sentence for each that was left out, such as a revoked token */
-  async restoreExtra(kind: BackupExtra | 'names', value: unknown, options: AbortOptions = {}): Promise<readonly string[]> {
+  async restoreExtra(
+    kind: BackupExtra | 'names',
+    value: unknown,
+    options: AbortOptions = {}
+  ): Promise<readonly string[]> {
     if (kind === 'names') return await this.#send.object(routes.backupRestoreNames, {}, {}, options, value ?? null)
     return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
   }

@@ -91,7 +91,9 @@ export function RemoveName({ name, onClose }: NameDialogProps) {
   }
   return (
     <Dialog title={`Remove ${name.label}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>
-      <p>This deletes the key, and cannot be undone. Without an exported key, the address is lost. No pin is removed.</p>
+      <p>
+        This deletes the key, and cannot be undone. Without an exported key, the address is lost. No pin is removed.
+      </p>
       <label>
         Type the label to confirm
         <input name="label" required autocomplete="off" autocapitalize="none" spellcheck={false} />

@@ -131,7 +131,7 @@ function Facts({ name: { name, published, announcement } }: { readonly name: Clu
         ) : (
           <>
             Leads to <code>{published.value}</code> since {formatDate(published.publishedMs)}.
- {announcement && ` ${announcementTexts[announcement.state]}`}
+            {announcement && ` ${announcementTexts[announcement.state]}`}
           </>
         )}
       </p>

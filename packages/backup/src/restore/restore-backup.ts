@@ -70,7 +70,8 @@ export async function restoreBackup(
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
 
   if (!extras.has('names') && (options.select ?? []).length === 0) {
-    if (backup.extras.names !== undefined) notes.push('the names of the backup are not restored without --include names')
+    if (backup.extras.names !== undefined)
+      notes.push('the names of the backup are not restored without --include names')
     if (backup.namesLeftOut !== undefined)
       notes.push(`the cluster had names (${backup.namesLeftOut}), but the backup was made without them`)
   }

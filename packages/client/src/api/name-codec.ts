@@ -119,7 +119,9 @@ function durationParameter(query: URLSearchParams, name: string): number | undef
 
 const given = (parameters: Readonly<Record<string, string | number | undefined>>): URLSearchParams =>
   new URLSearchParams(
-    Object.entries(parameters).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)] as [string, string]]))
+    Object.entries(parameters).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, String(value)] as [string, string]]
+    )
   )
 
 export interface NewKey {
@@ -151,11 +153,7 @@ export interface NamePublishQuery extends RecordTimes {
 }
 
 export const namePublishQuery: QueryCodec<NamePublishQuery> = {
-  read: (query) => {
-    const value = textParameter(query, 'value')
-    if (value === '') throw new BadRequestError('the value is missing: give a CID or a path')
-    return { value, ttlMs: durationParameter(query, 'ttl'), lifetimeMs: durationParameter(query, 'lifetime') }
-  },
+  read: (query) => ({ value: textParameter(query, 'value'), ttlMs: durationParameter(query, 'ttl'), lifetimeMs: durationParameter(query, 'lifetime') }),
   write: ({ value, ttlMs, lifetimeMs }) =>
     given({
       value,

@@ -69,6 +69,7 @@ import {
 } from './health-codec.ts'
 import type { Codec, JsonValue } from './json.ts'
 import { type MirrorStatus, mirrorCodec } from './mirror-codec.ts'
+import { type NameRoutes, nameRoutes } from './name-routes.ts'
 import { peerAddCodec, peerInfoCodec, versionCodec } from './peer-codec.ts'
 import { pinCodec } from './pin-codec.ts'
 import { pinAnswerCodec } from './pin-many-codec.ts'
@@ -116,7 +117,6 @@ import {
   transferQuery
 } from './route-parameters.ts'
 import { objectOf, plain, streamOf } from './route-shapes.ts'
-import { type NameRoutes, nameRoutes } from './name-routes.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from './status-codec.ts'
 import {
   type RemovedPin,

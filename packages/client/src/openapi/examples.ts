@@ -46,7 +46,14 @@ const ownName: ClusterName = {
   id: peer,
   keyType: 'ed25519',
   createdMs: timestampMs,
-  published: { value: `/ipfs/${cid}`, sequence: 7n, ttlMs: 60_000, lifetimeMs: 172_800_000, publishedMs: timestampMs, expiresAtMs: timestampMs + 172_800_000 }
+  published: {
+    value: `/ipfs/${cid}`,
+    sequence: 7n,
+    ttlMs: 60_000,
+    lifetimeMs: 172_800_000,
+    publishedMs: timestampMs,
+    expiresAtMs: timestampMs + 172_800_000
+  }
 }
 
 const copy: PinInfoShort = {

@@ -199,7 +199,10 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   names: { meaning: 'The [IPNS names](names.md) of the cluster, without their keys.', parameters: none },
   nameCreate: { meaning: 'Creates a name with this label, and a new key.', parameters: ['type', 'size'] },
   nameRemove: { meaning: 'Removes a name and deletes its key. This cannot be undone.', parameters: none },
-  namePublish: { meaning: 'Points a name to a CID or path. It pins nothing.', parameters: ['value', 'ttl', 'lifetime'] },
+  namePublish: {
+    meaning: 'Points a name to a CID or path. It pins nothing.',
+    parameters: ['value', 'ttl', 'lifetime']
+  },
   nameRename: { meaning: 'Changes the label of a name.', parameters: ['to'] },
   nameImport: { meaning: 'Creates a name from a key file. The body is `{"key": "…"}`, in base64.', parameters: none },
   nameExport: { meaning: 'The private key of a name, in base64.', parameters: ['format'] },

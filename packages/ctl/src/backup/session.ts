@@ -88,6 +88,8 @@ export function readExtras(args: Arguments): ExtraKind[] {
   const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
   return [...new Set(words)].map((word) => {
     if (word === 'names' || word === 'services' || word === 'tokens') return word
-    throw new CtlError(`option --include must be names, services or tokens, or several with commas, not ${JSON.stringify(word)}`)
+    throw new CtlError(
+      `option --include must be names, services or tokens, or several with commas, not ${JSON.stringify(word)}`
+    )
   })
 }

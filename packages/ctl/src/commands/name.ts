@@ -121,7 +121,11 @@ export const nameImport: Command = {
 
 export const nameExport: Command = {
   options: {
-    output: { alias: 'o', type: 'string', describe: 'A new file, or - to print a PEM key [default: <label>.key or .pem]' },
+    output: {
+      alias: 'o',
+      type: 'string',
+      describe: 'A new file, or - to print a PEM key [default: <label>.key or .pem]'
+    },
     format: { type: 'string', default: keyFormats[0], describe: keyFormats.join(' or ') }
   },
   operands: oneName,
@@ -138,6 +142,8 @@ export const nameExport: Command = {
       const reason = cause.code === 'EEXIST' ? 'it exists. Choose another file with --output' : errorMessage(cause)
       throw new CtlError(reason, { doing: `writing ${path}`, cause })
     })
-    await io.writeErr(`saved the key in ${printable(path)}. It is not encrypted, and lets anybody publish under the name\n`)
+    await io.writeErr(
+      `saved the key in ${printable(path)}. It is not encrypted, and lets anybody publish under the name\n`
+    )
   }
 }

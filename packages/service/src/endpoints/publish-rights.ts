@@ -11,9 +11,15 @@ const LONGEST_MS = { ttl: HOUR_MS, lifetime: 7 * 24 * HOUR_MS } as const
 /** @throws {ApiError} `role-missing` */
 export function checkRecordTimes(sender: Sender | undefined, { ttlMs = 0, lifetimeMs = 0 }: RecordTimes): void {
   if (sender?.role === 'admin') return
-  for (const [name, ms] of [['ttl', ttlMs], ['lifetime', lifetimeMs]] as const) {
+  for (const [name, ms] of [
+    ['ttl', ttlMs],
+    ['lifetime', lifetimeMs]
+  ] as const) {
     if (ms <= LONGEST_MS[name]) continue
     const limit = formatDuration(LONGEST_MS[name])
-    throw new ApiError('role-missing', `a ${name} of ${formatDuration(ms)} needs the role admin. Others may set ${limit}`)
+    throw new ApiError(
+      'role-missing',
+      `a ${name} of ${formatDuration(ms)} needs the role admin. Others may set ${limit}`
+    )
   }
 }

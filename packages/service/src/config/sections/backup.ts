@@ -53,7 +53,8 @@ export function backupRules(section: BackupSection): readonly { readonly key: st
   const isEncrypted = [section.password, section.passwordFile, section.identityFile].some(Boolean)
   return [
     ...(section.withNames && !isEncrypted
- ? [{ key: 'with_names', reason: 'keys are only saved encrypted. Set password, password_file or identity_file' }] : []),
+      ? [{ key: 'with_names', reason: 'keys are only saved encrypted. Set password, password_file or identity_file' }]
+      : []),
     ...(section.target === '' ? [{ key: 'target', reason: 'it is required. For no backups, remove the section' }] : []),
     ...oneOf(
       { password: section.password, password_file: section.passwordFile, identity_file: section.identityFile },
