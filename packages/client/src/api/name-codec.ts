@@ -153,7 +153,11 @@ export interface NamePublishQuery extends RecordTimes {
 }
 
 export const namePublishQuery: QueryCodec<NamePublishQuery> = {
-  read: (query) => ({ value: textParameter(query, 'value'), ttlMs: durationParameter(query, 'ttl'), lifetimeMs: durationParameter(query, 'lifetime') }),
+  read: (query) => ({
+    value: textParameter(query, 'value'),
+    ttlMs: durationParameter(query, 'ttl'),
+    lifetimeMs: durationParameter(query, 'lifetime')
+  }),
   write: ({ value, ttlMs, lifetimeMs }) =>
     given({
       value,

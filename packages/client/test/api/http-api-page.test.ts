@@ -8,7 +8,11 @@ import { assertPrinted } from './printed-page.ts'
 
 /** For each parameter, a value with a different meaning than the default. */
 const samples: Readonly<Record<string, string>> = {
-type: 'rsa', size: '4096', ttl: '5m', lifetime: '72h', 'nameExport format': 'pem-pkcs8-cleartext',
+  type: 'rsa',
+  size: '4096',
+  ttl: '5m',
+  lifetime: '72h',
+  'nameExport format': 'pem-pkcs8-cleartext',
   storing: 'counted',
   since: '2026-01-31T14:00:00Z',
   cids: 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
