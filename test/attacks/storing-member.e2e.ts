@@ -55,7 +55,7 @@ describe('a member that only stores, and says what it likes', () => {
     await liar.serve(RPC_PROTOCOL, lies())
     await liar.callRpc(server, cluster.joinClient, JOIN)
     const isKnown = async () => (await collect(client.client.members())).some(({ storing }) => storing)
-    await until('the client knows the storing member', isKnown, 10_000)
+    await until('the client knows the storing member', isKnown)
   })
   after(async () => {
     for (const attacker of [liar, fresh]) await attacker?.[Symbol.asyncDispose]()
@@ -178,17 +178,14 @@ describe('a member that only stores, and says what it likes', () => {
       for (const failure of failures) assert.match(failure.reason, reason)
       await sayHello(attacker, server)
       await assert.rejects(readLog(attacker, server), { name: 'RpcRefusedError' })
-      await until(
-        'the DHT is closed',
-        () =>
-          attacker.openStream(server, '/quorate/kad/1').then(
-            () => false,
-            (error) => error.name === 'UnsupportedProtocolError'
-          ),
-        5_000
+      await until('the DHT is closed', () =>
+        attacker.openStream(server, '/quorate/kad/1').then(
+          () => false,
+          (error) => error.name === 'UnsupportedProtocolError'
+        )
       )
       const http = await attacker.openStream(server, '/quorate/http/1').catch(() => undefined)
-      await until('the HTTP stream is closed', () => http?.closed ?? true, 5_000)
+      await until('the HTTP stream is closed', () => http?.closed ?? true)
     }
     const names = (await collect(server.client.members())).map(({ name }) => name)
     assert.ok(!names.includes('false'), names.join())
@@ -197,7 +194,7 @@ describe('a member that only stores, and says what it likes', () => {
   it('does not get into the wide-area pool with the secret', async () => {
     await using far = await Attacker.open({ secret: clusterSecret })
     await assert.rejects(far.openStream({ address: wanAddress } as Daemon, '/quorate/wan-gossip/1'))
-    await until('the server says why', () => server.log.includes('cluster.secret is the key of the pool'), 5_000)
+    await until('the server says why', () => server.log.includes('cluster.secret is the key of the pool'))
   })
 
   it('reports only its own disk, and cannot push blocks from the IPFS node that it names', async (context) => {
@@ -230,7 +227,7 @@ describe('a member that only stores, and says what it likes', () => {
 
     const blocks = createRpc({ libp2p: node, protocol: '/quorate/blocks/1', authorize: () => false })
     context.after(() => blocks.stop())
-    await until('it may read', () => blocks.call(ipfsAddress, 'has', new Uint8Array(0), { timeoutMs: 2_000 }), 10_000)
+    await until('it may read', () => blocks.call(ipfsAddress, 'has', new Uint8Array(0), { timeoutMs: 2_000 }))
     for (const method of ['put', 'end', 'find', 'pass'])
       await assert.rejects(blocks.call(ipfsAddress, method, new Uint8Array(4), {}), { code: 'forbidden' })
   })
@@ -238,7 +235,7 @@ describe('a member that only stores, and says what it likes', () => {
   it('attracts no copy of the minimum, invents no pin, and takes no other name', async () => {
     const pin = await server.client.pin(real, { name: 'real', replicationFactorMin: 2, replicationFactorMax: 2 })
     assert.deepEqual(pin.allocations.toSorted(), [server.id, client.id].sort())
-    await untilStatus([server, client], real, 'pinned', 10_000)
+    await untilStatus([server, client], real, 'pinned')
     for (const daemon of [server, client]) {
       const listed = await collect(daemon.client.statusAll())
       assert.deepEqual(

@@ -216,9 +216,10 @@ describe('the routes of backups', () => {
     // More than the peer runs at a time, so that a slot that is not freed shows.
     for (let count = 0; count < 10; count++) {
       const cut = request(`${fresh.api}/backup/pins`, { method: 'POST', headers: { 'Content-Type': blockFramesType } })
+      cut.on('error', () => undefined)
       await new Promise((resolve) => cut.write(good, resolve))
       await fresh.client.id()
-      cut.on('error', () => undefined).destroy()
+      cut.destroy()
     }
     const destination = clusterDestination(fresh.client)
     async function* failing(): AsyncGenerator<Block> {

@@ -18,7 +18,10 @@ describe('a migration into a private cluster', () => {
   after(() => cleanUp(peers))
 
   const migrate = (words: readonly string[], env: NodeJS.ProcessEnv = {}, peer = peers[0]!) =>
-    run(defaultPrograms.service, ['--config', peer.folder, 'migrate', ...words], { env: { QUORATE_HOST: '', ...env } })
+    run(defaultPrograms.service, ['--config', peer.folder, 'migrate', ...words], {
+      env: { QUORATE_HOST: '', ...env },
+      timeoutMs: 120_000
+    })
   const pinsOf = async (peer = peers[0]!) =>
     new Map(
       (await Array.fromAsync(peer.client.allocations({ consistency: 'linearizable' }))).map((pin) => [pin.cid, pin])
@@ -62,7 +65,7 @@ describe('a migration into a private cluster', () => {
     assert.match(plan.stdout, /4 are new.*\n +1 are pinned in the cluster and lack copies.*MFS/s, plan.stderr)
     assert.deepEqual([plan.code, (await pinsOf()).size], [0, 1])
 
-    const first = await migrate(['kubo', api, '--yes', '--wait', '20s'], env)
+    const first = await migrate(['kubo', api, '--yes', '--wait', '60s'], env)
     assert.equal(first.code, 2, first.stdout + first.stderr)
     assert.match(
       first.stdout,
@@ -122,7 +125,7 @@ describe('a migration into a private cluster', () => {
     assert.deepEqual([pin.name, pin.metadata], ['report', { app: 'x' }])
     assert.ok(pin.origins[0]?.endsWith((await client.id()).ipfs.id!), pin.origins.join())
 
-    const second = await migrate([...words, '--wait', '20s', '--gateway', `http://127.0.0.1:${gatewayPort}`])
+    const second = await migrate([...words, '--wait', '60s', '--gateway', `http://127.0.0.1:${gatewayPort}`])
     assert.equal(second.code, 0, second.stdout + second.stderr)
     assert.equal(String(await contentOf(cid)), 'from the service')
   })

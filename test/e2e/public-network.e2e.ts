@@ -72,8 +72,10 @@ it('pins from a Kubo over HTTP and over WebSockets, and remembers it', options, 
 
   await daemon.stop()
   await peer.start('quorate-service daemon').ready()
-  const {
-    ipfs: { id }
-  } = await peer.json<{ ipfs: { id: string } }>('http://127.0.0.1:9094/id')
+  // A peer is READY also while its IPFS node still starts.
+  const id = await until(
+    'the IPFS node has an ID',
+    async () => (await peer.json<{ ipfs: { id?: string } }>('http://127.0.0.1:9094/id')).ipfs.id || undefined
+  )
   await until('it has connected again', async () => (await far.run(`${ipfs} swarm peers`)).includes(id), 60_000)
 })

@@ -31,8 +31,8 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   assert.equal(invited.code, 0, invited.stderr)
   const store = await joinWith(/quorate-join_\S+/.exec(invited.stdout)![0], 'store')
   daemons.push(store)
-  await store.ready(30_000)
-  await untilStatus([store], before, 'pinned', 20_000)
+  await store.ready()
+  await untilStatus([store], before, 'pinned')
   assert.match((await server.ctl('members')).stdout, /^store +127\.0\.0\.1:\d+ +alive +storing/m)
   for (const words of [['status'], ['status', before]])
     assert.match((await server.ctl(...words)).stdout, /> store +: PINNED .* Stores only, uncounted/)
@@ -45,27 +45,29 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2 }
   await assert.rejects(server.client.pin(before, twoCopies), /its copies do not count/)
   await server.client.admit(store.id, { storing: 'counted' })
-  await until('its copies count', () => server.client.pin(before, twoCopies), 10_000)
+  await until('its copies count', () => server.client.pin(before, twoCopies))
 
   await Promise.all([server.stop('SIGKILL'), store.stop('SIGKILL')])
-  await Promise.all([server.start().ready(30_000), store.start().ready(30_000)])
-  await untilStatus([store], await add(server, 'after'), 'pinned', 20_000)
+  await Promise.all([server.start().ready(), store.start().ready()])
+  await untilStatus([store], await add(server, 'after'), 'pinned')
   await assert.rejects(store.client.unpin(before), { code: 'forbidden' })
 
   // Servers still join by invitation, and find the others by gossip.
   const second = await joinWith((await server.client.invite()).token, 'second')
   daemons.push(second)
-  await second.ready(30_000)
+  await second.ready()
   const isListed = async (): Promise<boolean> =>
     (await collect(second.client.members())).filter(({ status }) => status === 'alive').length === 3
-  await until('the second server lists all', isListed, 20_000)
-  assert.match(await readFile(join(second.folder, 'invite-only.json'), 'utf8'), new RegExp(server.id))
+  await until('the second server lists all', isListed)
+  await until('the second server has saved the first as a member', async () =>
+    (await readFile(join(second.folder, 'invite-only.json'), 'utf8')).includes(server.id)
+  )
 
-  const ended = store.exited(40_000)
+  const ended = store.exited()
   const removed = await server.ctl('peers', 'rm', 'store')
   assert.equal(removed.code, 0, removed.stderr)
   assert.equal(await ended, 0)
-  assert.equal(await store.start(['--bootstrap', server.address]).exited(20_000), 1)
+  assert.equal(await store.start(['--bootstrap', server.address]).exited(), 1)
   assert.match(store.log, /admits by invitation only/)
 })
 
@@ -77,10 +79,10 @@ it('a peer in storing_peers waits for its server, and joins without an invitatio
   ])
   context.after(() => cleanUp([server, store]))
   store.start([], { CLUSTER_TRUSTEDPEERS: server.id, CLUSTER_PEERADDRESSES: server.address })
-  await until('it waits', () => store.log.includes('will keep trying'), 20_000)
+  await until('it waits', () => store.log.includes('will keep trying'))
   server.start([], { CLUSTER_STORINGPEERS: store.id, CLUSTER_COUNTSTORINGPEERS: 'true' })
-  await store.ready(30_000)
+  await store.ready()
   const members = await collect(server.client.members())
   assert.equal(members.find(({ id }) => id === store.id)?.storing, 'counted')
-  await until('the log has the setting', () => server.log.includes('admits by invitation only from now on'), 10_000)
+  await until('the log has the setting', () => server.log.includes('admits by invitation only from now on'))
 })

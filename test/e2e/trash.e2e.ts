@@ -38,6 +38,22 @@ after(async () => {
   await kubo?.remove()
 })
 
+/**
+ * Waits until the peers have as many copies as the pinset asks for. The status of one CID does not do: the client reads it from the server, and may
+ * report it before the change has reached its tracker.
+ */
+async function settled(): Promise<void> {
+  await until('no copy is waiting', async () => {
+    const { pins, copies } = await server.client.statusCount()
+    const { pinned = 0, ...others } = copies
+    const held = (await Array.fromAsync(server.client.allocations())).flatMap(({ type, allocations }) =>
+      type === 'meta-pin' ? [] : allocations.length === 0 ? peers.map(({ id }) => id) : allocations
+    )
+    assert.deepEqual([pinned, Object.values(others).filter((count) => count > 0)], [held.length, []], `${pins} pins`)
+    return true
+  })
+}
+
 /** Adds a file of three blocks at each peer, so that none has to fetch it. */
 async function add(options: Partial<AddOptions> = {}, at = peers): Promise<{ cid: string; content: Buffer }> {
   const content = randomBytes(600_000)
@@ -53,6 +69,7 @@ async function add(options: Partial<AddOptions> = {}, at = peers): Promise<{ cid
       root = cid ?? root
   }
   if (options.shard !== true) await untilStatus(peers, root, 'pinned')
+  await settled()
   return { cid: root, content }
 }
 
@@ -65,15 +82,7 @@ const deleted = new Set<string>()
 /** Collects garbage once the peers have nothing left to do. @returns whether each peer has deleted the first chunk of the file so far */
 async function collect(content: Buffer): Promise<readonly boolean[]> {
   await allocationsOf(client, 'linearizable')
-  await until('no copy is waiting', async () => {
-    const { pins, copies } = await server.client.statusCount()
-    const { pinned = 0, ...others } = copies
-    const held = (await Array.fromAsync(server.client.allocations())).flatMap(({ type, allocations }) =>
-      type === 'meta-pin' ? [] : allocations.length === 0 ? peers.map(({ id }) => id) : allocations
-    )
-    assert.deepEqual([pinned, Object.values(others).filter((count) => count > 0)], [held.length, []], `${pins} pins`)
-    return true
-  })
+  await settled()
   const { peerMap } = await server.client.repoGc()
   for (const { id } of peers) {
     assert.equal(peerMap[id]!.error, '')
@@ -128,6 +137,7 @@ describe('by default', () => {
   it('says that content was collected, although its first block is left', async () => {
     const { cid, content } = await add()
     await server.client.unpin(cid)
+    await settled()
     await untilStatus(peers, cid, 'unpinned')
     await server.client.pin(cid, { mode: 'direct' })
     assert.deepEqual(await collect(content), [true, true])
@@ -152,6 +162,7 @@ describe('with keep_removed', () => {
     assert.equal(entry!.keptUntilMs! - entry!.removedAtMs, 1000 * 3_600_000)
     assert.deepEqual(await restore(cid), { cid, name: 'kept', content: 'present', hadExpired: false, error: '' })
     assert.ok((await readContent(server, cid)).equals(content))
+    await settled()
 
     await server.client.unpin(cid)
     await collect(content)

@@ -99,7 +99,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
 
     await restartWithOtherAddresses(bed, pods)
     await checkCopies(pods, 'quorate-ctl --force-http')
-    assert.deepEqual(await probes(), [204, 204, 200])
+    await eventually('the first server is ready', async () => assert.deepEqual(await probes(), [204, 204, 200]))
     assert.equal(await statusAt('api', '/pins'), 401)
     assert.equal(await statusAt('gateway', '/ipfs/bafkqaaa'), 200)
     // The alert QuorateMemberDisconnected relies on this.

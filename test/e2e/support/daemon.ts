@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
+import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -98,24 +98,41 @@ export async function until<T>(
   }
 }
 
-/**
- * A port that was free a moment ago. It is below the range that Linux takes for outgoing connections, because one of those may otherwise take it before
- * the daemon does.
- */
-export async function freePort(): Promise<number> {
+/** Below the range that Linux takes for outgoing connections, because one of those may otherwise take a port before the daemon does. */
+const FIRST_PORT = 12_000
+const PORT_RANGES = 200
+const PORTS_PER_RANGE = 100
+
+/** @returns undefined if the port is in use */
+function listenOn(port: number): Promise<Server | undefined> {
+  const server = createServer().listen(port, LOOPBACK)
+  return once(server, 'listening').then(
+    () => server,
+    () => undefined
+  )
+}
+
+/** A process reserves a range by listening on its first port until it ends. */
+async function* reservedPorts(): AsyncGenerator<number, never> {
   for (;;) {
-    const port = randomInt(12_000, 32_000)
-    const server = createServer().listen(port, '127.0.0.1')
-    // Rejects if the port is in use.
-    const isFree = await once(server, 'listening').then(
-      () => true,
-      () => false
-    )
-    if (!isFree) continue
-    server.close()
-    await once(server, 'close')
-    return port
+    const first = FIRST_PORT + PORTS_PER_RANGE * randomInt(PORT_RANGES)
+    const reservation = await listenOn(first)
+    if (reservation === undefined) continue
+    reservation.unref()
+    for (let port = first + 1; port < first + PORTS_PER_RANGE; port++) {
+      const server = await listenOn(port)
+      if (server === undefined) continue
+      await once(server.close(), 'close')
+      yield port
+    }
   }
+}
+
+const ports = reservedPorts()
+
+/** A free port that no other call returns, also not in a test file that runs at the same time. So it stays free while its daemon does not run. */
+export async function freePort(): Promise<number> {
+  return (await ports.next()).value
 }
 
 export interface DaemonInit {
