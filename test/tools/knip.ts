@@ -38,7 +38,7 @@ export default {
       entry: [tests, 'test/{exhaustive/run,gossip/scale,simulation/mutation-search,simulation/write-tables}.ts']
     },
     // The bundle cannot contain this native module, and loads it at run time.
-    'packages/quorate': { ignoreDependencies: ['classic-level'] },
+    'packages/quorate': { entry: ['native-cipher.ts'], ignoreDependencies: ['classic-level'] },
     // The tarballs of these packages must declare what their bundled packages import.
     'packages/service': { entry: [tests, 'src/backups/backup-process.ts'], ignoreDependencies: bundled },
     'packages/ctl': { entry: [tests, 'src/backup/backup-thread.ts'], ignoreDependencies: bundled }
