@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 
-export type KeyType = 'ed25519' | 'rsa' | 'secp256k1' | 'ecdsa'
+export type KeyType = 'ed25519' | 'rsa' | 'secp256k1'
 /** The formats of `ipfs key export`. */
 export type KeyFormat = 'libp2p-protobuf-cleartext' | 'pem-pkcs8-cleartext'
 

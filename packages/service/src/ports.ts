@@ -60,6 +60,7 @@ import type {
 } from '@quorate/client/api'
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
+import type { OwnNames } from './name-ports.ts'
 
 // --- members ----------------------------------------------------------------------------------------------------------------
 
@@ -520,6 +521,7 @@ export interface ClusterPeer {
   readonly version: string
   readonly pins: PinsApi
   readonly trash: TrashApi
+  readonly names: OwnNames
   readonly peers: PeersApi
   readonly content: ContentApi
   readonly backup: BackupApi

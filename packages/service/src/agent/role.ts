@@ -3,6 +3,7 @@
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { MembershipLoss } from '../members/membership-watch.ts'
+import type { OwnRecords } from '../names/resolve/name-resolver.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
 import type { IpfsNode } from './shared/ipfs-node.ts'
@@ -46,6 +47,7 @@ export interface RoleParts {
     ServedRole,
     'servicesOf' | 'refreshServices' | 'asksServer' | 'tokens' | 'ownRaft' | 'notReady' | 'refusal'
   >
+  readonly ownRecord?: OwnRecords
   /** Undefined on a client. */
   readonly raft: Raft<OpResult> | undefined
   /** The servers that this node knows. */

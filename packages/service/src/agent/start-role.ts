@@ -34,9 +34,11 @@ export async function startRole(
   await using parts = new AsyncDisposableStack()
   // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
   const ipfsNode = parts.use(await startIpfs(config, logger('ipfs')))
-  const names = parts.use(createNames(config, ipfsNode.connector))
+  let ownRecord: RoleParts['ownRecord']
+  const names = parts.use(createNames(config, ipfsNode.connector, (id) => ownRecord?.(id)))
   const ipfs = { ...ipfsNode, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts)
+  ownRecord = role.ownRecord
   const { pins, members, monitor, leader, holdsPins } = role.sources
   const peer = createPeer(node, ipfs, role.sources)
   parts.use(

@@ -12,6 +12,7 @@ import type { ClusterPeer, TrashApi } from '../ports.ts'
 import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
+import { guardNames } from './names.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
 import { PinOperations } from './pins.ts'
 import type { Workers } from './workers.ts'
@@ -23,6 +24,7 @@ export interface ClusterPeerComponents
   readonly connector: IpfsConnector
   readonly copies: Copies
   readonly trash: TrashApi
+  readonly names: ClusterPeer['names']
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -68,6 +70,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
         yield* components.trash.purge(selection, call)
       }
     },
+    names: guardNames(components.names, refuseFollower),
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
     content: new ContentOperations(

@@ -14,6 +14,7 @@ import type { Membership } from '../consensus/membership.ts'
 import { ClientSessionExpiredError, type RaftConsensus } from '../consensus/raft-consensus.ts'
 import { isInviteOnlyIn, requireStoringLevel } from '../members/admissions.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
+import type { OwnNames } from '../name-ports.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
 import type { BackupState, ClusterPeer, Members, PeerMonitor, Servers, Trash } from '../ports.ts'
@@ -26,6 +27,7 @@ import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { answerTrash } from './answer-trash.ts'
 import { createFollow } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
+import { answerNames } from './remote-names.ts'
 import { StoringJoins } from './storing-joins.ts'
 
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
@@ -44,6 +46,8 @@ export interface AnswerClientsComponents {
   readonly records: PeerRecords
   readonly pinRecords: PinsetState['records']
   readonly tokens: PinsetState['tokens']
+  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames'>
+  readonly ownNames: OwnNames
   readonly monitor: PeerMonitor
   /** This server, as the REST API calls it. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
@@ -61,6 +65,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerTrash(components, checks.caughtUp)
   answerServers(components)
   answerTokens(components)
+  answerNames(components.rpc, components.ownNames, components.notReady)
   answerBackupState(components.rpc, components.backupState)
 }
 

@@ -1,5 +1,5 @@
 /**
- * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, and the members. `answer-clients.ts` registers
+ * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, the members, tokens and names. `answer-clients.ts` registers
  * it, and `follower.ts` reads it.
  */
 
@@ -19,6 +19,7 @@ import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { approximateBytes } from '../state/recent-list.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../swarm/remote-metrics.ts'
 import { concerns } from '../tracker/decide.ts'
+import { NameSender } from './followed-names.ts'
 
 /** How often a client hears from its server. Without it, the client changes to another server. */
 const FOLLOW_INTERVAL_MS = 1_000
@@ -51,6 +52,7 @@ export interface FollowComponents {
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
   readonly tokens: PinsetState['tokens']
+  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames'>
   readonly monitor: PeerMonitor
 }
 
@@ -83,7 +85,7 @@ export function createFollow(
 }
 
 async function* follow(
-  { raft, consensus, pins, records, tokens: readTokens }: FollowComponents,
+  { raft, consensus, pins, records, tokens: readTokens, storedNames }: FollowComponents,
   directory: () => RowMembers,
   { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
   { peer, signal }: CallContext
@@ -97,6 +99,9 @@ async function* follow(
     if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
     if (queue.length > 0) wake()
   }, after)
+  const nameSender = new NameSender()
+  const hasNames = (): boolean => which === 'own' && nameSender.hasNews(storedNames.names())
+  const unwatch = storedNames.watchNames(() => wake())
   const onAbort = (): void => wake()
   signal.addEventListener('abort', onAbort)
   let told: RowMembers | undefined
@@ -119,13 +124,14 @@ async function* follow(
         ...(isInviteOnlyIn(records) && { inviteOnly: true }),
         changes,
         ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
-        ...(tokens === toldTokens ? {} : { tokens: [...tokens.values()].map(encodeTokenRecord) })
+        ...(tokens === toldTokens ? {} : { tokens: [...tokens.values()].map(encodeTokenRecord) }),
+        ...(hasNames() && { names: nameSender.take(storedNames.names()) })
       }
       told = members
       toldTokens = tokens
       if (changes.length > 0 && queue.length === 0)
         await delay(BURST_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
-      if (queue.length > 0 || signal.aborted) continue
+      if (queue.length > 0 || hasNames() || signal.aborted) continue
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, FOLLOW_INTERVAL_MS)
         wake = () => {
@@ -137,6 +143,7 @@ async function* follow(
   } finally {
     signal.removeEventListener('abort', onAbort)
     unfollow()
+    unwatch()
   }
 }
 

@@ -15,6 +15,7 @@ import { decodeTokenRecord } from '../state/access-token.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { decodePin } from '../state/pin-codec.ts'
 import type { FollowedMember } from './client-members.ts'
+import type { NameReceiver } from './followed-names.ts'
 import type { Seen } from './remote-pins.ts'
 import type { ServerLink } from './server-link.ts'
 
@@ -34,6 +35,7 @@ export interface FollowerComponents {
   /** The cluster admits by invitation only. Called after `onMembers`. */
   readonly onInviteOnly: () => void
   readonly onTokens: (tokens: readonly StoredToken[]) => void
+  readonly names: Pick<NameReceiver, 'receive'>
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
 }
@@ -110,6 +112,7 @@ export class Follower {
         if (row.members !== undefined) onMembers(row.members)
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
         if (row.tokens !== undefined) onTokens(row.tokens.map(decodeTokenRecord))
+        if (row.names !== undefined) this.#parts.names.receive(row.names)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount
         seen.leader = row.leader

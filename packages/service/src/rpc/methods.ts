@@ -10,6 +10,7 @@ import { backupLimits, contentStates, maxTrashCids, rebalanceSteps } from '@quor
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
+import { announcement, keyFile, ownName, savedName } from './name-schemas.ts'
 import {
   cid,
   count,
@@ -59,6 +60,8 @@ const after = count
 export const MAX_CIDS = 1024
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
+const which = z.string()
+const label = z.string()
 const pinMode = z.enum(['recursive', 'direct'])
 const contentState = z.enum(contentStates)
 const trashRequest = z.object({
@@ -324,6 +327,42 @@ export const rpcMethods = {
   tokens: {
     create: unary('Tokens.create', 'member', z.object({ record: tokenRecord }), nothing),
     revoke: unary('Tokens.revoke', 'member', z.object({ id: z.string().max(64) }), nothing)
+  },
+  /** `OwnNames`, for clients (`client-role/remote-names.ts`). */
+  names: {
+    list: stream('Names.list', 'member', nothing, z.array(ownName.extend({ announcement: announcement.optional() }))),
+    get: unary('Names.get', 'member', z.object({ which }), ownName),
+    create: unary(
+      'Names.create',
+      'member',
+      z.object({ label, keyType: z.enum(['ed25519', 'rsa']).optional(), bits: z.number().optional() }),
+      ownName
+    ),
+    publish: unary(
+      'Names.publish',
+      'member',
+      z.object({
+        which,
+        value: z.string(),
+        ttlMs: z.number().optional(),
+        lifetimeMs: z.number().optional(),
+        ifValue: z.string().optional()
+      }),
+      ownName
+    ),
+    rename: unary('Names.rename', 'member', z.object({ which, label }), ownName),
+    remove: unary('Names.remove', 'member', z.object({ which }), ownName),
+    importKey: unary('Names.importKey', 'member', z.object({ label, key: keyFile }), ownName),
+    exportKey: unary(
+      'Names.exportKey',
+      'member',
+      z.object({ which, format: z.enum(['libp2p-protobuf-cleartext', 'pem-pkcs8-cleartext']) }),
+      keyFile
+    ),
+    saved: stream('Names.saved', 'member', nothing, z.array(savedName)),
+    restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
+    /** Leader only: what it has announced of each name. */
+    announcements: stream('Names.announcements', 'server', nothing, z.array(z.tuple([z.string(), announcement])))
   },
   /** `BackupState`, for clients (`client-role/remote-backup-state.ts`), and the services of each node. */
   backup: {

@@ -22,6 +22,7 @@ import * as z from 'zod'
 import { MAX_PEERNAME_BYTES } from '../config/sections/cluster.ts'
 import type { CopyLabel, CopyStatus, ListedCopy } from '../ports.ts'
 import { MAX_TOKENS } from '../state/access-token.ts'
+import { followedNames } from './name-schemas.ts'
 
 export const peerId = z.string().min(1).max(128)
 export const cid = z.string().max(maxCidLength).refine(isCid, 'not a CID')
@@ -305,7 +306,8 @@ export const followed = z.object({
   /** All members, if one has changed. */
   members: z.array(memberState).max(8192).optional(),
   /** All access tokens, if one has changed. */
-  tokens: z.array(tokenRecord).max(MAX_TOKENS).optional()
+  tokens: z.array(tokenRecord).max(MAX_TOKENS).optional(),
+  names: followedNames.optional()
 })
 
 export const healthMetric = z.object({

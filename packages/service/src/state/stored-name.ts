@@ -15,7 +15,7 @@ export const MAX_RECORD_BYTES = 10 * 1024
 /** An RSA key of 8192 bits has about 4,700. */
 const MAX_KEY_BYTES = 8 * 1024
 const RECORD_VERSION = 1
-const KEY_TYPES: readonly KeyType[] = ['ed25519', 'rsa', 'secp256k1', 'ecdsa']
+const KEY_TYPES: readonly KeyType[] = ['ed25519', 'rsa', 'secp256k1']
 
 export interface StoredPublication extends Publication {
   /** The signed IPNS record. */

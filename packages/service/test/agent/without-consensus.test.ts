@@ -11,6 +11,7 @@ import { defaultDocument } from '../../src/config/document.ts'
 import { readDocument } from '../../src/config/load.ts'
 import { objectAt } from '../../src/config/schema.ts'
 import { createMetricStore } from '../../src/monitor/metric-store.ts'
+import type { OwnNames } from '../../src/name-ports.ts'
 import type { BackupState, Pins, PinsetListener, Servers, Trash } from '../../src/ports.ts'
 import { SwarmKeeper } from '../../src/swarm/swarm-keeper.ts'
 import { ipfsClusterSecret } from '../config/ipfs-cluster-folder.ts'
@@ -105,6 +106,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
         ownPins: pins,
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
+        names: {} as OwnNames,
         holdsPins: true,
         monitor,
         report: async () => ({ alerts: [], names: [], metrics: [] }),

@@ -158,6 +158,7 @@ function setUp({
       ipfsNodeOf,
       logger: silent,
       trash: {} as ReturnType<typeof createClusterPeer>['trash'],
+      names: {} as ReturnType<typeof createClusterPeer>['names'],
       mover: () => assert.fail('not used'),
       copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
       servers: { ...servers } as Servers,

@@ -10,9 +10,11 @@ import { ClusterTokens } from '../../access/cluster-tokens.ts'
 import type { ClientBootstrap } from '../../bootstrap/client.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
+import { NameReceiver } from '../../client-role/followed-names.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { RemoteBackupState } from '../../client-role/remote-backup-state.ts'
+import { RemoteNames } from '../../client-role/remote-names.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { RemoteServers } from '../../client-role/remote-servers.ts'
 import { RemoteTrash } from '../../client-role/remote-trash.ts'
@@ -90,7 +92,9 @@ export async function openClientParts(
   let hasStarted = false
   let tokens: ReadonlyMap<string, StoredToken> | undefined
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
+  const names = new NameReceiver()
   const follower = new Follower({
+    names,
     rpc,
     link,
     seen,
@@ -116,6 +120,7 @@ export async function openClientParts(
       trash: new RemoteTrash({ rpc, link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
+      names: new RemoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
       report,
@@ -148,6 +153,7 @@ export async function openClientParts(
       notReady,
       refusal: notReady
     },
+    ownRecord: (id) => names.published(id),
     raft: undefined,
     serverIds: servers,
     connect() {

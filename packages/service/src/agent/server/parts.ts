@@ -26,6 +26,7 @@ import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
+import { nameRoutingOf } from '../shared/names.ts'
 import { repinGraceMs } from '../shared/peer.ts'
 import { openBackups } from './backups.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
@@ -78,6 +79,7 @@ export async function openServerParts(
         joined.forming && !(await isMigrated(config.folder)) ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
       signal: control.signal,
       onEnd,
+      nameRouting: nameRoutingOf(config, ipfs.connector),
       pausedFor,
       allocate: (request) => candidates.allocate(request)
     })
@@ -155,6 +157,7 @@ export async function openServerParts(
     repair,
     server.expiry,
     server.oldEntries,
+    server.republisher,
     mirrors,
     backups.worker,
     ...(migration ? [migration] : [])
@@ -168,6 +171,7 @@ export async function openServerParts(
       trash,
       ownPins: server.ownPins,
       backupState: server.backupState,
+      names: server.ownNames,
       holdsPins: true,
       pinset: server.pinset,
       isRemoved: () => isRemoved,
@@ -201,6 +205,7 @@ export async function openServerParts(
       notReady: () => server.readiness.reason(),
       refusal: () => server.readiness.refusal()
     },
+    ownRecord: (id) => server.stored.names().get(id)?.published,
     raft: server.raft,
     serverIds: () => server.consensus.peers(),
     stateComplete: () => server.stateComplete(),

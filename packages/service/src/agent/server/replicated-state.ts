@@ -22,6 +22,9 @@ import { answerStrangers } from '../../members/introductions.ts'
 import { MembershipWatch } from '../../members/membership-watch.ts'
 import { PeerRecordKeeper } from '../../members/peer-record.ts'
 import { RaftMembers } from '../../members/raft-members.ts'
+import type { LocalNames } from '../../names/own/local-names.ts'
+import type { Republisher } from '../../names/own/republisher.ts'
+import type { NameRouting } from '../../names/resolve/ipns-records.ts'
 import { knowNames } from '../../peer-names.ts'
 import { LocalBackupState } from '../../pins/backup/local-state.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
@@ -36,6 +39,7 @@ import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
 import { finishImport } from './finish-import.ts'
+import { createOwnNames } from './own-names.ts'
 import { openRaftNode, type RaftNode, type RaftNodeInit } from './raft-node.ts'
 import { Readiness } from './readiness.ts'
 
@@ -53,6 +57,8 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly agent: HttpAgent
   /** Chooses the peers of a pin that does not go everywhere. */
   readonly allocate: AllocatePin
+  /** Undefined on a private node. */
+  readonly nameRouting: NameRouting | undefined
   /** Why no pin may expire at the moment. */
   readonly pausedFor: () => string | undefined
 }
@@ -65,8 +71,11 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly pinset: ReplicatedPinset
   readonly backupState: BackupState
   /** The pinset together with the trash. */
-  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get'>
+  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'names'>
   readonly tokens: AccessTokens
+  readonly ownNames: LocalNames
+  /** Not started yet. */
+  readonly republisher: Republisher
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly readiness: Readiness
@@ -166,6 +175,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
   const backupState = new LocalBackupState({ raft, consensus, state, pins, allocate: init.allocate }, group.clusterId)
+  const { ownNames, republisher } = createOwnNames(init, { state, raft, consensus, pins, routing: init.nameRouting })
   const readiness = new Readiness(
     { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
@@ -191,6 +201,8 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
       }
     },
     backupState,
+    ownNames,
+    republisher,
     tokens: new ClusterTokens({
       records: () => state.tokens(),
       create: (record, options) => consensus.createToken(record, options),
@@ -227,6 +239,8 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),
+          storedNames: state,
+          ownNames,
           trust,
           admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter },
           notReady: () => readiness.refusal()

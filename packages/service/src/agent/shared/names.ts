@@ -3,21 +3,26 @@
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ServiceConfig } from '../../config/schema.ts'
-import { NameResolver } from '../../names/resolve/name-resolver.ts'
-import type { Names } from '../../ports.ts'
+import type { NameRouting } from '../../names/resolve/ipns-records.ts'
+import { NameResolver, type OwnRecords } from '../../names/resolve/name-resolver.ts'
 
-export function createNames({ cluster, ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameResolver {
-  const isPrivate = ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private'
-  return new NameResolver({ routing: isPrivate ? undefined : connector, dnsServers: cluster.dnsServers })
+/** Undefined on a private node. */
+export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {
+  return ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private' ? undefined : connector
 }
 
-/** Lets `resolve` of the embedded node take names. Kubo resolves them itself. */
-export function resolvingNames(connector: IpfsConnector, names: Names): IpfsConnector {
-  if (connector.embedded === undefined) return connector
+export function createNames(config: ServiceConfig, connector: IpfsConnector, own: OwnRecords): NameResolver {
+  return new NameResolver({ routing: nameRoutingOf(config, connector), dnsServers: config.cluster.dnsServers, own })
+}
+
+/** Lets `resolve` of the embedded node take names. Kubo resolves them itself, except for those of the cluster. */
+export function resolvingNames(connector: IpfsConnector, names: NameResolver): IpfsConnector {
   return {
     ...connector,
     async resolve(path, options) {
       if (!path.startsWith('/ipns/')) return await connector.resolve(path, options)
+      if (connector.embedded === undefined && !names.isOwn(path.split('/')[2] ?? ''))
+        return await connector.resolve(path, options)
       const below = parseContentPath(path)
       // A pin must not get the version that a visitor of the gateway saw a minute ago.
       const { root, segments } = await names.resolve(below.root, { ...options, isFresh: true })

@@ -80,6 +80,7 @@ export interface PeerSources {
   readonly pausedFor?: () => string | undefined
   readonly pins: Pins
   readonly trash: Trash
+  readonly names: ClusterPeer['names']
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState
@@ -236,6 +237,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       pins,
       pinset: sources.pinset,
       trash,
+      names: sources.names,
       tracker,
       connector,
       rpc,

@@ -11,6 +11,8 @@ import {
   parsePeerId
 } from '@quorate/client/api'
 import type { NameRecord, Names, ResolvedName, ResolveOptions } from '../../ports.ts'
+import type { StoredPublication } from '../../state/stored-name.ts'
+import { idIn } from '../own/labels.ts'
 import { lookUpDnslink } from './dnslink.ts'
 import { IpnsRecords, type NameRouting } from './ipns-records.ts'
 import { type Answer, LookupCache } from './lookup-cache.ts'
@@ -21,7 +23,12 @@ const DNS_TIMEOUT_MS = 10_000
 /** A name in the DNS has 253 characters, of which `_dnslink.` takes 9. */
 const MAX_DOMAIN_CHARACTERS = 244
 
+/** The newest record of a name of the cluster, from memory. */
+export type OwnRecords = (key: PeerIdString) => StoredPublication | undefined
+
 export interface NameResolverInit {
+  /** @default none */
+  readonly own?: OwnRecords
   /** Undefined on a private node. */
   readonly routing: NameRouting | undefined
   /** Empty: those of the system. */
@@ -31,9 +38,11 @@ export interface NameResolverInit {
 export class NameResolver implements Names, Disposable {
   readonly #stopping = new AbortController()
   readonly #records: IpnsRecords
+  readonly #own: OwnRecords
   readonly #links: LookupCache<ContentPath>
 
-  constructor({ routing, dnsServers }: NameResolverInit) {
+  constructor({ routing, dnsServers, own = () => undefined }: NameResolverInit) {
+    this.#own = own
     const stopping = this.#stopping.signal
     // Each running lookup listens.
     setMaxListeners(0, stopping)
@@ -58,10 +67,22 @@ export class NameResolver implements Names, Disposable {
   }
 
   async record(key: string, options: ResolveOptions = {}): Promise<NameRecord> {
-    return (await this.#recordOf(keyIn(key), options)).value
+    const { value } = await this.#recordOf(keyIn(key), options)
+    if (value.expiresAtMs > Date.now()) return value
+    throw new ApiError('content-not-found', `the record of ${key} has expired, and no leader has renewed it yet`)
+  }
+
+  /** Whether it is a name of the cluster that has a value. */
+  isOwn(name: string): boolean {
+    return this.#own(idIn(name) ?? '') !== undefined
   }
 
   async put(key: string, bytes: Uint8Array, options: AbortOptions = {}): Promise<void> {
+    const own = this.#own(keyIn(key))
+    if (own !== undefined) {
+      if (Buffer.compare(own.record, bytes) === 0) return
+      throw new BadRequestError(`${key} is a name of this cluster. Change it with: quorate-ctl name publish`)
+    }
     await this.#records.put(keyIn(key), bytes, options)
   }
 
@@ -69,9 +90,13 @@ export class NameResolver implements Names, Disposable {
     this.#stopping.abort(new ApiError('shutting-down', 'the peer is shutting down'))
   }
 
-  /** Every record is read here. A source that ranks above the network and the cache, such as names in the replicated state, belongs in this method. */
-  #recordOf(key: PeerIdString, options: ResolveOptions): Promise<Answer<NameRecord>> {
-    return this.#records.get(key, options)
+  /** The cluster knows its own names better than the network, and also when their records have expired for lack of a leader. */
+  async #recordOf(key: PeerIdString, options: ResolveOptions): Promise<Answer<NameRecord>> {
+    const own = this.#own(key)
+    if (own === undefined) return await this.#records.get(key, options)
+    const { record: bytes, value, sequence, ttlMs, expiresAtMs } = own
+    const freshUntilMs = Math.min(Date.now() + ttlMs, expiresAtMs)
+    return { value: { bytes, value, sequence, ttlMs, expiresAtMs }, freshUntilMs, usableUntilMs: expiresAtMs }
   }
 
   async #targetOf(name: string, options: ResolveOptions): Promise<Answer<ContentPath>> {

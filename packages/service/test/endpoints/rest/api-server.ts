@@ -113,6 +113,7 @@ export type PeerOverrides = Partial<FlatPeer>
 /** A fake peer that returns the examples above. `calls` records the name and arguments of each call, without the signal. */
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
+    names: {} as ClusterPeer['names'],
     trash: {
       list: () => listOf([removedPin]),
       restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
@@ -207,8 +208,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers, backup, trash } = flat
-  return { id, version, health, workers, backup, trash, pins: flat, content: flat, peers }
+  const { id, version, health, workers, backup, trash, names } = flat
+  return { id, version, health, workers, backup, trash, names, pins: flat, content: flat, peers }
 }
 
 const isCallOptions = (argument: unknown): boolean =>

@@ -1,0 +1,24 @@
+/** The cluster's own names as the endpoints get them: a peer that must not change the cluster only lists them. */
+
+import type { OwnNames } from '../name-ports.ts'
+
+export function guardNames(names: OwnNames, refuseFollower: () => void): OwnNames {
+  const guarded = async <T>(call: () => Promise<T>): Promise<T> => {
+    refuseFollower()
+    return await call()
+  }
+  return {
+    list: (...call) => names.list(...call),
+    get: (...call) => names.get(...call),
+    create: (...call) => guarded(() => names.create(...call)),
+    publish: (...call) => guarded(() => names.publish(...call)),
+    rename: (...call) => guarded(() => names.rename(...call)),
+    remove: (...call) => guarded(() => names.remove(...call)),
+    importKey: (...call) => guarded(() => names.importKey(...call)),
+    restore: (...call) => guarded(() => names.restore(...call)),
+    // The holder of a key can change its name.
+    exportKey: (...call) => guarded(() => names.exportKey(...call)),
+    // A server makes its backups also in follower mode.
+    saved: (...call) => names.saved(...call)
+  }
+}

@@ -1,0 +1,50 @@
+/** Checks and finds the labels of the cluster's names, and describes a name without its key. */
+
+import { ApiError, BadRequestError, type PeerIdString, parsePeerId } from '@quorate/client/api'
+import { base36 } from 'multiformats/bases/base36'
+import { base58btc } from 'multiformats/bases/base58'
+import type { OwnName } from '../../name-ports.ts'
+import { MAX_LABEL_CHARACTERS, type StoredName, type StoredNames } from '../../state/stored-name.ts'
+
+/** A CID of version 1 with the codec `libp2p-key` begins with these bytes. */
+const KEY_CID_HEAD = [1, 0x72]
+/** Shorter texts, such as `11`, are valid IDs only by accident. */
+const MIN_ID_CHARACTERS = 40
+
+export const shown = (text: string): string => JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text)
+
+/** The ID in base58; undefined if the text is none. */
+export function idIn(text: string): PeerIdString | undefined {
+  try {
+    return text.length < MIN_ID_CHARACTERS ? undefined : parsePeerId(text.replace(/^\/ipns\//, ''))
+  } catch {
+    return undefined
+  }
+}
+
+/** @throws {BadRequestError} */
+export function checkLabel(label: string): void {
+  const refuse = (reason: string): never => {
+    throw new BadRequestError(`${shown(label)} cannot be the label of a name: ${reason}`)
+  }
+  if (label.length > MAX_LABEL_CHARACTERS) refuse(`it has more than ${MAX_LABEL_CHARACTERS} characters`)
+  if (!/^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]*$/u.test(label))
+    refuse('a label has letters, digits, "_", "." and "-", and does not begin with "." or "-"')
+  if (label === 'self') refuse('in Kubo, that is the key of the node')
+  if (idIn(label) !== undefined) refuse('it looks like a name itself')
+}
+
+/** @param which - a label or an ID @throws {ApiError} `name-not-found` */
+export function findName(names: StoredNames, which: string): StoredName {
+  const name = names.get(idIn(which) ?? '') ?? names.values().find(({ label }) => label === which)
+  if (name !== undefined) return name
+  throw new ApiError('name-not-found', `the cluster has no name ${shown(which)}. See: quorate-ctl name ls`)
+}
+
+/** Lists the fields one by one, so that no key gets out. */
+export function describeName({ label, id, keyType, createdMs, revision, published }: StoredName): OwnName {
+  const name = base36.encode(Uint8Array.from([...KEY_CID_HEAD, ...base58btc.baseDecode(id)]))
+  if (published === undefined) return { label, id, name, keyType, createdMs, revision }
+  const { record: _record, ...publication } = published
+  return { label, id, name, keyType, createdMs, revision, published: publication }
+}
