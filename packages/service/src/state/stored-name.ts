@@ -78,6 +78,7 @@ export function nextName(
 
 export function encodeName(name: StoredName): Uint8Array {
   const writer = new ByteWriter().u8(RECORD_VERSION)
+  // `blank-keys.ts` finds the key by its type.
   writer.string(name.id).string(name.label).string(name.keyType).bytes(name.key)
   writer.u8(name.isImported ? 1 : 0)
   writer.varint(name.createdMs).varint(name.revision).string(String(name.highestSequence))

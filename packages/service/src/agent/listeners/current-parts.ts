@@ -36,7 +36,6 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       health: forwardTo(() => role().peer.health),
       pins: forwardTo(() => role().peer.pins),
       trash: forwardTo(() => role().peer.trash),
-      names: forwardTo(() => role().peer.names),
       content: forwardTo(() => role().peer.content),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {
@@ -49,6 +48,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
     events: forwardTo(() => role().events),
     pins: forwardTo(() => role().pins),
     tokens: forwardTo(() => role().tokens),
+    ownNames: forwardTo(() => role().peer.names),
     connector: forwardTo(() => role().connector),
     names: forwardTo(() => role().names),
     publicNodes: () => role().publicNodes(),

@@ -26,6 +26,7 @@ import { SUPPORTED_LEVEL } from '../../consensus/feature-levels.ts'
 import { Grants } from '../../consensus/grants.ts'
 import { type Group, nameIn, seedOf } from '../../data-folder/group-file.ts'
 import type { Network } from '../../network/network.ts'
+import { blankKeys } from '../../state/blank-keys.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
@@ -37,6 +38,12 @@ const FLIGHT_RECORDS = 'flight-records'
 
 /** How long a leader that stops may take to hand over. */
 const HAND_OVER_MS = 1_000
+
+type FlightRecords = ReturnType<typeof openFlightRecordFiles>
+
+const withoutKeys = (files: FlightRecords): FlightRecords => ({
+  save: (parts) => files.save(Iterator.from(parts).map(blankKeys))
+})
 
 export interface RaftNodeInit {
   readonly config: ServiceConfig
@@ -110,7 +117,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       snapshots: openSnapshotStore({ folder: dataFolder }),
       transport,
       stateMachine: state,
-      flightRecords: openFlightRecordFiles({ folder: join(dataFolder, FLIGHT_RECORDS) }),
+      flightRecords: withoutKeys(openFlightRecordFiles({ folder: join(dataFolder, FLIGHT_RECORDS) })),
       logger: raftLogger(logger)
     },
     {

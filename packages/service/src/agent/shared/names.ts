@@ -17,17 +17,22 @@ export function createNames(config: ServiceConfig, connector: IpfsConnector, own
 
 /** Lets `resolve` of the embedded node take names. Kubo resolves them itself, except for those of the cluster. */
 export function resolvingNames(connector: IpfsConnector, names: NameResolver): IpfsConnector {
-  return {
-    ...connector,
-    async resolve(path, options) {
-      if (!path.startsWith('/ipns/')) return await connector.resolve(path, options)
-      if (connector.embedded === undefined && !names.isOwn(path.split('/')[2] ?? ''))
-        return await connector.resolve(path, options)
-      const below = parseContentPath(path)
-      // A pin must not get the version that a visitor of the gateway saw a minute ago.
-      const { root, segments } = await names.resolve(below.root, { ...options, isFresh: true })
-      const target = formatContentPath({ namespace: 'ipfs', root, segments: [...segments, ...below.segments] })
-      return await connector.resolve(target, options)
-    }
+  const resolve: IpfsConnector['resolve'] = async (path, options) => {
+    const isResolvedHere =
+      path.startsWith('/ipns/') && (connector.embedded !== undefined || names.isOwn(path.split('/')[2] ?? ''))
+    if (!isResolvedHere) return await connector.resolve(path, options)
+    const below = parseContentPath(path)
+    // A pin must not get the version that a visitor of the gateway saw a minute ago.
+    const { root, segments } = await names.resolve(below.root, { ...options, isFresh: true })
+    const target = formatContentPath({ namespace: 'ipfs', root, segments: [...segments, ...below.segments] })
+    return await connector.resolve(target, options)
   }
+  if (connector.embedded !== undefined) return { ...connector, resolve }
+  // A copy would lack the methods of a class.
+  return new Proxy(connector, {
+    get(target, key) {
+      const value: unknown = key === 'resolve' ? resolve : Reflect.get(target, key)
+      return typeof value === 'function' ? value.bind(target) : value
+    }
+  })
 }
