@@ -618,9 +618,14 @@ export interface PeersApi {
 }
 
 /** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */
+export interface AddCall extends AbortOptions {
+  /** Called with the size of each block of an upload that is not sharded. */
+  readonly onBlock?: (bytes: number) => void
+}
+
 export interface ContentApi {
   /** Imports files and pins them. Yields each entry, the root last. */
-  add(files: AsyncIterable<AddEntry>, options: AddOptions, call?: AbortOptions): AsyncIterable<AddedOutput>
+  add(files: AsyncIterable<AddEntry>, options: AddOptions, call?: AddCall): AsyncIterable<AddedOutput>
   repoGc(options: { local: boolean }, call?: AbortOptions): AsyncIterable<RepoGcResult>
   /** The sizes of all repositories together. Peers that do not answer do not count. */
   repoStat(call?: AbortOptions): Promise<RepoStat>

@@ -11,13 +11,14 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, IpfsConnector, RepoStat } from '@quorate/ipfs'
+import type { AddEntry, IpfsBlock, IpfsConnector, RepoStat } from '@quorate/ipfs'
 import { addFiles } from '@quorate/ipfs/import'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
-import { CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
+import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { ContentApi, Pins, RepoGcResult } from '../ports.ts'
+import type { AddCall, ContentApi, Pins, RepoGcResult } from '../ports.ts'
+import { PARTS_UNTIL } from '../state/part-markers.ts'
 import type { Holders } from './holders.ts'
 import { resolvePath } from './resolve-path.ts'
 
@@ -57,7 +58,7 @@ export class ContentOperations implements ContentApi {
   constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
     this.#parts = components
     this.#init = init
-    this.#carParts = new CarParts(components, init.id)
+    this.#carParts = new CarParts(components)
   }
 
   /**
@@ -65,7 +66,7 @@ export class ContentOperations implements ContentApi {
    * item. It is sent only when the minimum number of copies is on disk, because callers then treat the upload as complete. The call fails
    * before the first item if the IPFS node or the leader is unavailable.
    */
-  async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions = {}): AsyncIterable<AddedOutput> {
+  async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AddCall = {}): AsyncIterable<AddedOutput> {
     try {
       yield* this.#add(entries, asked, call)
     } catch (error) {
@@ -73,7 +74,11 @@ export class ContentOperations implements ContentApi {
     }
   }
 
-  async *#add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AbortOptions): AsyncIterable<AddedOutput> {
+  async *#add(
+    entries: AsyncIterable<AddEntry>,
+    asked: AddOptions,
+    { onBlock: watch, ...call }: AddCall
+  ): AsyncIterable<AddedOutput> {
     this.#parts.refuseFollower()
     // `local`: this peer is the first choice for a copy.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
@@ -87,7 +92,12 @@ export class ContentOperations implements ContentApi {
     }
     const plan = options.noPin ? undefined : await copies.plan(options, call)
     const car = plan !== undefined && options.format === 'car' ? new CarBlocks() : undefined
-    const onBlock = car?.add.bind(car)
+    const onBlock =
+      (car ?? watch) &&
+      ((block: IpfsBlock): void => {
+        car?.add(block)
+        watch?.(block.bytes.length)
+      })
     const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, ...call })
     const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
@@ -129,16 +139,23 @@ export class ContentOperations implements ContentApi {
     plan: CopyPlan,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
-    const gap = await this.#carParts.findGap(roots, blocks, call)
-    if (gap !== undefined) {
-      const ofPart = await this.#carParts.keep(roots, blocks, plan, call)
-      await this.#pinAll(roots, plan.pinOptions, call)
-      return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
+    const { pins, connector } = this.#parts
+    const parts = this.#carParts
+    let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
+    if (hasParts) {
+      const ofPart = await parts.keep(roots, blocks, plan, call)
+      await this.#pinAll(roots, awaitingParts(plan.pinOptions), call)
+      // The other parts are read after this one is pinned. So if several arrive at the same time, the last one sees all.
+      const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
+      if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
     }
     if (roots.length === 0) return undefined
-    for (const root of roots) this.#parts.connector.wakePin?.(root)
+    for (const root of roots) {
+      hasParts ||= PARTS_UNTIL in ((await pins.get(root))?.metadata ?? {})
+      connector.wakePin?.(root)
+    }
     const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call)
-    if (shortfall === undefined) await this.#carParts.drop(roots, call)
+    if (hasParts && shortfall === undefined) await parts.drop(roots, call)
     return shortfall
   }
 

@@ -5,6 +5,7 @@
 
 import { formatTime, type TrackerStatus } from '@quorate/client/api'
 import type { PinProgress } from '@quorate/ipfs'
+import { awaitsParts } from '../state/part-markers.ts'
 import { formatSeconds, type Operation, type TrackerConfig } from './operation.ts'
 
 /** The progress of a running operation. */
@@ -26,6 +27,8 @@ export interface OperationSituation {
 /** Describes the next step of a copy with a pending operation. */
 export function nextOfOperation(operation: Operation, situation: OperationSituation): string {
   const { attempt, waitingCount, ipfsUnavailable, config, nowMs } = situation
+  if (operation.kind === 'pin' && operation.phase === 'queued' && !ipfsUnavailable && awaitsParts(operation.pin, nowMs))
+    return 'waits for the other CAR files of this DAG; "add --format car" sends them'
   if (attempt !== undefined) {
     if (operation.kind === 'unpin') return 'the IPFS node is removing the pin'
     const done =

@@ -21,6 +21,7 @@ import type { CidString, StalledPin } from '@quorate/client/api'
 import type { IpfsConnector, PinProgress } from '@quorate/ipfs'
 import type { Kept, KeptLookUp } from '../ports.ts'
 import { MIRRORED_FROM } from '../state/mirror-markers.ts'
+import { awaitsParts } from '../state/part-markers.ts'
 import type { TrackerClock } from './clock.ts'
 import type { Attempt } from './next-step.ts'
 import {
@@ -473,10 +474,13 @@ export class Runner {
         return
       }
       const outcome = { error: this.#reason(run, failure), stalled: run.ended !== undefined && run.blocks === 0 }
-      const after =
-        failure instanceof CopyNeededError
-          ? postponedOperation(entry.operation, outcome.error, this.#config, this.#now())
-          : failedOperation(entry.operation, outcome, this.#config, this.#now(), this.#components.random())
+      const { operation } = entry
+      const lacksParts = operation.kind === 'pin' && run.ended !== undefined && awaitsParts(operation.pin, this.#now())
+      const after = lacksParts
+        ? postponedOperation({ ...operation, phase: 'queued' }, '', this.#config, this.#now())
+        : failure instanceof CopyNeededError
+          ? postponedOperation(operation, outcome.error, this.#config, this.#now())
+          : failedOperation(operation, outcome, this.#config, this.#now(), this.#components.random())
       // Callers who wait are told as soon as it is written.
       run.ended ??= 'failed'
       await store.write([{ id: run.id, before: entry, after: { operation: after, held: entry.held } }])

@@ -12,6 +12,7 @@ import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } fro
 import type { IpfsConnector } from '@quorate/ipfs'
 import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
 import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, UnsettledCopy } from '../ports.ts'
+import { awaitsParts } from '../state/part-markers.ts'
 import { decodePin, encodePin, readPinHead } from '../state/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
 import type { AskedPin, IpfsPins, Listings } from './listing.ts'
@@ -249,7 +250,7 @@ export class StatusReader {
     return {
       timestampMs: attempt?.beganAtMs ?? operation.changedAtMs,
       state: {
-        status: statusOf(operation, attempt !== undefined),
+        status: statusOf(operation, attempt !== undefined, now()),
         error: waits === undefined ? operation.error : `waits for the IPFS node, which cannot be reached: ${waits}`,
         next,
         attemptCount: operation.attempts,
@@ -364,7 +365,10 @@ const settled = (status: keyof typeof settledStates, timestampMs: number): CopyS
   state: settledStates[status]
 })
 
-export function statusOf(operation: Operation, running: boolean): TrackerStatus {
-  if (operation.kind === 'pin') return running ? 'pinning' : operation.phase === 'error' ? 'pin_error' : 'pin_queued'
+export function statusOf(operation: Operation, running: boolean, nowMs: number): TrackerStatus {
+  if (operation.kind === 'pin') {
+    if (operation.phase === 'error') return running ? 'pinning' : 'pin_error'
+    return running || awaitsParts(operation.pin, nowMs) ? 'pinning' : 'pin_queued'
+  }
   return running ? 'unpinning' : operation.phase === 'error' ? 'unpin_error' : 'unpin_queued'
 }

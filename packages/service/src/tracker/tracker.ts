@@ -262,7 +262,7 @@ class DurableTracker implements LocalPinTracker {
       const copy: CopyChange =
         after.operation === undefined
           ? { cid, name, status: after.held ? 'pinned' : 'unpinned', error: '' }
-          : { cid, name, status: statusOf(after.operation, false), error: after.operation.error }
+          : { cid, name, status: statusOf(after.operation, false, this.#clock.now()), error: after.operation.error }
       for (const follower of this.#followers) follower(copy)
     }
   }

@@ -4,6 +4,7 @@ import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@qu
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { ClusterPeer } from '../../ports.ts'
 import type { Command, Commands } from './commands.ts'
+import { importDag } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
 
 /** A line of an answer of Kubo. Each command names its CIDs in another way. */
@@ -36,10 +37,15 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
         if (failure !== undefined) throw new IpfsRequestError(failure)
       })()
     }
+  const importInKubo = storing((query) => query.get('pin-roots') !== 'false')
   return {
     'block/put': storing((query) => query.get('pin') === 'true'),
     'dag/put': storing((query) => query.get('pin') === 'true'),
-    'dag/import': storing((query) => query.get('pin-roots') !== 'false')
+    // Kubo would not keep the parts of a DAG. But only Kubo takes blocks that are too large for the network.
+    'dag/import': (call) =>
+      call.query.get('pin-roots') === 'false' || call.query.get('allow-big-block') === 'true'
+        ? importInKubo(call)
+        : importDag(peer, call)
   }
 }
 

@@ -1,13 +1,14 @@
 /**
  * Keeps the parts of a DAG that comes in several CAR files. The pin of the root protects only blocks that can be reached from it, and a part may come
  * before the blocks above it. So each part gets a pin of its own, on a list of its blocks, and has copies like other content. That pin is removed when
- * an upload to this peer completes the DAG, and otherwise expires. Called by `api/content.ts`.
+ * an upload completes the DAG, and otherwise expires. Only the pinset remembers the parts (`state/part-markers.ts`), so they may go to any peers.
+ * Called by `api/content.ts`.
  */
 
-import { encode } from '@ipld/dag-cbor'
+import { decode, encode } from '@ipld/dag-cbor'
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PeerIdString, Shortfall } from '@quorate/client/api'
-import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { type CidString, defaultPinSearch, formatTime, type PinOptions, type Shortfall } from '@quorate/client/api'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError, ipfsDeadline } from '@quorate/ipfs'
 import {
   DAG_CBOR,
   hashFunctionOf,
@@ -25,6 +26,7 @@ import { AddError } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Pins } from '../../ports.ts'
+import { PART_OF, PARTS_UNTIL } from '../../state/part-markers.ts'
 import type { Copies, CopyPlan } from './copies.ts'
 
 /** Documented in `docs/reference/http-api.md`. */
@@ -32,8 +34,11 @@ const KEEP_PART_MS = 7 * 24 * 3_600_000
 /** The list of an upload takes 41 bytes of memory for each block. */
 const MAX_PART_BLOCKS = 1_000_000
 const LINKS_PER_PAGE = 4096
-/** The pins of further parts are not remembered, and expire. */
-const MAX_REMEMBERED_PARTS = 10_000
+/** How many blocks of other parts an upload remembers. With more, it may not notice that the DAG is complete, and the pins of the parts expire. */
+const MAX_LISTED_BLOCKS = 4_000_000
+/** Timeout for a block of another part, which another peer may hold. */
+const OTHER_PART_MS = 5000
+const UNKNOWN_ROOT = 'unknown'
 /** Tools that split a CAR file give this root to the parts after the first. */
 const EMPTY_ROOT = 'bafkqaaa'
 
@@ -77,31 +82,42 @@ function blockOf(value: unknown): IpfsBlock {
 
 export interface CarPartsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock' | 'embedded'>
-  readonly pins: Pick<Pins, 'pin' | 'unpin'>
+  readonly pins: Pick<Pins, 'pin' | 'unpin' | 'search'>
   readonly copies: Pick<Copies, 'wait'>
 }
 
 export class CarParts {
   readonly #parts: CarPartsComponents
-  readonly #self: PeerIdString
-  /** For the pin of each part, the root of its DAG. */
-  readonly #roots = new Map<CidString, CidString>()
 
-  constructor(components: CarPartsComponents, self: PeerIdString) {
-    this.#self = self
+  constructor(components: CarPartsComponents) {
     this.#parts = components
   }
 
-  /** Why an upload is only a part. Undefined if this peer has all blocks below its roots. */
-  async findGap(roots: readonly CidString[], blocks: CarBlocks, call: AbortOptions): Promise<string | undefined> {
-    if (roots.every((root) => root === EMPTY_ROOT) && blocks.all.size > 0) return 'the CAR file has no root'
+  /**
+   * Why an upload is only a part. Undefined if there are all blocks below its roots.
+   *
+   * @param kept - the blocks that count although this peer may not have them, from `keptBlocks`
+   */
+  async findGap(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    call: AbortOptions,
+    kept?: MultihashSet
+  ): Promise<string | undefined> {
+    if (!hasRoot(roots) && blocks.all.size > 0) return 'the CAR file has no root'
     const { connector } = this.#parts
     const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
-      inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal, isLocal: true }))
+      inlineBytes(cid) ??
+      (await (kept?.has(cid)
+        ? this.#fetch(cid, { signal })
+        : connector.getBlock(cid.toString(), { signal, isLocal: true })))
     let missing: CID | undefined
     const visit = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
       if (missing !== undefined || blocks.leaves.has(cid)) return undefined
-      if (isLeafCodec(cid) && (blocks.all.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal }))))
+      if (
+        isLeafCodec(cid) &&
+        (blocks.all.has(cid) || kept?.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal })))
+      )
         return undefined
       return await read(cid, signal).catch((error: unknown) => {
         if (!(error instanceof IpfsRequestError)) throw error
@@ -118,7 +134,7 @@ export class CarParts {
         }
       )
     }
-    return missing && `the DAG lacks block ${missing} on this peer, and is \`pinning\` until the rest arrives`
+    return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
   }
 
   /** Pins the blocks of a part, and waits for their copies. */
@@ -130,8 +146,10 @@ export class CarParts {
   ): Promise<Shortfall | undefined> {
     if (blocks.all.size === 0) return undefined
     const { connector, pins, copies } = this.#parts
-    const [root, ...others] = roots.filter((some) => some !== EMPTY_ROOT)
-    const name = `part of ${root?.slice(0, 128) ?? 'a DAG'}`
+    const [first, ...others] = roots.filter((some) => some !== EMPTY_ROOT)
+    const root = first !== undefined && others.length === 0 && first.length <= 128 ? first : undefined
+    const name = `part of ${root ?? 'a DAG'}`
+    const metadata = { [PART_OF]: root ?? UNKNOWN_ROOT }
     const list = blocks.list(name)
     const { cid } = list.at(-1)!
     async function* listed(): AsyncGenerator<IpfsBlock> {
@@ -139,26 +157,70 @@ export class CarParts {
     }
     const stored = await connector.putBlocks(listed(), { ...call, copyTo })
     try {
-      const options = { ...pinOptions, name, metadata: {}, protected: false, expireAtMs: Date.now() + KEEP_PART_MS }
-      // This peer should keep a copy, because it looks only at its own blocks to tell whether the DAG is complete.
-      const userAllocations = [...new Set([this.#self, ...pinOptions.userAllocations])]
-      const pin = await pins.pin(cid, { ...options, userAllocations }, call)
-      if (root !== undefined && others.length === 0) this.#roots.set(cid, root)
-      if (this.#roots.size > MAX_REMEMBERED_PARTS) this.#roots.delete(this.#roots.keys().next().value!)
-      return await copies.wait(pin, call)
+      const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: Date.now() + KEEP_PART_MS }
+      return await copies.wait(await pins.pin(cid, options, call), call)
     } finally {
       stored.release()
     }
   }
 
-  /** Unpins the parts of DAGs that have their copies. */
+  /** The blocks of all parts in the cluster that may belong to these roots. A part that cannot be read is left out. */
+  async keptBlocks(roots: readonly CidString[], call: AbortOptions): Promise<MultihashSet> {
+    const kept = new MultihashSet()
+    if (!hasRoot(roots)) return kept
+    const linksIn = (value: unknown): CID[] =>
+      Array.isArray(value) ? value.flatMap((one) => CID.asCID(one) ?? []) : []
+    for await (const part of this.#partsOf([...roots, UNKNOWN_ROOT], call)) {
+      try {
+        const { pages } = decode<{ pages?: unknown }>(await this.#fetch(parseCid(part), call))
+        for (const page of linksIn(pages).slice(0, Math.ceil(MAX_PART_BLOCKS / LINKS_PER_PAGE) + 1)) {
+          for (const cid of linksIn(decode(await this.#fetch(page, call)))) kept.add(cid)
+          if (kept.size > MAX_LISTED_BLOCKS) return kept
+        }
+      } catch {
+        call.signal?.throwIfAborted()
+      }
+    }
+    return kept
+  }
+
+  /** Unpins the parts of DAGs that have their copies. If that fails, the pins expire. */
   async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
-    const complete = new Set(roots)
-    for (const [part, root] of this.#roots) {
-      if (!complete.has(root)) continue
-      this.#roots.delete(part)
-      // If this fails, the pin expires.
-      await this.#parts.pins.unpin(part, { ...call, by: 'upload' }).catch(() => undefined)
+    try {
+      for await (const part of this.#partsOf(roots, call))
+        await this.#parts.pins.unpin(part, { ...call, by: 'upload' }).catch(() => undefined)
+    } catch {
+      call.signal?.throwIfAborted()
+    }
+  }
+
+  async *#partsOf(roots: readonly string[], call: AbortOptions): AsyncGenerator<CidString> {
+    const wanted = new Set(roots)
+    const search = { ...defaultPinSearch, prefix: 'part of ', metadata: { [PART_OF]: '' } }
+    let after: CidString | undefined
+    do {
+      const page = await this.#parts.pins.search({ ...search, after }, call)
+      for (const { cid, metadata } of page.pins) if (wanted.has(metadata[PART_OF]!)) yield cid
+      after = page.next
+    } while (after !== undefined)
+  }
+
+  /** @throws {IpfsRequestError} if no peer sends the block in time */
+  async #fetch(cid: CID, call: AbortOptions): Promise<Uint8Array> {
+    using deadline = ipfsDeadline('block/get', OTHER_PART_MS, call.signal)
+    try {
+      return await this.#parts.connector.getBlock(cid.toString(), { signal: deadline.signal })
+    } catch (cause) {
+      call.signal?.throwIfAborted()
+      throw new IpfsRequestError(`cannot get block ${cid} of another part`, 'not-found', { cause })
     }
   }
 }
+
+const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
+
+/** The options for the pin of a root whose DAG is not complete. */
+export const awaitingParts = (options: PinOptions): PinOptions => ({
+  ...options,
+  metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(Date.now() + KEEP_PART_MS) }
+})

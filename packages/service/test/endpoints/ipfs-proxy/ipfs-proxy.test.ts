@@ -412,7 +412,7 @@ describe('the IPFS proxy in front of Kubo', () => {
       ['block/put', false],
       ['dag/put?pin=true', true],
       ['dag/put', false],
-      ['dag/import', true],
+      ['dag/import?allow-big-block=true', true],
       ['dag/import?pin-roots=false', false]
     ] as const) {
       pinned.length = 0
