@@ -32,6 +32,7 @@ export async function newDocument(folder: string, env: Environment, chosen?: Ipf
   const embedded = objectAt(document, sections.embedded.path)
   const space = spaceOf(folder)
   if (embedded !== undefined && space !== undefined) embedded.storage_max = sizeText(CONTENT_SHARE * space.totalBytes)
+  if (embedded !== undefined) embedded.listen_ipv6 = true
   return document
 }
 

@@ -12,7 +12,7 @@ const TOO_LATE = 'did not answer in time'
 const NO_TRANSPORT = 'has no address for TCP, WebSockets or HTTP'
 
 /** By the code or the name of an error. */
-const reasons = new Map([
+const reasons = new Map<string, string>([
   ['address-refused', 'has a private address that is not in allowed_networks'],
   ['ECONNREFUSED', 'refused the connection'],
   ['ECONNRESET', 'closed the connection'],
@@ -20,6 +20,14 @@ const reasons = new Map([
   ['ENETUNREACH', 'has no route from here'],
   ['ENOTFOUND', 'has a name that does not resolve'],
   ['EAI_AGAIN', 'has a name that does not resolve'],
+  ['ERR_TLS_CERT_ALTNAME_INVALID', 'has a certificate for another name'],
+  ['CERT_HAS_EXPIRED', 'has an expired certificate'],
+  ...[
+    'DEPTH_ZERO_SELF_SIGNED_CERT',
+    'SELF_SIGNED_CERT_IN_CHAIN',
+    'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+    'UNABLE_TO_GET_ISSUER_CERT_LOCALLY'
+  ].map((code) => [code, 'has a certificate of an unknown authority'] as const),
   ['ETIMEDOUT', TOO_LATE],
   ['TimeoutError', TOO_LATE],
   ['AbortError', TOO_LATE],

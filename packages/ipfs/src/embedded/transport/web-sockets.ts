@@ -39,7 +39,7 @@ export function webSockets(init: WebSocketsInit): (components: { logger: Compone
         const socket = new WebSocket(url, {
           ...SOCKET_OPTIONS,
           ...(lookup && { lookup }),
-          ...(servername && { headers: { host: servername } }),
+          ...(servername && { servername, headers: { host: servername } }),
           followRedirects: false
         })
         // It listens from the start, because the first message can arrive together with the handshake.

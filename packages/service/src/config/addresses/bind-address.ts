@@ -126,13 +126,18 @@ export function chooseAddresses(
     options.isIpfsAddressSet !== true && /^\/ip4\/0\.0\.0\.0\/tcp\/\d+$/.test(ipfs.listenMultiaddress.join())
   // A host that the operator has named with a port of its own is not announced with the local port too.
   const further = allHosts.filter((host) => !announcedHosts(ipfs).includes(host))
+  const hasIpv6 = outward(machine).some(({ address }) => isIP(address) === 6)
+  const addsIpv6 = ipfs.listenIpv6 && ipfs.network === 'public' && hasIpv6 && bind === undefined
   return {
     ...chosen,
     advertised: { hosts: further, isExclusive: advertise !== undefined },
     ipfsConnector: {
       ...ipfs,
       listenMultiaddress: isDefault
-        ? listen(ipfs.listenMultiaddress, [...allHosts, ...announcedHosts(ipfs)])
+        ? listen(addsIpv6 ? alsoOnIpv6(ipfs.listenMultiaddress) : ipfs.listenMultiaddress, [
+            ...allHosts,
+            ...announcedHosts(ipfs)
+          ])
         : ipfs.listenMultiaddress
     }
   }

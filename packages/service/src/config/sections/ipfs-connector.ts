@@ -42,6 +42,11 @@ export const embeddedShape = {
       nonEmpty: true
     }
   ),
+  listenIpv6: boolean(
+    false,
+    'A `public` node with the default `listen_multiaddress` and without `--bind` also listens on IPv6, if the machine has such an address. A new configuration has `true`.',
+    { omit: true }
+  ),
   announceMultiaddress: addresses(
     [],
     'The addresses at which other IPFS nodes can reach the node, for example `/ip4/203.0.113.5/tcp/4001` behind a router that forwards the port. Public addresses of the machine itself are detected.'

@@ -78,6 +78,17 @@ describe('listening', () => {
     assert.equal(choose({ bind: 'eth0', isIpfsAddressSet: true }, [eth0]).listen.at(-1), '/ip4/0.0.0.0/tcp/4001')
   })
 
+  it('adds IPv6 for a public IPFS node with listen_ipv6, if the machine has it', () => {
+    const ipfsOf = (env: Record<string, string>, machine: MachineAddress[], options = {}) =>
+      choose(options, machine, configWith(env)).listen.slice(2)
+    const [on, ipv4] = [{ CLUSTER_EMBEDDED_LISTENIPV6: 'true' }, '/ip4/0.0.0.0/tcp/4001']
+    assert.deepEqual(ipfsOf(on, [eth0, ipv6]), [ipv4, '/ip6/::/tcp/4001'])
+    assert.deepEqual(ipfsOf(on, [eth0, linkLocal]), [ipv4])
+    assert.deepEqual(ipfsOf(on, [eth0, ipv6], { bind: '0.0.0.0' }), [ipv4])
+    assert.deepEqual(ipfsOf({ ...on, CLUSTER_EMBEDDED_NETWORK: 'private' }, [eth0, ipv6]), [ipv4])
+    assert.deepEqual(ipfsOf({}, [eth0, ipv6]), [ipv4])
+  })
+
   it('adds IPv6 on a machine without IPv4, or for an advertised IPv6 address', () => {
     const both = threePorts('/ip4/0.0.0.0', '/ip6/::')
     assert.deepEqual(choose({ needsOneAddress: true }, [lo, linkLocal, ipv6, docker0]).listen, both)
