@@ -37,3 +37,11 @@ export function unescapeName(name: string): string {
     .replace(/%([\da-f]{2})/gi, (_escape, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
   return nameOfBytes(Buffer.from(bytes, 'latin1'))
 }
+
+/** `encodeURIComponent` for a name that may have such bytes. */
+export function escapeName(name: string): string {
+  if (name.isWellFormed()) return encodeURIComponent(name)
+  return bytesOfName(name)
+    .toString('latin1')
+    .replace(/[^\w.!~*'()-]/g, (byte) => `%${Buffer.from(byte, 'latin1').toString('hex').toUpperCase()}`)
+}

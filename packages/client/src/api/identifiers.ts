@@ -10,11 +10,13 @@
  * @see https://github.com/multiformats/multiaddr/blob/master/protocols.csv
  */
 
-import { base16, base16upper } from 'multiformats/bases/base16'
-import { base32, base32upper } from 'multiformats/bases/base32'
+import { base2 } from 'multiformats/bases/base2'
+import { base16 } from 'multiformats/bases/base16'
+import { base32, base32hex } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
-import { base58btc } from 'multiformats/bases/base58'
+import { base58btc, base58flickr } from 'multiformats/bases/base58'
 import { base64, base64url } from 'multiformats/bases/base64'
+import { base256emoji } from 'multiformats/bases/base256emoji'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { plainCidToBytes, plainCidToText } from './plain-cid.ts'
@@ -26,14 +28,29 @@ const maxPeerIdLength = 128
 const maxMultiaddrLength = 2048
 const maxPathLength = 4096
 
-const anyBase = base32.decoder
-  .or(base58btc.decoder)
-  .or(base36.decoder)
-  .or(base16.decoder)
-  .or(base16upper.decoder)
-  .or(base32upper.decoder)
-  .or(base64.decoder)
-  .or(base64url.decoder)
+type Decode = (text: string) => Uint8Array
+
+const anyCase =
+  (base: { baseDecode: Decode }): Decode =>
+  (text) =>
+    base.baseDecode(text.replace(/[A-Z]+/g, (letters) => letters.toLowerCase()))
+
+/** The bases that Kubo reads, each with its prefixes. Padding is optional. */
+const bases: readonly (readonly [prefixes: string, decode: Decode])[] = [
+  ['bBcC', anyCase(base32)],
+  ['kK', anyCase(base36)],
+  ['z', (text) => base58btc.baseDecode(text)],
+  ['fF', anyCase(base16)],
+  ['vVtT', anyCase(base32hex)],
+  ['Z', (text) => base58flickr.baseDecode(text)],
+  ['mM', (text) => base64.baseDecode(text)],
+  ['uU', (text) => base64url.baseDecode(text)],
+  ['0', (text) => base2.baseDecode(text)],
+  [base256emoji.prefix, (text) => base256emoji.baseDecode(text)]
+]
+const decoders = new Map(
+  bases.flatMap(([prefixes, decode]) => [...prefixes].map((prefix) => [prefix, decode] as const))
+)
 
 const libp2pKeyCodec = 0x72
 const identityHash = 0x00
@@ -76,9 +93,13 @@ function decodeCid(text: string): CID {
   if (text.length > maxCidLength)
     throw new SyntaxError(`invalid CID ${shown(text)}: longer than ${maxCidLength} characters`)
   try {
-    // `CID.parse` detects base32, base36 and base58btc by itself, and accepts version 0 only if no base is given.
-    if (/^(Q|b|z|k)/.test(text)) return CID.parse(text)
-    return CID.parse(text, anyBase)
+    const [prefix = ''] = text
+    const bytes = isVersion0(text) ? base58btc.baseDecode(text) : decoders.get(prefix)?.(text.slice(prefix.length))
+    if (bytes === undefined) throw new Error('it does not begin with the prefix of a base')
+    const cid = CID.decode(bytes)
+    // The library also takes other first bytes for version 0.
+    if (cid.bytes.length !== bytes.length) throw new Error('it has an unknown version')
+    return cid
   } catch (error) {
     throw new SyntaxError(`invalid CID ${shown(text)}: ${cidFault(text)}`, { cause: error })
   }

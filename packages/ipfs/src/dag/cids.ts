@@ -92,7 +92,7 @@ export function hashFunctionOf(code: number): HashFunction | undefined {
 const SLOW_BASES = /^[QzZkK9]/
 const MAX_SLOW_CHARACTERS = 1024
 
-/** Reads a CID in any base. @throws {IpfsRequestError} `bad-request` if it is no CID */
+/** Reads a CID that the program has checked. What users send goes through `parseCid` of `@quorate/client/api` first. @throws {IpfsRequestError} `bad-request` if it is no CID */
 export function parseCid(cid: CidString): CID {
   try {
     if (cid.length > MAX_SLOW_CHARACTERS && SLOW_BASES.test(cid)) throw new Error('it is too long')

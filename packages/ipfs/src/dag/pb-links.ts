@@ -1,11 +1,12 @@
 /** Finds the links in DAG-PB, also if its fields are in another order, or bytes follow the CID of a link. @see https://ipld.io/specs/codecs/dag-pb/spec/ */
 
-import { decode } from '@ipld/dag-pb'
+import { decode, type PBNode } from '@ipld/dag-pb'
+import { nameOfBytes } from '@quorate/base/byte-names'
 import { CID } from 'multiformats/cid'
 
 const [VARINT, BYTES] = [0, 2]
 const NODE = { links: 2, last: 2 } as const
-const LINK = { hash: 1, last: 3 } as const
+const LINK = { hash: 1, name: 2, last: 3 } as const
 
 export function pbLinks(bytes: Uint8Array): CID[] {
   if (isOnlyData(bytes)) return []
@@ -18,6 +19,18 @@ export function pbLinks(bytes: Uint8Array): CID[] {
       return CID.decodeFirst(hash)[0]
     })
   }
+}
+
+/** Decodes a node with the exact names of its links (`base/src/byte-names.ts`). The library replaces bytes that are not UTF-8, and drops a byte order mark. */
+export function decodeNamed(bytes: Uint8Array): PBNode {
+  const node = decode(bytes)
+  const hasMark = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes('\ufeff')
+  if (!hasMark && !node.Links.some(({ Name }) => Name?.includes('\ufffd'))) return node
+  for (const [at, link] of valuesOf(bytes, NODE.links, NODE.last).entries()) {
+    const [name] = valuesOf(link, LINK.name, LINK.last)
+    if (name !== undefined) node.Links[at]!.Name = nameOfBytes(Buffer.from(name))
+  }
+  return node
 }
 
 /** The values of one field in a message of protobuf. @param last - the highest number that a field may have */

@@ -8,14 +8,15 @@
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
 
-import { decode as decodePb } from '@ipld/dag-pb'
 import { murmur3128 } from '@multiformats/murmur3'
 import { threadTurns } from '@quorate/base'
+import { bytesOfName } from '@quorate/base/byte-names'
 import {
   exporter as exportEntry,
   NotFoundError,
   type ObjectNode,
   resolvers,
+  type UnixFSDirectoryEntry,
   type UnixFSEntry,
   type WalkPathOptions,
   walkPath
@@ -24,6 +25,7 @@ import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { DAG_PB, RAW, unpackCid } from './cids.ts'
 import type { OpenFile } from './file-content.ts'
+import { decodeNamed } from './pb-links.ts'
 import { only, readContent } from './unixfs-content.ts'
 import { type BlockSource, fileNode, type NamedLinks, namedLinks, readBlock, readNode } from './unixfs-node.ts'
 
@@ -36,9 +38,39 @@ export async function exporter(
   options: WalkPathOptions = {}
 ): Promise<UnixFSEntry> {
   const entry = await exportEntry(path, blocks, options)
+  if (entry.type === 'directory') {
+    const { type, fanout = 0n } = entry.unixfs
+    const digits = type === 'hamt-sharded-directory' ? (fanout - 1n).toString(16).length : 0
+    return {
+      ...entry,
+      async *entries({ offset = 0, length = Number.POSITIVE_INFINITY, signal } = {}) {
+        let at = 0
+        for await (const found of entriesOf(entry.cid, digits, blocks, signal)) {
+          if (at++ >= offset) yield { ...found, path: `${entry.path}/${found.name}` }
+          if (at >= offset + length) return
+        }
+      }
+    }
+  }
   if (entry.type !== 'file') return entry
   const node = fileNode(entry.node.Links, entry.unixfs)
   return { ...entry, content: (range = {}) => readContent(entry.cid, node, blocks, range) }
+}
+
+/** The entries of a directory, with their exact names. @param digits - the length of the number before each name in a shard; 0 if there are no shards */
+async function* entriesOf(
+  cid: CID,
+  digits: number,
+  blocks: BlockSource,
+  signal: AbortSignal | undefined,
+  depth = 0
+): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
+  signal?.throwIfAborted()
+  if (depth > HASH_BITS) throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
+  for (const { Hash, Name = '', Tsize = 0 } of decodeNamed(await readBlock(blocks, cid)).Links) {
+    if (digits > 0 && Name.length <= digits) yield* entriesOf(Hash, digits, blocks, signal, depth + 1)
+    else yield { cid: Hash, name: Name.slice(digits), size: BigInt(Tsize) }
+  }
 }
 
 /** The CIDs that `walkPath` yields, from the root to the last name. Directories are followed without writing and parsing the path as text. */
@@ -114,7 +146,6 @@ async function followLink(
   // The library takes everything below a small file for the file itself.
   if (node.type === 'file') throw missing()
   const { branches, links, names } = node
-  if (branches === undefined && !node.hasExactNames) return await askLibrary(await readBlock(blocks, directory))
   const link = branches === undefined ? links[names.get(name) ?? -1] : await find(name, node, branches, blocks)
   if (link === undefined) throw missing()
   return { cid: unpackCid(link), name, rest }
@@ -131,7 +162,7 @@ async function find(
   if (!Number.isInteger(bits) || bits < 1 || branches > MAX_BRANCHES)
     throw new IpfsRequestError(`a directory cannot have ${branches} branches`, 'corrupt')
   const digits = (branches - 1).toString(16).length
-  const hash = Buffer.from(await murmur3128.encode(Buffer.from(name))).readBigUInt64BE()
+  const hash = Buffer.from(await murmur3128.encode(bytesOfName(name))).readBigUInt64BE()
   let shard = root
   for (let end = bits; end <= HASH_BITS; end += bits) {
     const branch = Number(BigInt.asUintN(bits, hash >> BigInt(HASH_BITS - end)))
@@ -148,6 +179,6 @@ async function find(
 /** Only the links of a shard count, whatever its block says that it is. */
 async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
   const node = await readNode(blocks, cid)
-  if (node instanceof Uint8Array) return namedLinks(decodePb(node).Links)
-  return node.type === 'directory' ? node : namedLinks(decodePb(await readBlock(blocks, cid)).Links)
+  if (node instanceof Uint8Array) return namedLinks(decodeNamed(node).Links)
+  return node.type === 'directory' ? node : namedLinks(decodeNamed(await readBlock(blocks, cid)).Links)
 }

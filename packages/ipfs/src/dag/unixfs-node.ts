@@ -3,13 +3,14 @@
  * `unixfs-content.ts`. Links are kept as strings, because a `CID` object is large and keeps its whole block in memory.
  */
 
-import { decode as decodePb, type PBLink } from '@ipld/dag-pb'
+import type { PBLink } from '@ipld/dag-pb'
 import { readWhole } from '@quorate/base'
 import { UnixFS } from 'ipfs-unixfs'
 import type { ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { ByteCache } from './byte-cache.ts'
 import { blockKey, DAG_PB, IDENTITY, packCid } from './cids.ts'
+import { decodeNamed } from './pb-links.ts'
 
 /** Upper bounds for the memory of a node without its links, and of a link and a name without their characters. */
 const NODE_BYTES = 1024
@@ -39,8 +40,6 @@ export interface DirectoryNode extends NamedLinks {
   readonly type: 'directory'
   /** Undefined if the directory is not sharded. */
   readonly branches: number | undefined
-  /** False if decoding may have changed a name. */
-  readonly hasExactNames: boolean
 }
 
 export type UnixFsNode = FileNode | DirectoryNode
@@ -98,13 +97,12 @@ function plainLeafData(block: Uint8Array): Uint8Array | undefined {
 
 function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
   try {
-    const { Data, Links } = decodePb(bytes)
+    const { Data, Links } = decodeNamed(bytes)
     if (Data === undefined) return undefined
     const unixfs = UnixFS.unmarshal(Data)
     if (!unixfs.isDirectory()) return fileNode(Links, unixfs)
     const branches = unixfs.type === 'hamt-sharded-directory' ? Number(unixfs.fanout ?? 0) : undefined
-    const hasExactNames = !mayHaveByteOrderMark(bytes) && !Links.some(({ Name }) => Name?.includes('\ufffd'))
-    return { type: 'directory', branches, hasExactNames, ...namedLinks(Links) }
+    return { type: 'directory', branches, ...namedLinks(Links) }
   } catch {
     return undefined
   }
@@ -132,14 +130,6 @@ export function namedLinks(links: readonly PBLink[]): NamedLinks {
   const names = new Map<string, number>()
   for (const [at, { Name }] of links.entries()) if (Name !== undefined && !names.has(Name)) names.set(Name, at)
   return { names, links: links.map(({ Hash }) => packCid(Hash)) }
-}
-
-/** The decoder drops this mark from the start of a name. A name follows the tag 0x12 and a length of up to three bytes. */
-function mayHaveByteOrderMark(block: Uint8Array): boolean {
-  const bytes = Buffer.from(block.buffer, block.byteOffset, block.length)
-  for (let at = bytes.indexOf('\ufeff'); at >= 0; at = bytes.indexOf('\ufeff', at + 1))
-    if (bytes[at - 2] === 0x12 || bytes[at - 3] === 0x12 || bytes[at - 4] === 0x12) return true
-  return false
 }
 
 function memoryOf(node: UnixFsNode): number {

@@ -9,6 +9,7 @@
 import { randomUUID } from 'node:crypto'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import { escapeName } from '@quorate/base/byte-names'
 import { IpfsDeniedError, IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
 import { LineParser, readParts, refusalOf } from './answers.ts'
 import type { Breaker } from './breaker.ts'
@@ -165,8 +166,10 @@ export class KuboRpc {
     signal?.throwIfAborted()
     this.#breaker.check()
     if (this.#isClosed) throw stopError(command)
-    const query = new URLSearchParams(params)
-    for (const arg of args) query.append('arg', arg)
+    // `URLSearchParams` would replace the bytes of a name that are not UTF-8.
+    const query = [String(new URLSearchParams(params)), ...args.map((arg) => `arg=${escapeName(arg)}`)]
+      .filter(Boolean)
+      .join('&')
     const { authorization } = this.#credentials
     const outgoing = (this.#endpoint.secure ? httpsRequest : request)({
       ...this.#endpoint,

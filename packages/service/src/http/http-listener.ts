@@ -68,6 +68,8 @@ export interface HttpEndpoint {
   readonly tokens?: Pick<AccessTokens, 'get'> | undefined
   /** A header that may contain an access token, besides `Authorization`. */
   readonly tokenHeader?: string
+  /** Whether a path may have escaped bytes that are not UTF-8. The routes must then read it from the URL. */
+  readonly takesBytePaths?: boolean
   /** The role that the sender of a request needs. `none`: the request needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
   /** Creates the answer for an error. */
@@ -251,6 +253,8 @@ export class HttpListener implements Startable {
       // Fastify's own answer has no error code of the API.
       return503OnClosing: false,
       routerOptions: { maxParamLength: 1024 },
+      // The router refuses a path that is not UTF-8. The first hook restores the bytes.
+      ...(endpoint.takesBytePaths && { rewriteUrl: ({ url = '/' }: IncomingMessage) => routable(url) }),
       // No route has a JSON schema. Without this option Fastify loads its compilers for them.
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       // Answers requests that fastify rejects before the hooks.
@@ -258,6 +262,11 @@ export class HttpListener implements Startable {
       clientErrorHandler: (error: NodeJS.ErrnoException, socket: Parameters<Connections['refuseUnreadable']>[1]) =>
         connections.refuseUnreadable(error, socket)
     } as Parameters<typeof fastify>[0]) as unknown as FastifyInstance
+    if (endpoint.takesBytePaths)
+      app.addHook('onRequest', (request, _reply, done) => {
+        request.raw.url = request.originalUrl
+        done()
+      })
     app.server.headersTimeout = readHeaderTimeoutMs
     connections.watch(app.server, isSecure)
 
@@ -467,3 +476,5 @@ function asApiError(error: unknown): unknown {
 function noSchemas(): never {
   throw new Error('the routes of an endpoint have no JSON schemas')
 }
+
+const routable = (url: string): string => (url.includes('%') ? url.replace(/%(?=[89a-f][\da-f])/gi, '%25') : url)

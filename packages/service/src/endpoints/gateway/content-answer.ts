@@ -1,6 +1,7 @@
 /** Follows the path of a request, and sends the file or directory at its end. Other forms are passed on. Called by `gateway.ts`. */
 
 import { threadTurns } from '@quorate/base'
+import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
 import {
   type ByteCache,
@@ -79,7 +80,7 @@ export class ContentAnswer extends Responder {
     }
     const cid = walked.path.at(-1)!
     this.#pathHeaders = {
-      'x-ipfs-path': [start, ...names.map(encodeURIComponent)].join('/') + (address.isDirectoryPath ? '/' : ''),
+      'x-ipfs-path': [start, ...names.map(escapeName)].join('/') + (address.isDirectoryPath ? '/' : ''),
       'x-ipfs-roots': walked.path.map(cidText).join(',')
     }
     this.reply.headers(this.#pathHeaders)
@@ -127,9 +128,8 @@ export class ContentAnswer extends Responder {
 
   async #followRule({ status, to }: Redirect): Promise<FastifyReply> {
     // A header can only have ASCII.
-    if (status >= 300 && status < 400)
-      return this.reply.redirect(to.replace(/[^\x21-\x7e]+/gu, encodeURIComponent), status)
-    const names = decodeURIComponent(to.split(/[?#]/, 1)[0]!)
+    if (status >= 300 && status < 400) return this.reply.redirect(to.replace(/[^\x21-\x7e]+/gu, escapeName), status)
+    const names = unescapeName(to.split(/[?#]/, 1)[0]!)
       .split('/')
       .filter((name) => name !== '')
     const { openEntry } = await loadUnixfs()
@@ -239,7 +239,7 @@ export class ContentAnswer extends Responder {
       linkBase: hasOwnHost
         ? `/${names
             .filter((name) => name !== '')
-            .map((name) => `${encodeURIComponent(name)}/`)
+            .map((name) => `${escapeName(name)}/`)
             .join('')}`
         : './',
       cid: directory.cid.toString(),

@@ -1,5 +1,7 @@
 /** The pages that list a directory and describe a document. */
 
+import { escapeName } from '@quorate/base/byte-names'
+
 /** Increase it when the page changes, so that browsers load it again. */
 export const PAGE_VERSION = 2
 
@@ -27,7 +29,7 @@ td+td{text-align:right;white-space:nowrap;padding-left:1rem}small{opacity:.7;ove
 export function directoryPage({ path, linkBase, cid, hasParent, entries, isCut }: DirectoryPage): string {
   const rows = entries.map(
     ({ name, size }) =>
-      `<tr><td><a href="${linkBase}${encodeURIComponent(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
+      `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
   )
   return page(
     `Index of ${path}`,

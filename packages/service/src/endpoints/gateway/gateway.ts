@@ -42,6 +42,7 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
     name: 'the gateway',
     section: 'api.gateway',
     tokens: parts.tokens,
+    takesBytePaths: true,
     roleFor: () => 'read' as const,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, section)

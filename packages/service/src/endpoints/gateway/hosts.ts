@@ -5,8 +5,7 @@
  */
 
 import { isIP } from 'node:net'
-import { BadRequestError } from '@quorate/client/api'
-import { parseCid } from '@quorate/ipfs/dag'
+import { BadRequestError, cidToBytes, parseCid } from '@quorate/client/api'
 import { base32 } from 'multiformats/bases/base32'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -82,7 +81,9 @@ function isCid(text: string): boolean {
 export function keyOf(name: string): string | undefined {
   if (name.includes('.') || name.length > 128) return undefined
   try {
-    const hash = name.startsWith('1') ? decodeDigest(base58btc.baseDecode(name)) : parseCid(name).multihash
+    const hash = name.startsWith('1')
+      ? decodeDigest(base58btc.baseDecode(name))
+      : CID.decode(cidToBytes(name)).multihash
     return CID.createV1(LIBP2P_KEY, hash).toString(base36)
   } catch {
     return undefined

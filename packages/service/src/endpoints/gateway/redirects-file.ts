@@ -5,6 +5,8 @@
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
 
+import { escapeName } from '@quorate/base/byte-names'
+
 export const MAX_REDIRECTS_BYTES = 64 * 1024
 
 export interface Redirect {
@@ -52,9 +54,9 @@ function match(pattern: string, path: string): ReadonlyMap<string, string> | und
   if (hasSplat ? names.length < parts.length : names.length !== parts.length) return undefined
   const values = new Map<string, string>()
   for (const [at, part] of parts.entries()) {
-    if (part.startsWith(':')) values.set(part.slice(1), encodeURIComponent(names[at]!))
+    if (part.startsWith(':')) values.set(part.slice(1), escapeName(names[at]!))
     else if (part !== names[at]) return undefined
   }
-  if (hasSplat) values.set('splat', names.slice(parts.length).map(encodeURIComponent).join('/'))
+  if (hasSplat) values.set('splat', names.slice(parts.length).map(escapeName).join('/'))
   return values
 }

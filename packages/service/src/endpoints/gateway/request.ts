@@ -1,9 +1,10 @@
 /** Reads from a request to the gateway which path it asks for, and in which form. Called by `gateway.ts`. */
 
 import type { IncomingMessage } from 'node:http'
-import { BadRequestError } from '@quorate/client/api'
-import { ByteCache, parseCid } from '@quorate/ipfs/dag'
-import type { CID } from 'multiformats/cid'
+import { unescapeName } from '@quorate/base/byte-names'
+import { BadRequestError, cidToBytes } from '@quorate/client/api'
+import { ByteCache } from '@quorate/ipfs/dag'
+import { CID } from 'multiformats/cid'
 import { quoted } from './errors.ts'
 
 /** By the value of the parameter `format`. */
@@ -92,7 +93,7 @@ export function parseRoot(text: string): CID {
   try {
     // A part of a string would keep the whole address in memory.
     const copy = Buffer.from(text).toString()
-    const root = parseCid(copy)
+    const root = CID.decode(cidToBytes(copy))
     roots.add(copy, root, CID_BYTES + CHARACTER_BYTES * copy.length)
     return root
   } catch (cause) {
@@ -101,12 +102,9 @@ export function parseRoot(text: string): CID {
 }
 
 function decodeName(name: string): string {
-  let decoded: string
-  try {
-    decoded = decodeURIComponent(name)
-  } catch (cause) {
-    throw new BadRequestError(`invalid path: ${JSON.stringify(name.slice(0, 80))} is not escaped correctly`, { cause })
-  }
+  if (/%(?![\da-f]{2})/i.test(name))
+    throw new BadRequestError(`invalid path: ${JSON.stringify(name.slice(0, 80))} is not escaped correctly`)
+  const decoded = name.includes('%') ? unescapeName(name) : name
   if (decoded.includes('/') || decoded.includes('\0'))
     throw new BadRequestError(
       `invalid path: the name ${JSON.stringify(decoded.slice(0, 80))} contains a slash or a zero`

@@ -1,5 +1,6 @@
 /** The headers of a TAR file. `tar.ts` loads this file with the first request. The named imports let the bundler leave out most of the library. */
 
+import { bytesOfName } from '@quorate/base/byte-names'
 import { Header, Pax } from 'tar/core/raw'
 
 /** The largest number in the 11 octal digits of a header. UnixFS allows times that a `Date` cannot hold. */
@@ -24,11 +25,27 @@ export function* tarHeader({
   mode = 0o644,
   mtimeSeconds
 }: TarEntry): Generator<Uint8Array> {
-  const extensible = { path, size, ...(target === undefined ? {} : { linkpath: target }) }
+  // The library writes only UTF-8. Other bytes go into headers of GNU tar, which replace the values of the next one.
+  const hasBytes = !path.isWellFormed() || target?.isWellFormed() === false
+  if (hasBytes) yield* longName('NextFileHasLongPath', path)
+  if (hasBytes && target !== undefined) yield* longName('NextFileHasLongLinkpath', target)
+  const named = (name: string): string => (hasBytes ? name.slice(-90).replace(/[^\w-]/g, '_') : name)
+  const extensible = { path: named(path), size, ...(target === undefined ? {} : { linkpath: named(target) }) }
+  // Some readers prefer an extended header, so it must not repeat the replaced values.
+  const extended = hasBytes ? { size } : extensible
   const mtime = new Date(Math.min(Math.max(0, mtimeSeconds), MAX_MTIME_SECONDS) * 1000)
   const block = new Uint8Array(512)
   // The mask removes setuid, setgid and the sticky bit.
   const needsPax = new Header({ ...extensible, type, mode: mode & 0o777, uid: 0, gid: 0, mtime }).encode(block)
-  if (needsPax) yield new Pax(extensible).encode()
+  if (needsPax) yield new Pax(extended).encode()
   yield block
+}
+
+function* longName(type: 'NextFileHasLongPath' | 'NextFileHasLongLinkpath', name: string): Generator<Uint8Array> {
+  const bytes = bytesOfName(name)
+  const size = bytes.length + 1
+  const blocks = new Uint8Array(512 + Math.ceil(size / 512) * 512)
+  new Header({ path: '././@LongLink', type, size, mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) }).encode(blocks)
+  blocks.set(bytes, 512)
+  yield blocks
 }

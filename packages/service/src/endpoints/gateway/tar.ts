@@ -4,6 +4,7 @@
  * @see https://pubs.opengroup.org/onlinepubs/9699919799/utilities/pax.html
  */
 
+import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import type { ReadableBlocks } from '@quorate/ipfs/dag'
 import { contentOf } from '@quorate/ipfs/dag'
@@ -48,7 +49,7 @@ export async function* tarFile(
       yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
       for (const child of children.reverse()) waiting.push(child)
     } else if (unixfs?.type === 'symlink') {
-      yield* tarHeader({ ...common, type: 'SymbolicLink', target: Buffer.from(unixfs.data ?? []).toString() })
+      yield* tarHeader({ ...common, type: 'SymbolicLink', target: nameOfBytes(Buffer.from(unixfs.data ?? [])) })
     } else {
       const size = Number(entry.size)
       yield* tarHeader({ ...common, type: 'File', size })

@@ -68,7 +68,7 @@ export function needed(args: readonly string[], name: string): readonly string[]
 }
 
 /** @throws {BadRequestError} if the argument is neither a CID nor a path */
-function ipfsPath(path: string): string {
+export function ipfsPath(path: string): string {
   try {
     return formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`))
   } catch (cause) {

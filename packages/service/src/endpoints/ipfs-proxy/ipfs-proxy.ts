@@ -9,6 +9,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
+import { unescapeName } from '@quorate/base/byte-names'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
@@ -205,9 +206,12 @@ function refusalOf(path: string, commands: Commands): string {
 function findCommand(request: IncomingMessage, commands: Commands) {
   const path = pathOf(request)
   if (!path.startsWith(PREFIX)) return undefined
-  const query = new URL(request.url ?? '/', 'http://localhost').searchParams
+  const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
   const name = path.slice(PREFIX.length).replace(/\/$/, '')
-  const args = query.getAll('arg')
+  // `query` would replace the bytes of a name that are not UTF-8.
+  const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, text = '']) =>
+    unescapeName(text.replaceAll('+', ' '))
+  )
   if (Object.hasOwn(commands, name)) return { run: commands[name]!, args, query }
   const cut = name.lastIndexOf('/')
   const shorter = name.slice(0, cut)

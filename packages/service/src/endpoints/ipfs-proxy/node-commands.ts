@@ -6,13 +6,14 @@
 
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { decode as decodePb } from '@ipld/dag-pb'
+import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
 import {
   contentOf,
   DAG_CBOR,
   DAG_JSON,
   DAG_PB,
+  decodeNamed,
   hashFunctionNamed,
   linksOf,
   MAX_BLOCK_BYTES,
@@ -28,11 +29,12 @@ import * as Digest from 'multiformats/hashes/digest'
 import { carFile } from '../gateway/car.ts'
 import { tarFile } from '../gateway/tar.ts'
 import { readUpload } from '../rest/upload.ts'
-import { needed } from './cluster-commands.ts'
+import { ipfsPath, needed } from './cluster-commands.ts'
 import { type CommandParts, type Commands, jsonOfItems, type ProxyCall } from './commands.ts'
+import { importDag } from './dag-import.ts'
 
 /** Numbers that Kubo's clients know for the types of directory entries. */
-const ENTRY_TYPES: Readonly<Record<string, number>> = { directory: 1, file: 2, raw: 2, identity: 2 }
+const ENTRY_TYPES: Readonly<Record<string, number>> = { directory: 1, file: 2, raw: 2, identity: 2, symlink: 4 }
 const CODECS: Readonly<Record<string, number>> = {
   raw: RAW,
   'dag-pb': DAG_PB,
@@ -42,7 +44,7 @@ const CODECS: Readonly<Record<string, number>> = {
 
 export function nodeCommands({ peer, connector }: CommandParts): Commands {
   const resolve = async ({ args, signal }: ProxyCall, path = needed(args, 'ipfs-path')[0]!): Promise<CID> =>
-    parseCid(await connector.resolve(path, { signal }))
+    parseCid(await connector.resolve(ipfsPath(path), { signal }))
   const entryOf = async (call: ProxyCall, path?: string): Promise<UnixFSEntry> => {
     const { exporter } = await import('@quorate/ipfs/unixfs')
     return exporter(await resolve(call, path), readableBlocks(connector, call.signal), { signal: call.signal })
@@ -106,20 +108,28 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
         for await (const { cid, name } of entry.entries({ signal: call.signal })) {
           const found = isResolved ? await exporter(cid, blocks, { signal: call.signal }) : undefined
           const size = found === undefined || found.type === 'directory' ? 0 : Number(found.size)
-          yield { Name: name, Hash: cid.toString(), Size: size, Type: ENTRY_TYPES[found?.type ?? ''] ?? 0, Target: '' }
+          const link = found?.type === 'file' && found.unixfs.type === 'symlink' ? found.unixfs : undefined
+          yield {
+            Name: name.toWellFormed(),
+            Hash: cid.toString(),
+            Size: link?.data?.length ?? size,
+            Type: ENTRY_TYPES[link?.type ?? found?.type ?? ''] ?? 0,
+            Target: nameOfBytes(Buffer.from(link?.data ?? [])).toWellFormed()
+          }
         }
       }
       if (call.query.get('stream') === 'true') {
         return (async function* () {
           for (const [at, entry] of entries.entries())
-            for await (const link of links(entry)) yield { Objects: [{ Hash: paths[at], Links: [link] }] }
+            for await (const link of links(entry))
+              yield { Objects: [{ Hash: paths[at]!.toWellFormed(), Links: [link] }] }
         })()
       }
       async function* texts(entry: UnixFSEntry) {
         for await (const link of links(entry)) yield JSON.stringify(link)
       }
       const objects = entries.map((entry, at) => {
-        const before = `${at === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(paths[at])},"Links":[`
+        const before = `${at === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(paths[at]!.toWellFormed())},"Links":[`
         return jsonOfItems(before, texts(entry), at === entries.length - 1 ? ']}]}' : ']}')
       })
       return { json: joined(objects) }
@@ -156,14 +166,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
         )
       }
     },
-    'dag/import': async function* (call) {
-      const noPin = call.query.get('pin-roots') === 'false'
-      const options = { ...defaultAddOptions, format: 'car' as const, noPin, needsNoRoot: true }
-      // As in Kubo, the files of one request may be parts of the same DAG, and each root is reported once, when it is pinned.
-      const roots = new Set<string | undefined>()
-      for await (const { cid } of peer.content.add(readUpload(call.request, call.signal), options, call)) roots.add(cid)
-      if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
-    }
+    'dag/import': (call) => importDag(peer, call)
   }
 }
 
@@ -215,7 +218,7 @@ async function* refs(
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
     const bytes = await blocks.read(cid)
     const links = linksOf(cid, bytes)
-    const names = cid.code === DAG_PB ? decodePb(bytes).Links.map(({ Name }) => Name ?? '') : []
+    const names = cid.code === DAG_PB ? decodeNamed(bytes).Links.map(({ Name }) => Name ?? '') : []
     for (const [at, link] of links.entries()) {
       const isNew = seen.add(link)
       const values: Readonly<Record<string, string>> = {
@@ -224,7 +227,7 @@ async function* refs(
         '<linkname>': names[at] ?? ''
       }
       const ref = format.replace(/<(?:src|dst|linkname)>/g, (key) => values[key]!)
-      if (isNew || !isUnique) yield { Ref: ref, Err: '' }
+      if (isNew || !isUnique) yield { Ref: ref.toWellFormed(), Err: '' }
       if (isNew && isRecursive) next.push(link)
     }
   }
