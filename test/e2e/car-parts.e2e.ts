@@ -23,7 +23,7 @@ for (const hasKubo of [false, true])
       const env = {
         CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
         // A collection in Kubo waits for the running pins.
-      ...(kubo && { CLUSTER_IPFSPROXY_NODEMULTIADDRESS: kubo.api, CLUSTER_IPFSHTTP_PINTIMEOUT: '2s' })
+        ...(kubo && { CLUSTER_IPFSPROXY_NODEMULTIADDRESS: kubo.api, CLUSTER_IPFSHTTP_PINTIMEOUT: '2s' })
       }
       peer = await (await Daemon.init({ name: 'peer', env, initArgs: kubo ? ['--ipfs', kubo.api] : [] }))
         .start()
