@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { mkdir, mkdtemp, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { bases } from 'multiformats/basics'
-import { CID } from 'multiformats/cid'
+import { parseCid } from '../../packages/ipfs/src/dag/index.ts'
+import { inEachBase } from '../../packages/ipfs/test/blocks.ts'
 import { Daemon, freePort, run } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 
@@ -65,11 +65,11 @@ describe('paths', { skip: withoutKubo }, () => {
   })
 
   it('have the CIDs that Kubo takes, at every endpoint', async () => {
-    const old = CID.parse(roots[0]!)
+    const old = parseCid(roots[0]!)
     const { bytes } = old.toV1()
     const usual = old.toV1().toString()
     const texts = [
-      ...Object.values(bases).flatMap((base) => (base.name === 'identity' ? [] : base.encode(bytes))),
+      ...inEachBase(bytes),
       ...[
         `${old}`,
         `z${old}`,
@@ -78,9 +78,11 @@ describe('paths', { skip: withoutKubo }, () => {
         `b${usual.slice(1).toUpperCase()}`,
         `B${usual.slice(1)}`
       ],
-      ...[usual.slice(0, -2), `${usual}aa`, ` ${usual}`, bases.base32.encode(old.bytes), 'b', 'Qm'],
-      bases.base32.encode(Uint8Array.of(0, ...bytes.subarray(1))),
-      bases.base32.encode(Uint8Array.of(2, ...bytes.subarray(1)))
+      ...[usual.slice(0, -2), `${usual}aa`, ` ${usual}`, 'b', 'Qm'],
+      // Version 0 after the prefix of a base, and other versions.
+      ...[old.bytes, Uint8Array.of(0, ...bytes.subarray(1)), Uint8Array.of(2, ...bytes.subarray(1))].map(
+        (some) => `f${Buffer.from(some).toString('hex')}`
+      )
     ].filter((text) => !text.includes('/'))
     const isTaken = async (url: string): Promise<boolean> => {
       const response = await ask(url)
@@ -110,6 +112,14 @@ describe('paths', { skip: withoutKubo }, () => {
           assert.equal(String(await bytesOf(`${rpc}/cat?arg=${root}/${escaped(name)}`)), escaped(name))
         }
       assert.equal((await ask(`${ours.gateway}/ipfs/${root}/caf%E7`)).status, 404)
+      // `fetch` would remove the dots.
+      for (const { gateway } of [theirs, ours]) {
+        const { stdout } = await run(
+          ['curl'],
+          ['-sL', '--noproxy', '*', '--path-as-is', `${gateway}/ipfs/${root}/./none/../link`]
+        )
+        assert.equal(stdout, 'caf\ufffd', gateway)
+      }
 
       const page = String(await bytesOf(`${ours.gateway}/ipfs/${root}/`))
       const linked = [...page.matchAll(/href="\.\/([^"]+)"/g)].map(([, href]) =>

@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { encode } from '@ipld/dag-pb'
+import { bases } from 'multiformats/basics'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../src/connector.ts'
@@ -56,3 +57,7 @@ export const archive = (roots: readonly string[], blocks: readonly { cid: string
     section(encodeCbor({ version, roots: roots.map((root) => CID.parse(root)) })),
     ...blocks.map(({ cid, bytes }) => section(CID.parse(cid).bytes, bytes))
   ])
+
+/** The bytes of a CID as text, in each base that has printable characters. */
+export const inEachBase = (bytes: Uint8Array): string[] =>
+  Object.values(bases).flatMap((base) => (base.name === 'identity' ? [] : base.encode(bytes)))

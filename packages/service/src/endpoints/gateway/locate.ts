@@ -12,7 +12,7 @@ import { clientOf, mayBeForwarded } from '../../http/forwarded.ts'
 import type { Names, ResolvedName } from '../../ports.ts'
 import { quoted } from './errors.ts'
 import { checkedLabel, domainOf, type Host, keyOf, labelOfCid, labelOfName } from './hosts.ts'
-import { type Address, type ContentRequest, parseRoot } from './request.ts'
+import { type Address, type ContentRequest, parseRoot, withoutDots } from './request.ts'
 
 /** How long a host without a DNSLink serves `/ipfs/…` before DNS is asked again. */
 const RECHECK_MS = 60_000
@@ -142,7 +142,15 @@ const notRecord = (what: string): ApiError =>
 function byCid(id: string, names: readonly string[], address: Address, hasOwnHost: boolean): ContentRequest {
   const root = parseRoot(id)
   if (address.form === 'ipns-record') throw notRecord(`/ipfs/${id}`)
-  return { address, root, base: [], names, start: `/ipfs/${cidText(root)}`, hasOwnHost, ttlMs: undefined }
+  return {
+    address,
+    root,
+    base: [],
+    names: withoutDots(names),
+    start: `/ipfs/${cidText(root)}`,
+    hasOwnHost,
+    ttlMs: undefined
+  }
 }
 
 function ofName(
@@ -153,5 +161,5 @@ function ofName(
   hasOwnHost: boolean
 ): ContentRequest {
   const start = `/ipns/${encodeURIComponent(name)}`
-  return { address, root: parseRoot(root), base: segments, names, start, hasOwnHost, ttlMs }
+  return { address, root: parseRoot(root), base: segments, names: withoutDots(names), start, hasOwnHost, ttlMs }
 }

@@ -101,6 +101,19 @@ export function parseRoot(text: string): CID {
   }
 }
 
+/** Follows `.` and `..`, as all endpoints do. @throws {BadRequestError} if the path leads above its root */
+export function withoutDots(names: readonly string[]): readonly string[] {
+  if (!names.includes('.') && !names.includes('..')) return names
+  const kept: string[] = []
+  for (const name of names) {
+    if (name !== '..') {
+      if (name !== '.' && name !== '') kept.push(name)
+    } else if (kept.pop() === undefined)
+      throw new BadRequestError(`invalid path ${quoted(names.join('/'))}: ".." leads above its root`)
+  }
+  return kept
+}
+
 function decodeName(name: string): string {
   if (/%(?![\da-f]{2})/i.test(name))
     throw new BadRequestError(`invalid path: ${JSON.stringify(name.slice(0, 80))} is not escaped correctly`)
