@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -30,7 +30,7 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   let files = ''
   const errors: string[] = []
 
-  const visit = async (title: 'Overview' | 'Pins' | 'Trash' | 'Cluster'): Promise<void> =>
+  const visit = async (title: 'Overview' | 'Pins' | 'Names' | 'Trash' | 'Cluster'): Promise<void> =>
     page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: title }).click()
   const check = async (name: string): Promise<void> => assert.deepEqual(await problemsOf(page), [], name)
   const photograph = async (name: string): Promise<void> => {
@@ -143,6 +143,45 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       assert.equal((await firstPin(peers[0]!, `renamed ${size}`)).cid, cid)
       // For the other screen.
       await peers[0]!.client.pin(cid, { name: 'website' })
+    })
+
+    it(`creates, publishes, exports, removes and imports a name on a ${size}`, async () => {
+      const { client } = peers[1]!
+      const dialog = page.getByRole('dialog')
+      const open = (name: string) => page.getByRole('button', { name, exact: true }).click()
+      const submit = async (name: string): Promise<void> => {
+        await dialog.getByRole('button', { name, exact: true }).click()
+        await dialog.waitFor({ state: 'detached' })
+      }
+      await visit('Names')
+      await open('Create a name')
+      await dialog.getByLabel('Label').fill(script)
+      await dialog.getByRole('button', { name: 'Create' }).click()
+      await dialog.getByRole('alert').getByText('<img src=x').waitFor()
+      await check(`a new name on a ${size}`)
+      await dialog.getByLabel('Label').fill(size)
+      await submit('Create')
+      await open(`Publish ${size}`)
+      await dialog.getByLabel('CID or path').fill(`/ipfs/${missing}/<b>`)
+      await submit('Publish')
+      await page.getByText(`/ipfs/${missing}/<b>`).waitFor()
+      await check(`names on a ${size}`)
+
+      await open(`Export ${size}`)
+      const [download] = await Promise.all([page.waitForEvent('download'), submit('Download')])
+      const file = await download.path()
+      assert.deepEqual(new Uint8Array(await readFile(file)), await client.names.export(size))
+      const [before] = await client.names.list()
+      await open(`Remove ${size}`)
+      await dialog.getByLabel('Type the label').fill(size)
+      await submit('Remove')
+      await page.getByRole('heading', { name: 'No names' }).waitFor()
+      await open('Import a key')
+      await dialog.getByLabel('Label').fill('back')
+      await dialog.getByLabel('Key file').setInputFiles(file)
+      await submit('Import')
+      await page.getByText(`/ipns/${before!.name}`).waitFor()
+      await client.names.remove('back')
     })
 
     it(`adds chosen and dropped files, and folders, on a ${size}`, async () => {

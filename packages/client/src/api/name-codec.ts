@@ -181,7 +181,7 @@ export const keyFormatQuery: QueryCodec<{ readonly format: KeyFileFormat }> = {
 }
 
 /** An RSA key of 8192 bits takes 13 kB as PEM in UTF-16. */
-export const maxKeyFileBytes = 32 * 1024
+export const maxKeyFileBytes = 16 * 1024
 
 /** The bytes of a key file, in base64. An error never quotes them. */
 export const keyFileCodec: Codec<Uint8Array> = {

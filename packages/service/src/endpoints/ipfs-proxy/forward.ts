@@ -8,6 +8,7 @@ import {
   type ServerResponse
 } from 'node:http'
 import { request as httpsRequest } from 'node:https'
+import { json } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { errorMessage } from '@quorate/base'
 import { authorizationOf, type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
@@ -45,18 +46,27 @@ export class KuboForwarder {
 
   /** The headers with which Kubo answers an empty request. @throws {Error} if it does not answer in time */
   async headersAt(path: string): Promise<IncomingHttpHeaders> {
-    const { secure, ...target } = this.#endpoint
-    const options: RequestOptions = {
-      ...target,
-      method: 'POST',
-      path,
-      headers: this.#credentials,
-      signal: AbortSignal.timeout(HEADERS_TIMEOUT_MS)
+    return (await this.#post(path, AbortSignal.timeout(HEADERS_TIMEOUT_MS))).resume().headers
+  }
+
+  /** The JSON of a command that the proxy needs for itself. Undefined if Kubo refuses it, or cannot be reached. */
+  async read(path: string, signal: AbortSignal): Promise<unknown> {
+    try {
+      const answer = await this.#post(path, signal)
+      if (answer.statusCode === 200) return await json(answer)
+      answer.resume()
+    } catch {
+      signal.throwIfAborted()
     }
-    return await new Promise((resolve, reject) => {
-      const sent = (secure ? httpsRequest : httpRequest)(options, (answer) => resolve(answer.resume().headers))
-      sent.on('error', reject).end()
-    })
+    return undefined
+  }
+
+  #post(path: string, signal: AbortSignal): Promise<IncomingMessage> {
+    const { secure, ...target } = this.#endpoint
+    const options: RequestOptions = { ...target, method: 'POST', path, headers: this.#credentials, signal }
+    return new Promise((resolve, reject) =>
+      (secure ? httpsRequest : httpRequest)(options, resolve).on('error', reject).end()
+    )
   }
 
   /** Sends a request on. @throws {IpfsUnavailableError} if Kubo does not answer */

@@ -17,6 +17,7 @@ import { senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
+import type { OwnNames } from '../../name-ports.ts'
 import type { AccessTokens, Names } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
@@ -24,9 +25,11 @@ import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, JsonAnswer } from './commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
+import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
 import { nameCommands } from './name-commands.ts'
 import { nodeCommands } from './node-commands.ts'
+import { type ChooseCommand, sharedNames } from './shared-names.ts'
 
 const PREFIX = '/api/v0/'
 
@@ -34,6 +37,8 @@ export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
   /** Without it, `name/resolve` is refused. */
   readonly names?: Pick<Names, 'resolve'>
+  /** Without it, the commands for keys are refused, or all go to Kubo. */
+  readonly ownNames?: OwnNames
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
@@ -47,19 +52,20 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
-  const ofNode =
-    forwarder === undefined
-      ? { ...nodeCommands(parts), ...(parts.names && nameCommands(parts.names)) }
-      : kuboCommands(parts.peer, forwarder)
+  const { names, ownNames } = parts
+  const ofNames = { ...(names && nameCommands(names)), ...(ownNames && keyCommands(ownNames, parts.connector)) }
+  const ofNode = forwarder === undefined ? { ...nodeCommands(parts), ...ofNames } : kuboCommands(parts.peer, forwarder)
+  const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
   const commands = { ...ofNode, ...clusterCommands(parts) }
   const endpoint = {
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
-    roleFor: ({ raw }: FastifyRequest) => roleOf(commandOf(raw)),
+    roleFor: ({ raw }: FastifyRequest) =>
+      (parts.hasKubo ? undefined : NAME_ROLES.get(commandOf(raw))) ?? roleOf(commandOf(raw)),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) =>
-      register(app, context, commands, { forwarder, extracted }, parts)
+      register(app, context, commands, { forwarder, extracted, choose }, parts)
   }
   return new HttpListener(endpoint, listenerSection(config), parts.logger)
 }
@@ -68,6 +74,13 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
 const READING =
   /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
+
+/** Only without Kubo, because these commands would reach Kubo's own keys too. */
+const NAME_ROLES = new Map<string, AccessRole>([
+  ['key/ls', 'read'],
+  ['key/list', 'read'],
+  ['name/publish', 'pin']
+])
 
 function commandOf(request: IncomingMessage): string {
   const path = pathOf(request)
@@ -129,14 +142,18 @@ function errorResponse(error: unknown): ErrorResponse {
   return { ...answer, status, body: JSON.stringify({ Message: errorMessage(error), Code: 0, Type: 'error' }) }
 }
 
+/** All are undefined with the embedded node. */
+interface KuboParts {
+  readonly forwarder: KuboForwarder | undefined
+  readonly extracted: ExtractedHeaders | undefined
+  readonly choose: ChooseCommand | undefined
+}
+
 function register(
   app: FastifyInstance,
   { stopping, report }: EndpointContext,
   commands: Commands,
-  {
-    forwarder,
-    extracted
-  }: { readonly forwarder: KuboForwarder | undefined; readonly extracted: ExtractedHeaders | undefined },
+  { forwarder, extracted, choose }: KuboParts,
   parts: IpfsProxyComponents
 ): void {
   // The commands read the body themselves, because it can be an upload.
@@ -147,8 +164,8 @@ function register(
   app.all('/*', async (request, reply) => {
     stopping.throwIfAborted()
     const signal = requestSignal(reply, stopping, parts)
-    const found = findCommand(request.raw, commands)
     try {
+      const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
       if (found !== undefined) {
         // As in Kubo, so that a link in a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
@@ -184,8 +201,8 @@ function register(
 const INSTEAD: Readonly<Record<string, string>> = {
   'block/rm': 'repo/gc deletes the blocks that no pin needs',
   'files/': 'There is no mutable file system: add a new version, and pin/update',
-  'name/': 'It resolves IPNS names, and publishes records that you put to /routing/v1 of the gateway',
-  'key/': 'It has no IPNS keys',
+  'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
+  'key/': 'It supports key/gen, key/import, key/ls, key/rename and key/rm. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
   'pin/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
@@ -206,17 +223,29 @@ function refusalOf(path: string, commands: Commands): string {
 function findCommand(request: IncomingMessage, commands: Commands) {
   const path = pathOf(request)
   if (!path.startsWith(PREFIX)) return undefined
-  const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
+  const { args, query } = argumentsOf(request)
   const name = path.slice(PREFIX.length).replace(/\/$/, '')
-  // `query` would replace the bytes of a name that are not UTF-8.
-  const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, text = '']) =>
-    unescapeName(text.replaceAll('+', ' '))
-  )
   if (Object.hasOwn(commands, name)) return { run: commands[name]!, args, query }
   const cut = name.lastIndexOf('/')
   const shorter = name.slice(0, cut)
   if (!shorter.startsWith('pin/') || !Object.hasOwn(commands, shorter)) return undefined
   return { run: commands[shorter]!, args: [name.slice(cut + 1), ...args], query }
+}
+
+async function chosenCommand(request: IncomingMessage, choose: ChooseCommand, signal: AbortSignal) {
+  if (request.method !== 'POST') return undefined
+  const { args, query } = argumentsOf(request)
+  const run = await choose(commandOf(request), { args, query, request, signal })
+  return run && { run, args, query }
+}
+
+function argumentsOf(request: IncomingMessage): { args: string[]; query: URLSearchParams } {
+  const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
+  // `query` would replace the bytes of a name that are not UTF-8.
+  const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, text = '']) =>
+    unescapeName(text.replaceAll('+', ' '))
+  )
+  return { args, query }
 }
 
 const isBytes = (answer: CommandAnswer): answer is BytesAnswer => 'bytes' in answer

@@ -1,5 +1,6 @@
 /** The commands that store content in Kubo and pin it. Kubo stores it, and the cluster pins it, so that it gets as many copies as other pins. */
 
+import type { IncomingMessage } from 'node:http'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { ClusterPeer } from '../../ports.ts'
@@ -18,12 +19,7 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
   const storing =
     (isPinned: (query: URLSearchParams) => boolean): Command =>
     async ({ query, request, signal }) => {
-      const answer = await kubo.ask(request, signal)
-      if (answer.statusCode !== 200) {
-        let text = ''
-        for await (const part of answer) if (text.length < 10_000) text += part
-        throw new IpfsRequestError(messageIn(text))
-      }
+      const answer = await accepted(kubo, request, signal)
       return (async function* () {
         for await (const lines of splitLines(answer, maxLineBytes)) {
           for (const text of lines.filter((some) => some.trim() !== '')) {
@@ -47,6 +43,19 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
         ? importInKubo(call)
         : importDag(peer, call)
   }
+}
+
+/** Sends a request on. @throws {IpfsRequestError} with Kubo's message, if Kubo refuses it */
+export async function accepted(
+  kubo: KuboForwarder,
+  request: IncomingMessage,
+  signal: AbortSignal
+): Promise<IncomingMessage> {
+  const answer = await kubo.ask(request, signal)
+  if (answer.statusCode === 200) return answer
+  let text = ''
+  for await (const part of answer) if (text.length < 10_000) text += part
+  throw new IpfsRequestError(messageIn(text))
 }
 
 function messageIn(text: string): string {

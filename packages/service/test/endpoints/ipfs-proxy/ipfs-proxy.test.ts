@@ -287,9 +287,9 @@ describe('the IPFS proxy with the embedded node', () => {
   })
 
   it('refuses commands that it does not know, and those that a link in a web page runs', async () => {
-    const unknown = await call('key/list')
+    const unknown = await call('key/sign')
     assert.equal(unknown.status, 500)
-    assert.match(unknown.lines()[0].Message, /does not support \/api\/v0\/key\/list\. It has no IPNS keys/)
+    assert.match(unknown.lines()[0].Message, /does not support \/api\/v0\/key\/sign\. It supports key\/gen/)
     assert.match((await call('diag/sys')).lines()[0].Message, /It supports add, block\/get/)
     assert.equal((await call(`pin/rm?arg=${cidV0}`, { method: 'GET' })).status, 405)
     assert.equal((await call(`pin/rm?arg=${cidV0}`, { headers: { Origin: 'http://example.org' } })).status, 403)
