@@ -109,7 +109,7 @@ it('leaves the keys of Kubo to Kubo, and adds the names of the cluster', options
   const { host, ipfs, proxy, output, refuses, listed } = await openHost(t)
   await host.run(`${ipfs} config Addresses.API /ip4/127.0.0.1/tcp/5001`)
   await host.start(`${ipfs} daemon --offline`).logged('Daemon is ready')
-  await host.run('quorate-service init --ipfs kubo')
+  await host.run('quorate-service init --ipfs /ip4/127.0.0.1/tcp/5001')
   await host.start('quorate-service daemon').ready()
   await writeFile(host.file('page'), 'a page')
   const cid = await output(`${ipfs} add -Q page`)
