@@ -35,7 +35,7 @@ async function openHost(t: TestContext) {
       assert.match(stdout + stderr, reason)
     },
     async listed(): Promise<Listed[]> {
-      const lines = (await host.http(`${api}/names`)).body.split('\n').filter(Boolean)
+      const lines = (await host.http(`${api}/names`)).body.split('\n').filter((line) => line.startsWith('{'))
       return lines.map((line) => JSON.parse(line))
     }
   }
