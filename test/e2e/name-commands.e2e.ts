@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { it, type TestContext } from 'node:test'
+import { generateIdentity } from 'age-encryption'
 import { Bed, skipWithoutHosts } from './support/hosts.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 import { outsideProgram } from './support/outside-programs.ts'
@@ -90,15 +91,15 @@ it('manages names, and restores them from an encrypted backup', options, async (
   await t.test('in backups', async () => {
     await refuses('quorate-ctl backup create --include names plain', /is not encrypted/)
     assert.match((await host.attempt('quorate-ctl backup create plain')).stderr, /leaves out 2 names/)
-    host.env.QUORATE_BACKUP_PASSWORD = 'a long password'
-    await host.run('quorate-ctl backup create --include names safe')
+    await writeFile(host.file('identity'), await generateIdentity())
+    await host.run('quorate-ctl backup create --include names --identity-file identity safe')
     await host.run(`quorate-ctl name publish blog /ipfs/${cid}/later`)
     const [before] = await listed()
     await daemon.stop('SIGKILL')
     await host.run('quorate-service --config second init')
     await host.start('quorate-service --config second daemon').ready()
     const shop = await host.json<Listed>(`${api}/names/shop`, ['-X', 'POST'])
-    assert.match(await output('quorate-ctl backup restore --include names safe 2>&1'), /name "shop" is left out/)
+    assert.match(await output('quorate-ctl backup restore --include names --identity-file identity safe 2>&1'), /name "shop" is left out/)
     const [blog, other] = await listed()
     assert.deepEqual([blog?.name, blog?.published?.value, other?.name], [before?.name, `/ipfs/${cid}`, shop.name])
     assert.ok(BigInt(blog!.published!.sequence) > BigInt(before!.published!.sequence))
