@@ -99,7 +99,10 @@ it('manages names, and restores them from an encrypted backup', options, async (
     await host.run('quorate-service --config second init')
     await host.start('quorate-service --config second daemon').ready()
     const shop = await host.json<Listed>(`${api}/names/shop`, ['-X', 'POST'])
-    assert.match(await output('quorate-ctl backup restore --include names --identity-file identity safe 2>&1'), /name "shop" is left out/)
+    assert.match(
+      await output('quorate-ctl backup restore --include names --identity-file identity safe 2>&1'),
+      /name "shop" is left out/
+    )
     const [blog, other] = await listed()
     assert.deepEqual([blog?.name, blog?.published?.value, other?.name], [before?.name, `/ipfs/${cid}`, shop.name])
     assert.ok(BigInt(blog!.published!.sequence) > BigInt(before!.published!.sequence))
