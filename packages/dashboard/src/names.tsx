@@ -41,7 +41,7 @@ export function Names() {
       } catch (failure) {
         if (!ending.signal.aborted) setError(messageOf(failure))
       }
-      if (!ending.signal.aborted) timer = setTimeout(ask, ASK_AGAIN_MS)
+      if (!ending.signal.aborted) timer = setTimeout(() => void ask(), ASK_AGAIN_MS)
     }
     void ask()
     return () => {
