@@ -68,8 +68,8 @@ export function clusterSource(client: QuorateClient): BackupSource {
         try {
           return (await client.names.list({ signal })).length
         } catch (error) {
-          // A release without names has no such route.
-          if (error instanceof ApiError && error.code === 'route-not-found') return 0
+          // An older peer has no such route, and an older server refuses the call of a newer client. Neither may cost a backup.
+          if (error instanceof ApiError && error.code !== 'rate-limited') return 0
           throw error
         }
       }, signal)

@@ -83,7 +83,6 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const extras: Partial<Record<ExtraKind, unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
-  const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
 
   const timeMs = Date.now()
   await using reading = new AsyncDisposableStack()
@@ -98,6 +97,7 @@ export async function createBackup(
   const run = new Run(components, options, pinCount, signal)
   if (!isUnchanged) await run.readPins(snapshot, files.pins)
   await reading.disposeAsync()
+  const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
   const content: Content = isUnchanged ? before : await run.storeContent(files.cars)
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
