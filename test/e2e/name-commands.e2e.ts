@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { it, type TestContext } from 'node:test'
-import { generateIdentity } from 'age-encryption'
+import { generateIdentity } from '../../packages/backup/test/support/identity.ts'
 import { Bed, skipWithoutHosts } from './support/hosts.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 import { outsideProgram } from './support/outside-programs.ts'

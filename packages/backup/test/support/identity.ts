@@ -1,0 +1,3 @@
+/** For tests outside this package, which do not depend on age. A password would cost each command a second. */
+
+export { generateIdentity } from 'age-encryption'
