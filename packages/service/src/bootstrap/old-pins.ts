@@ -10,17 +10,20 @@ import { pipeline } from 'node:stream/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import { openPinsetState } from '../state/pinset-state.ts'
+import { saveOldKeys } from './old-names.ts'
 
 const FILE_NAME = 'pins.txt'
 
 /**
- * Writes the pins to `pins.txt` in the backup, and says what to do with it.
+ * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names.
  *
  * @param backup - the folder `raft.old.0`, with the `state` that belonged to it
  */
 export async function listOldPins(backup: string, log: Logger, options: AbortOptions = {}): Promise<void> {
   const state = await openPinsetState({ folder: join(backup, 'state') })
   try {
+    const aboutKeys = await saveOldKeys(backup, state.names())
+    if (aboutKeys !== undefined) log.warn(aboutKeys)
     const count = state.count()
     if (count === 0) return
     const file = join(backup, FILE_NAME)

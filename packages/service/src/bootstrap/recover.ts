@@ -144,6 +144,7 @@ async function prepare(at: RecoverFolder, awaited: readonly string[], work: stri
 /** The pinset of a peer that is stopped. To be disposed of, which removes the copy that it is read from. */
 export interface StoredPinset extends AsyncDisposable {
   readonly pinset: PinsetReader
+  readonly nameCount: number
   readonly position: FolderPosition
 }
 
@@ -162,7 +163,7 @@ export async function openStoredPinset(at: RecoverFolder): Promise<StoredPinset>
   const snapshots = openSnapshotStore({ folder: at.dataFolder })
   await replayLog({ log, snapshots, stateMachine: state, supportedLevel: SUPPORTED_LEVEL })
   const opened = parts.move()
-  return { pinset: state, position, [Symbol.asyncDispose]: () => opened.disposeAsync() }
+  return { pinset: state, nameCount: state.names().size, position, [Symbol.asyncDispose]: () => opened.disposeAsync() }
 }
 
 /** Puts what was prepared in its place; each step finds out whether it was done before. @returns the new cluster */

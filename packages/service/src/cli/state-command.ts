@@ -71,7 +71,16 @@ async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: Write
     ...(credentials === undefined ? {} : { basicAuth: { user: credentials[0], password: credentials[1] } })
   })
   io.err(`The peer is running: asking it at ${address}\n`)
+  // A daemon of an older release has no names.
+  noteNames((await client.names.list().catch(() => [])).length, io)
   return await write(client.allocations({ consistency: 'linearizable' }))
+}
+
+function noteNames(count: number, io: CommandIo): void {
+  if (count > 0)
+    io.err(
+      `The file will not have the IPNS names of the cluster (${count}). Save their keys with: quorate-ctl name export\n`
+    )
 }
 
 async function exportStopped(config: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {
@@ -99,6 +108,7 @@ async function exportStopped(config: ServiceConfig, io: CommandIo, write: WriteP
         'export from the peer whose log ends last, or from a running one.\n'
     )
   }
+  noteNames(stored.nameCount, io)
   return await write(stored.pinset.list())
 }
 
@@ -283,7 +293,7 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
   try {
     const config = await loadCommandConfig(folder, io)
     await refuseNewerStores(config)
-    const what = 'This peer will forget the pins and the members of its cluster. A backup is kept.'
+    const what = 'This peer will forget the pins, the names and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0
     const backup = await backUpData(config)
     await rm(folderLayout(folder).imports, { recursive: true, force: true })
@@ -294,6 +304,9 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
         'The peer begins with an empty pinset: alone, or with --bootstrap in the cluster of another peer. ' +
         'If it is still a member of its old cluster, it returns there.\n'
     )
+    const { saveKeysOfBackup } = await import('../bootstrap/old-names.ts')
+    const aboutKeys = backup === undefined ? undefined : await saveKeysOfBackup(backup)
+    if (aboutKeys !== undefined) io.err(`${aboutKeys}\n`)
     return 0
   } finally {
     questions.close()
