@@ -2,7 +2,6 @@
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
-import { addDefaultsOf } from './api/add-options.ts'
 import type {
   AgentInfo,
   DatacenterInfo,
@@ -53,12 +52,14 @@ import type {
 } from './api/types.ts'
 import type { WorkerStatus } from './api/worker-codec.ts'
 import { BackupCalls } from './backup-calls.ts'
-import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
+import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
 import { TransportError } from './transport.ts'
+import { type AddCallOptions, upload } from './upload.ts'
+import { FollowCalls, VersionCalls } from './version-calls.ts'
 
 export interface LocalOptions extends AbortOptions {
   /** Return only the status on the peer that answers. @default false */
@@ -70,11 +71,6 @@ export interface StatusAllOptions extends LocalOptions {
   readonly filter?: Iterable<TrackerStatus>
   /** Return only these CIDs. The filter is ignored then. */
   readonly cids?: readonly string[]
-}
-
-export interface AddCallOptions extends AbortOptions {
-  /** Called with the number of content bytes sent so far. */
-  readonly onUpload?: (sentBytes: number) => void
 }
 
 /** The pause before `events` connects again. It doubles with each failure. */
@@ -93,10 +89,16 @@ export class QuorateClient {
   readonly backup: BackupCalls
   /** The cluster's own IPNS names. */
   readonly names: NameCalls
+  /** What `quorate-ctl publish` calls. */
+  readonly versions: VersionCalls
+  /** Pins that follow a name. */
+  readonly follows: FollowCalls
   readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
+    this.versions = new VersionCalls(this.#send)
+    this.follows = new FollowCalls(this.#send)
     this.backup = new BackupCalls(this.#send)
     this.names = new NameCalls(this.#send)
   }
@@ -473,20 +475,7 @@ export class QuorateClient {
     add: Partial<AddOptions> = {},
     options: AddCallOptions = {}
   ): AsyncGenerator<AddedOutput> {
-    const boundary = createBoundary()
-    let sentBytes = 0
-    const onContent = (bytes: number): void => {
-      sentBytes += bytes
-      options.onUpload?.(sentBytes)
-    }
-    const defaults = addDefaultsOf(add.profile)
-    const query: AddOptions = { ...defaults, rawLeaves: defaults.rawLeaves || add.cidVersion === 1, ...add }
-    const exchange = await this.#send.exchange(routes.add, {}, query, options, {
-      contentType: `multipart/form-data; boundary=${boundary}`,
-      stream: encodeMultipart(sources, boundary, onContent)
-    })
-    if (query.streamChannels) yield* readStreamAnswer(exchange, routes.add.answer.codec)
-    else yield* await readObjectAnswer(exchange, routes.add.answer.arrayCodec)
+    yield* upload(this.#send, { route: routes.add, params: {} }, sources, add, options)
   }
 }
 

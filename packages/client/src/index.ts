@@ -8,7 +8,6 @@ export * from './api/index.ts'
 export type { BackupCalls, PinsetStream } from './backup-calls.ts'
 export * from './backup-schedule.ts'
 export {
-  type AddCallOptions,
   type LocalOptions,
   QuorateClient,
   type StatusAllOptions
@@ -22,4 +21,6 @@ export type { PinManyItem } from './payloads.ts'
 export * from './public-reach.ts'
 export type { AbortOptions, QuorateClientInit } from './requester.ts'
 export { type BodyPart, type Endpoint, RequestTimeoutError, type Transport, TransportError } from './transport.ts'
+export type { AddCallOptions } from './upload.ts'
+export type { FollowCalls, PublishVersionOptions, VersionCalls } from './version-calls.ts'
 export * from './wait.ts'

@@ -136,6 +136,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: async () => (await import('./commands/add.ts')).add
   },
   {
+    name: 'publish',
+    describe: 'Add a folder, wait for its copies, and switch a name to it',
+    load: async () => (await import('./commands/publish.ts')).publish
+  },
+  {
     name: 'pin add',
     describe: 'Pin content by CID or path',
     load: async () => (await import('./commands/pin-add.ts')).pinAdd
@@ -181,6 +186,16 @@ export const commandTable: readonly CommandEntry[] = [
     load: async () => (await import('./commands/pin-update.ts')).pinUpdate
   },
   {
+    name: 'pin follows',
+    describe: 'List the pins that follow a name',
+    load: async () => (await import('./commands/pin-follow.ts')).pinFollows
+  },
+  {
+    name: 'pin unfollow',
+    describe: 'Stop following a name, and keep its pin',
+    load: async () => (await import('./commands/pin-follow.ts')).pinUnfollow
+  },
+  {
     name: 'pin ls',
     describe: 'List the pinset, or show one pin',
     load: async () => (await import('./commands/pin-ls.ts')).pinLs
@@ -204,6 +219,16 @@ export const commandTable: readonly CommandEntry[] = [
     name: 'name rename',
     describe: 'Change the label of a name',
     load: async () => (await import('./commands/name.ts')).nameRename
+  },
+  {
+    name: 'name versions',
+    describe: 'List the versions of a name that `publish` keeps',
+    load: async () => (await import('./commands/publish.ts')).nameVersions
+  },
+  {
+    name: 'name rollback',
+    describe: 'Switch a name to an earlier version',
+    load: async () => (await import('./commands/publish.ts')).nameRollback
   },
   {
     name: 'name rm',

@@ -61,6 +61,7 @@ import type {
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 import type { OwnNames } from './name-ports.ts'
+import type { Follows, VersionsApi } from './version-ports.ts'
 
 // --- members ----------------------------------------------------------------------------------------------------------------
 
@@ -522,6 +523,8 @@ export interface ClusterPeer {
   readonly pins: PinsApi
   readonly trash: TrashApi
   readonly names: OwnNames
+  readonly versions: VersionsApi
+  readonly follows: Follows
   readonly peers: PeersApi
   readonly content: ContentApi
   readonly backup: BackupApi
@@ -539,6 +542,8 @@ export interface ResolveOptions extends AbortOptions {
 export interface ResolvedName {
   readonly root: CidString
   readonly segments: readonly string[]
+  /** The sequence number of each IPNS record on the way, by key. */
+  readonly sequences?: ReadonlyMap<PeerIdString, bigint>
   /** How much longer the answer may be cached. */
   readonly ttlMs: number
 }
@@ -621,6 +626,8 @@ export interface PeersApi {
 export interface AddCall extends AbortOptions {
   /** Called with the size of each block of an upload that is not sharded. */
   readonly onBlock?: (bytes: number) => void
+  /** Pins the root in another way. The upload must have exactly one. */
+  readonly pinRoot?: (root: CidString, options: PinOptions) => Promise<Pin>
 }
 
 export interface ContentApi {

@@ -40,6 +40,14 @@ const pin: Pin = {
 
 const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
 
+const versions = {
+  name: 'blog',
+  key: 'k51…',
+  keep: 5,
+  versions: [{ number: 1, cid, publishedAtMs: timestampMs, by: 'token ci', isCurrent: true }],
+  pending: [{ cid, sinceMs: timestampMs }]
+}
+
 const ownName: ClusterName = {
   label: 'blog',
   name: 'k51…',
@@ -164,6 +172,12 @@ export const examples = {
   unpinIpld: pin,
   protect: pin,
   unprotect: pin,
+  nameVersions: versions,
+  uploadVersion: added,
+  publishVersion: versions,
+  rollBack: versions,
+  follows: { path: '/ipns/example.org', cid, sinceMs: timestampMs, next: cid, error: 'the reason' },
+  follow: pin,
   removedPins: removed,
   restorePins: { cid: pin.cid, name: pin.name, content: 'present', hadExpired: false, error: 'it is not in the trash' },
   purgePins: removed,

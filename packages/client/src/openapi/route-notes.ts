@@ -150,6 +150,25 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     parameters: none
   },
   unprotect: { meaning: 'Removes the protection. Not part of IPFS Cluster’s API.', parameters: none },
+  nameVersions: { meaning: 'The [versions](../start/website.md#versions) of a name.', parameters: none },
+  uploadVersion: {
+    meaning: 'Like `/add`, but pins the root as a pending version of a name. The name stays as it is.',
+    parameters: addParameters.filter((name) => !/^(?:expire-|protected|no-pin|shard|format)/.test(name))
+  },
+  publishVersion: {
+    meaning: 'Pins a CID, waits for its copies, switches the name to it, and unpins the oldest versions.',
+    parameters: ['keep', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))]
+  },
+  rollBack: { meaning: 'Switches a name to an earlier version.', parameters: ['to'] },
+  follows: {
+    meaning: 'The pins that [follow a name](../start/website.md#keep-a-copy-of-another-site).',
+    parameters: none
+  },
+  follow: {
+    meaning: 'Pins what a path points to, and keeps the pin up to date.',
+    parameters: pinParameters.filter((name) => name !== 'protected' && name !== 'pin-update')
+  },
+  unfollow: { meaning: 'Stops following a path. Its pin stays.', parameters: none },
   removedPins: {
     meaning: 'The pins in the [trash](#trash). Not part of IPFS Cluster’s API.',
     parameters: ['cids', 'since', 'by', 'all']

@@ -41,6 +41,8 @@ const samples: Readonly<Record<string, string>> = {
   'events after': '7',
   'search after': 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   limit: '5',
+  keep: '3',
+  'rollBack to': '2',
   status: 'pinned',
   to: '12D3KooWADahPq7bjc7pecLCkUty32uce3eGfqejLqf3FLJXpUjM',
   'user-allocations': '12D3KooWADahPq7bjc7pecLCkUty32uce3eGfqejLqf3FLJXpUjM'

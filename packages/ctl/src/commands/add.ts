@@ -141,7 +141,7 @@ export const add: Command = {
 const showsProgress = (args: Arguments): boolean =>
   args.has('progress') ? args.flag('progress') : !args.flag('quiet') && !args.flag('quieter')
 
-async function openBar({ io }: Context, totalBytes: number): Promise<ProgressBar> {
+export async function openBar({ io }: Context, totalBytes: number): Promise<ProgressBar> {
   return io.stderrIsTty ? await showProgress(io.stderr, totalBytes) : showLines(io, totalBytes)
 }
 

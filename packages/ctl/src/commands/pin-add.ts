@@ -5,6 +5,7 @@ import { parseOption } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError } from '../io.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
+import { checkFollowed } from './pin-follow.ts'
 
 /** Converts a CID or a path to a canonical path. @throws {CtlError} */
 export function readContent(text: string): string {
@@ -30,6 +31,7 @@ export const pinAdd: Command = {
       default: 'recursive',
       describe: 'recursive: the block and all blocks below it; direct: only the block'
     },
+    follow: { type: 'boolean', describe: 'For /ipns/…: replace the pin whenever the name changes' },
     ...waitFlags
   },
   operands: { usage: '<CID|path>', min: 1, max: 1 },
@@ -43,7 +45,12 @@ export const pinAdd: Command = {
     const options = readPinFlags(args)
     const both = args.integer('replication')
     const replication = both === 0 ? {} : { replicationFactorMin: both, replicationFactorMax: both }
-    const pin = await context.client.pin(content, { ...options, ...replication, mode }, { signal: context.signal })
+    const { client, signal } = context
+    const request = { ...options, ...replication, mode } as const
+    if (args.flag('follow')) checkFollowed(content)
+    const pin = args.flag('follow')
+      ? await client.follows.add(content, request, { signal })
+      : await client.pin(content, request, { signal })
     await finishChange(args, context, pin, 'pinned')
   }
 }

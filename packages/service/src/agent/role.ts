@@ -6,7 +6,7 @@ import type { MembershipLoss } from '../members/membership-watch.ts'
 import type { OwnRecords } from '../names/resolve/name-resolver.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
-import type { IpfsNode } from './shared/ipfs-node.ts'
+import type { ResolvingIpfsNode } from './shared/names.ts'
 import type { Peer, PeerSources } from './shared/peer.ts'
 
 /** The exit code, or the reason why the node has to start again without its current data. */
@@ -26,7 +26,7 @@ export interface RoleControl {
 /** A server or a client that has found its cluster. */
 export interface Role {
   /** @param parts - stops what this starts, also if a later part fails */
-  open(ipfs: IpfsNode, parts: AsyncDisposableStack, control: RoleControl): Promise<RoleParts>
+  open(ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack, control: RoleControl): Promise<RoleParts>
   /**
    * Called if the role fails to start or to become ready.
    *

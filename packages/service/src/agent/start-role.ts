@@ -7,7 +7,7 @@ import type { Endpoints } from './listeners/endpoints.ts'
 import type { RoleParts } from './role.ts'
 import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
-import { createNames, resolvingNames } from './shared/names.ts'
+import { createNames, type ResolvingIpfsNode, resolvingNames } from './shared/names.ts'
 import { createPeer, type PeerComponents } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 
@@ -27,7 +27,7 @@ export interface RunningRole extends AsyncDisposable {
 /** The parts stop in the reverse order of this function, also if one of them fails to start. */
 export async function startRole(
   node: StartRoleComponents,
-  openRole: (ipfs: IpfsNode, parts: AsyncDisposableStack) => Promise<RoleParts>,
+  openRole: (ipfs: ResolvingIpfsNode, parts: AsyncDisposableStack) => Promise<RoleParts>,
   startIpfs = startIpfsNode
 ): Promise<RunningRole> {
   const { config, network, endpoints, logger } = node
@@ -36,7 +36,7 @@ export async function startRole(
   const ipfsNode = parts.use(await startIpfs(config, logger('ipfs')))
   let ownRecord: RoleParts['ownRecord']
   const names = parts.use(createNames(config, ipfsNode.connector, (id) => ownRecord?.(id)))
-  const ipfs = { ...ipfsNode, connector: resolvingNames(ipfsNode.connector, names) }
+  const ipfs = { ...ipfsNode, names, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts)
   ownRecord = role.ownRecord
   const { pins, members, monitor, leader, holdsPins } = role.sources

@@ -9,12 +9,14 @@ import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } f
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ClusterPeer, TrashApi } from '../ports.ts'
+import type { SeriesParts } from '../version-ports.ts'
 import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { guardNames } from './names.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
 import { PinOperations } from './pins.ts'
+import { guardFollows, VersionOperations } from './versions.ts'
 import type { Workers } from './workers.ts'
 
 export interface ClusterPeerComponents
@@ -24,6 +26,7 @@ export interface ClusterPeerComponents
   readonly connector: IpfsConnector
   readonly copies: Copies
   readonly trash: TrashApi
+  readonly series: SeriesParts
   readonly names: ClusterPeer['names']
   readonly workers: Pick<Workers, 'list'>
 }
@@ -55,6 +58,10 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     if (message !== undefined) Reflect.set(error as Error, 'message', message)
     return error
   }
+  const content = new ContentOperations(
+    { pins, connector, copies, sharded, status, holders, refuseFollower, advised },
+    init
+  )
   return {
     id: init.id,
     version: init.version,
@@ -73,10 +80,16 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     names: guardNames(components.names, refuseFollower),
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
-    content: new ContentOperations(
-      { pins, connector, copies, sharded, status, holders, refuseFollower, advised },
-      init
-    ),
+    content,
+    follows: guardFollows(components.series.follows, refuseFollower),
+    versions: new VersionOperations({
+      versions: components.series.versions,
+      pins,
+      members,
+      content,
+      status: status.one.bind(status),
+      refuseFollower
+    }),
     backup: new BackupOperations({ ...components, refuseFollower }, init.id),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }

@@ -77,7 +77,7 @@ export class ContentOperations implements ContentApi {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, ...call }: AddCall
+    { onBlock: watch, pinRoot, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     this.#parts.refuseFollower()
     // `local`: this peer is the first choice for a copy.
@@ -108,7 +108,13 @@ export class ContentOperations implements ContentApi {
           let shortfall: Shortfall | undefined
           try {
             const { root, others } = step.value
-            if (plan !== undefined && car !== undefined)
+            if (plan !== undefined && pinRoot !== undefined) {
+              if (others.length > 0)
+                throw new InvalidPinError(
+                  `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
+                )
+              shortfall = await copies.wait(await pinRoot(root, plan.pinOptions), call)
+            } else if (plan !== undefined && car !== undefined)
               shortfall = await this.#pinCar(root === '' ? [] : [...others, root], car, plan, call)
             else if (plan !== undefined) shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
           } finally {

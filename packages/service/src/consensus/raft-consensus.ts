@@ -43,6 +43,7 @@ import {
 } from '../state/ops.ts'
 import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
+import type { SeriesWrite } from '../state/series.ts'
 import { FEATURE_LEVELS, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
@@ -243,6 +244,14 @@ export class RaftConsensus {
       isKnown ? { ...batch, removal } : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
       options
     )
+  }
+
+  /** The pins that it removes go to the trash. @throws {ApiError} `not-ready` while a member does not know series */
+  async logSeries(write: SeriesWrite, options: RemovalOptions = {}): Promise<OpResult> {
+    if (this.#components.raft.status().level < FEATURE_LEVELS.names)
+      throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
+    if (write.pin !== undefined) checkPin(write.pin)
+    return (await this.#commit(() => ({ ...write, removal: this.#removal(options) }), options)).result
   }
 
   /** False while a member does not know the trash, because it would apply the log differently. */

@@ -6,7 +6,7 @@
  * members in the current Raft configuration. Members that only store may make only the calls of `allow-lists.ts`.
  */
 
-import { backupLimits, contentStates, maxTrashCids, rebalanceSteps } from '@quorate/client/api'
+import { backupLimits, contentStates, maxTrashCids, rebalanceSteps, versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
@@ -64,6 +64,8 @@ const which = z.string()
 const label = z.string()
 const pinMode = z.enum(['recursive', 'direct'])
 const contentState = z.enum(contentStates)
+const asker = z.string().optional()
+const seriesPin = z.object({ pin: encoded, index: count })
 const trashRequest = z.object({
   selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
   after
@@ -273,6 +275,25 @@ export const rpcMethods = {
     )
   },
   /** The removed pins, for clients (`client-role/remote-trash.ts`). Entries are encoded as in `state/removed-pin.ts`. */
+  /** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
+  series: {
+    list: unary('Series.list', 'member', z.object({ which: z.string() }), z.object({ json: z.string(), index: count })),
+    stage: unary(
+      'Series.stage',
+      'member',
+      z.object({ which: z.string(), cid, options: pinOptions, by: asker }),
+      seriesPin
+    ),
+    switchTo: unary(
+      'Series.switchTo',
+      'member',
+      z.object({ which: z.string(), cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker }),
+      z.object({ json: z.string(), revision: count, index: count })
+    ),
+    follows: stream('Series.follows', 'member', nothing, z.array(z.string())),
+    follow: unary('Series.follow', 'member', z.object({ path: z.string(), options: pinOptions, by: asker }), seriesPin),
+    unfollow: unary('Series.unfollow', 'member', z.object({ path: z.string(), by: asker }), z.object({ index: count }))
+  },
   trash: {
     /** `last`: only the entries after this ID. */
     list: stream('Trash.list', 'member', trashRequest.extend({ last: z.string().optional() }), z.array(encoded)),

@@ -22,6 +22,7 @@ import type { Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
+import { readSeriesWrite, type SeriesWrite, writeSeriesWrite } from './series.ts'
 import { decodeName, encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
@@ -100,6 +101,7 @@ export type Operation =
   /** Does nothing if there is no such token. `isRemembered`: it cannot be restored. Only for groups of feature level 6. */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
   | NameOperation
+  | (SeriesWrite & WithRemoval)
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
   | { readonly kind: 'session-open' }
 
@@ -159,6 +161,8 @@ export type OpErrorCode =
   /** The token to restore was revoked. */
   | 'TOKEN_REVOKED'
   | NameErrorCode
+  /** The series is no longer as the command expects it. */
+  | 'SERIES_CHANGED'
   /** The command cannot be decoded. */
   | 'MALFORMED'
   /** This release does not know the kind or version of the command. */
@@ -200,7 +204,8 @@ const KIND = {
   tokenRestore: 20,
   nameCreate: 21,
   nameUpdate: 22,
-  nameRemove: 23
+  nameRemove: 23,
+  seriesWrite: 24
 } as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
@@ -218,6 +223,7 @@ export type DecodedPinChange =
   | { readonly kind: 'unpin'; readonly cid: CidString; readonly cidBytes: CidBytes }
 
 type DecodedKind =
+  | SeriesWrite
   | NameOperation
   | DecodedPinChange
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
@@ -335,6 +341,9 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
       writer.u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
       writer.string(operation.id)
       break
+    case 'series-write':
+      writeSeriesWrite(writer.u8(KIND.seriesWrite), operation)
+      break
     case 'name-create':
       writer.u8(KIND.nameCreate).raw(encodeName(operation.name))
       break
@@ -381,7 +390,13 @@ function orError(decode: () => DecodedOperation): DecodedOperation {
 
 const unsupported = (message: string): DecodedKind => ({ kind: 'error', code: 'UNSUPPORTED', message })
 
-const REMOVING_KINDS: readonly number[] = [KIND.unpin, KIND.unpinUnchanged, KIND.batch, KIND.batchUntil]
+const REMOVING_KINDS: readonly number[] = [
+  KIND.unpin,
+  KIND.unpinUnchanged,
+  KIND.batch,
+  KIND.batchUntil,
+  KIND.seriesWrite
+]
 
 function decodeInSession(reader: ByteReader): DecodedOperation {
   const kind = reader.u8()
@@ -462,6 +477,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       reader.end()
       return { kind: 'token-revoke', id, ...(kind === KIND.tokenRevokeRemembered && { isRemembered: true }) }
     }
+    case KIND.seriesWrite:
+      return readSeriesWrite(reader)
     case KIND.nameCreate:
       return { kind: 'name-create', name: decodeName(reader.raw(reader.remaining)) }
     case KIND.nameUpdate:
@@ -502,6 +519,7 @@ export function checkCommand(payload: Uint8Array): void {
   const operation = decodeOperation(payload)
   const changes = operation.kind === 'batch' ? operation.changes : [operation]
   for (const change of changes) if (change.kind === 'pin') checkPin(change.pin)
+  if (operation.kind === 'series-write' && operation.pin !== undefined) checkPin(operation.pin)
   if (operation.kind === 'reallocate') checkAllocations(operation.to)
 }
 

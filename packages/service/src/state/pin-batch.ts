@@ -7,9 +7,9 @@
  */
 
 import { crc32 } from 'node:zlib'
-import type { PeerIdString } from '@quorate/client/api'
+import type { CidString, PeerIdString } from '@quorate/client/api'
 import type { SessionTable } from '@quorate/raft'
-import type { PinsetChange, StoredToken } from '../ports.ts'
+import type { PinsetChange, Removal, StoredToken } from '../ports.ts'
 import { encodeTokenRecord, MAX_TOKENS } from './access-token.ts'
 import { decodeResult, encodeResult, type SessionResult } from './op-results.ts'
 import {
@@ -22,13 +22,25 @@ import {
   type PeerRecord
 } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
-import { decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
+import { cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import { decodeEntry, nextEntry } from './removed-pin.ts'
+import {
+  cidsOf,
+  encodeSeries,
+  isEmpty,
+  isManaged,
+  isNamed,
+  neededByAny,
+  type Series,
+  type SeriesWrite,
+  withoutPin
+} from './series.ts'
 import {
   NAME_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
   REVOKED_PREFIX,
+  SERIES_PREFIX,
   SESSION_PREFIX,
   type StateStore,
   type StoreWrite,
@@ -61,7 +73,8 @@ const OUTCOME = {
   trashed: 9,
   purged: 10,
   revoked: 11,
-  name: 12
+  name: 12,
+  series: 13
 } as const
 
 const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
@@ -82,6 +95,7 @@ export class PinBatch {
   peers: Map<PeerIdString, PeerRecord>
   tokens: ReadonlyMap<string, StoredToken>
   names: StoredNames
+  series: ReadonlyMap<string, Series>
   readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
   /** The current value of each pin, entry of the trash and revoked token that a command names; undefined if there is none. `load` reads them. */
   readonly #values = new Map<string, Uint8Array | undefined>()
@@ -98,13 +112,15 @@ export class PinBatch {
     peers: Map<PeerIdString, PeerRecord>,
     tokens: ReadonlyMap<string, StoredToken>,
     sessions: SessionTable,
-    names: StoredNames = new Map()
+    names: StoredNames = new Map(),
+    series: ReadonlyMap<string, Series> = new Map()
   ) {
     this.pinCount = pinCount
     this.digest = digest
     this.peers = peers
     this.tokens = tokens
     this.names = names
+    this.series = series
     this.#sessions = sessions
   }
 
@@ -113,6 +129,11 @@ export class PinBatch {
     for (const operation of operations) {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
       if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) keys.add(trashKey(cidBytes))
+      if (operation.kind === 'series-write') {
+        if (operation.pin !== undefined) keys.add(pinKey(cidToBytes(operation.pin.cid)))
+        for (const cidBytes of operation.series.retired.map(cidToBytes))
+          keys.add(pinKey(cidBytes)).add(trashKey(cidBytes))
+      }
       for (const change of operation.kind === 'batch' ? operation.changes : [operation]) {
         if (!('cidBytes' in change)) continue
         keys.add(pinKey(change.cidBytes))
@@ -221,6 +242,7 @@ export class PinBatch {
         this.pinCount--
         this.#set(key, undefined)
         this.changes.push({ change: { type: 'unpin', cid, pin }, index })
+        this.#dropFromSeries(index, cid)
         return this.#done(index, { ok: true, kind: 'unpin', pin }, record)
       }
       case 'purge':
@@ -346,9 +368,63 @@ export class PinBatch {
         this.#chain(index, OUTCOME.name, name === undefined ? Buffer.from(id) : encodeName(withoutKey(name)))
         return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       }
+      case 'series-write': {
+        const refused = this.#writeSeries(index, operation, removal)
+        return refused ? failed(refused.code, refused.message) : this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
+      }
       case 'error':
         return failed(operation.code, operation.message)
     }
+  }
+
+  /** @returns why nothing was changed */
+  #writeSeries(
+    index: number,
+    { series, pin, name }: SeriesWrite,
+    removal: Removal | undefined
+  ): { code: OpErrorCode; message: string } | undefined {
+    if ((this.series.get(series.id)?.revision ?? 0) !== series.revision)
+      return { code: 'SERIES_CHANGED', message: `${series.id} was changed at the same time` }
+    if (name !== undefined) {
+      const { result } = this.#perform(index, { kind: 'name-update', name })
+      if (!result.ok) return result
+    }
+    if (pin !== undefined) {
+      const cidBytes = cidToBytes(pin.cid)
+      if (this.#values.get(pinKey(cidBytes)) === undefined)
+        this.#perform(index, { kind: 'pin', pin, cidBytes, record: encodePin(pin) })
+    }
+    const needed = neededByAny(new Map(this.series).set(series.id, series))
+    const retired: CidString[] = []
+    const unused: CidString[] = []
+    for (const cid of new Set(series.retired)) {
+      const record = this.#values.get(pinKey(cidToBytes(cid)))
+      // Another series that needs the pin retires it later.
+      if (record === undefined || needed.has(cid) || isProtected(record) || !isManaged(decodePin(record).pin)) continue
+      if (isNamed(this.names, cid)) retired.push(cid)
+      else unused.push(cid)
+    }
+    this.#setSeries(index, { ...series, retired })
+    for (const cid of unused) this.#perform(index, { kind: 'unpin', cid, cidBytes: cidToBytes(cid) }, removal)
+    return undefined
+  }
+
+  #dropFromSeries(index: number, cid: CidString): void {
+    if (!neededByAny(this.series).has(cid)) return
+    // Sorted, because the order of the map depends on when it was loaded, and the digest must not.
+    const holding = [...this.series.values()].filter((series) => cidsOf(series).includes(cid))
+    for (const series of holding.sort((a, b) => (a.id < b.id ? -1 : 1))) this.#setSeries(index, withoutPin(series, cid))
+  }
+
+  #setSeries(index: number, changed: Series): void {
+    const series = { ...changed, revision: index }
+    const record = encodeSeries(series)
+    const all = new Map(this.series)
+    if (isEmpty(series)) all.delete(series.id)
+    else all.set(series.id, series)
+    this.series = all
+    this.#set(SERIES_PREFIX + series.id, isEmpty(series) ? undefined : record)
+    this.#chain(index, OUTCOME.series, record)
   }
 
   #set(key: string, value: Uint8Array | undefined): void {

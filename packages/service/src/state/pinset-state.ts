@@ -35,6 +35,7 @@ import { PinBatch, pinKey, trashKey } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
 import { searchPins } from './pin-search.ts'
 import { decodeEntry } from './removed-pin.ts'
+import { decodeSeries, type Series } from './series.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
 import {
   NAME_PREFIX,
@@ -42,6 +43,7 @@ import {
   PEER_PREFIX,
   PIN_PREFIX,
   REVOKED_PREFIX,
+  SERIES_PREFIX,
   SESSION_PREFIX,
   StateStore,
   type StoreWrite,
@@ -81,6 +83,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   tokens(): ReadonlyMap<string, StoredToken>
   /** The cluster's own IPNS names, with their keys. Another map after each change, in which unchanged names are the same objects. */
   names(): StoredNames
+  /** The versions of names and the follows, by ID. Another map after each change. */
+  series(): ReadonlyMap<string, Series>
   /** @param listener - is called after names have changed. Must not throw @returns stops the calls */
   watchNames(listener: () => void): () => void
   /**
@@ -157,6 +161,7 @@ class LevelPinsetState implements PinsetState {
   #sortedPeers: { readonly of: ReadonlyMap<PeerIdString, PeerRecord>; readonly list: readonly PeerRecord[] } | undefined
   #tokens: ReadonlyMap<string, StoredToken> = new Map()
   #names: StoredNames = new Map()
+  #series: ReadonlyMap<string, Series> = new Map()
   readonly #nameListeners = new Set<() => void>()
   /** The same as in the database. `apply` changes it before it writes the batch. If the write fails, this object is no longer used. */
   #sessions = new SessionTable()
@@ -176,6 +181,10 @@ class LevelPinsetState implements PinsetState {
 
   names(): StoredNames {
     return this.#names
+  }
+
+  series(): ReadonlyMap<string, Series> {
+    return this.#series
   }
 
   watchNames(listener: () => void): () => void {
@@ -208,6 +217,8 @@ class LevelPinsetState implements PinsetState {
       const name = decodeName(value)
       names.set(name.id, name)
     }
+    const series = await Array.fromAsync(scan(this.#store.store, SERIES_PREFIX), ([, value]) => decodeSeries(value))
+    this.#series = new Map(series.map((one) => [one.id, one]))
     this.#setNames(names)
     this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))
   }
@@ -331,13 +342,14 @@ class LevelPinsetState implements PinsetState {
       throw new Error(`cannot apply ${first} to ${throughIndex}: the state is at index ${appliedIndex}`)
     }
     const operations = commands.map((command) => decodeOperation(command.payload))
-    const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions, this.#names)
+    const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions, this.#names, this.#series)
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
     const { pinCount, digest } = batch
     await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount, digest })
     this.#peers = batch.peers
     this.#tokens = batch.tokens
+    this.#series = batch.series
     this.#setNames(batch.names)
     for (const { change, index } of batch.changes) this.#onChange(change, index)
     return results
@@ -441,6 +453,7 @@ async function* records(store: StateStore, snapshot: LevelSnapshot, signal: Abor
   for await (const [, value] of scan(store.store, REVOKED_PREFIX, { snapshot, signal }))
     yield { kind: 'revoked', value }
   for await (const [, value] of scan(store.store, NAME_PREFIX, { snapshot, signal })) yield { kind: 'name', value }
+  for await (const [, value] of scan(store.store, SERIES_PREFIX, { snapshot, signal })) yield { kind: 'series', value }
 }
 
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
@@ -506,6 +519,9 @@ class Filling {
         break
       case 'name':
         this.#write(NAME_PREFIX + decodeName(record.value).id, record.value)
+        break
+      case 'series':
+        this.#write(SERIES_PREFIX + decodeSeries(record.value).id, record.value)
         break
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)

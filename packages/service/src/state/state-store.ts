@@ -2,6 +2,7 @@
  * One LevelDB database of the state. This file defines its keys and totals, and checks when it opens a database that no batch is missing.
  * `pinset-state.ts` uses one database, and a second one during a restore.
  *
+ *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
  *   /p/<hex of the CID>            a pin record (`pin-codec.ts`). Hex keeps the order of the bytes
  *   /r/<peer id>                   a peer record
@@ -35,6 +36,7 @@ import {
 } from './level-store.ts'
 import { DamagedTableError, openVerifiedStore } from './level-tables.ts'
 
+export const SERIES_PREFIX = '/f/'
 export const NAME_PREFIX = '/n/'
 export const PIN_PREFIX = '/p/'
 export const PEER_PREFIX = '/r/'

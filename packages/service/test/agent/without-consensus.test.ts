@@ -14,6 +14,7 @@ import { createMetricStore } from '../../src/monitor/metric-store.ts'
 import type { OwnNames } from '../../src/name-ports.ts'
 import type { BackupState, Pins, PinsetListener, Servers, Trash } from '../../src/ports.ts'
 import { SwarmKeeper } from '../../src/swarm/swarm-keeper.ts'
+import type { SeriesParts } from '../../src/version-ports.ts'
 import { ipfsClusterSecret } from '../config/ipfs-cluster-folder.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
 import { FakeRpc, silent } from '../consensus/fakes.ts'
@@ -107,6 +108,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,
+        series: {} as SeriesParts,
         holdsPins: true,
         monitor,
         report: async () => ({ alerts: [], names: [], metrics: [] }),

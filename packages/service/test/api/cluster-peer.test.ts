@@ -159,6 +159,7 @@ function setUp({
       logger: silent,
       trash: {} as ReturnType<typeof createClusterPeer>['trash'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],
+      series: {} as Parameters<typeof createClusterPeer>[0]['series'],
       mover: () => assert.fail('not used'),
       copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
       servers: { ...servers } as Servers,

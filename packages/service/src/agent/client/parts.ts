@@ -18,6 +18,7 @@ import { RemoteNames } from '../../client-role/remote-names.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { RemoteServers } from '../../client-role/remote-servers.ts'
 import { RemoteTrash } from '../../client-role/remote-trash.ts'
+import { remoteSeries } from '../../client-role/remote-versions.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
@@ -121,6 +122,7 @@ export async function openClientParts(
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: new RemoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
+      series: remoteSeries({ rpc, link, seen, received: names }),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
       report,

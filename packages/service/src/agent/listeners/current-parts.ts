@@ -36,6 +36,8 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       health: forwardTo(() => role().peer.health),
       pins: forwardTo(() => role().peer.pins),
       trash: forwardTo(() => role().peer.trash),
+      versions: forwardTo(() => role().peer.versions),
+      follows: forwardTo(() => role().peer.follows),
       content: forwardTo(() => role().peer.content),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {

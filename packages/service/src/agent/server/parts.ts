@@ -25,11 +25,11 @@ import { LocalTrash } from '../../pins/trash/local-trash.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
-import type { IpfsNode } from '../shared/ipfs-node.ts'
-import { nameRoutingOf } from '../shared/names.ts'
+import { nameRoutingOf, type ResolvingIpfsNode } from '../shared/names.ts'
 import { repinGraceMs } from '../shared/peer.ts'
 import { openBackups } from './backups.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
+import { createSeries } from './series.ts'
 
 /** Before the members are known. */
 const NO_PEERS: readonly PeerIdString[] = []
@@ -39,7 +39,7 @@ export async function openServerParts(
   node: OpenNode,
   joined: JoinedServer,
   control: RoleControl,
-  ipfs: IpfsNode,
+  ipfs: ResolvingIpfsNode,
   parts: AsyncDisposableStack
 ): Promise<RoleParts> {
   const { config, network, agent, logger } = node
@@ -152,6 +152,7 @@ export async function openServerParts(
       logger: logger('cluster')
     })
   })
+  const series = createSeries(server, ipfs)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
     repair,
@@ -172,6 +173,7 @@ export async function openServerParts(
       ownPins: server.ownPins,
       backupState: server.backupState,
       names: server.ownNames,
+      series,
       holdsPins: true,
       pinset: server.pinset,
       isRemoved: () => isRemoved,
@@ -217,6 +219,7 @@ export async function openServerParts(
       server.answerClients({ monitor, peer: peer.api, trash })
       backups.records.onChange(() => peer.refreshMetric(backups.informer.name))
       for (const worker of workers) parts.use(peer.workers.run(worker))
+      parts.use(series.start(network.rpc, peer))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())
     },

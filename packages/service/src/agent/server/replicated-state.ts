@@ -71,7 +71,7 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly pinset: ReplicatedPinset
   readonly backupState: BackupState
   /** The pinset together with the trash. */
-  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'names'>
+  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'names' | 'series'>
   readonly tokens: AccessTokens
   readonly ownNames: LocalNames
   /** Not started yet. */

@@ -5,6 +5,9 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { ServiceConfig } from '../../config/schema.ts'
 import type { NameRouting } from '../../names/resolve/ipns-records.ts'
 import { NameResolver, type OwnRecords } from '../../names/resolve/name-resolver.ts'
+import type { IpfsNode } from './ipfs-node.ts'
+
+export type ResolvingIpfsNode = IpfsNode & { readonly names: NameResolver }
 
 /** Undefined on a private node. */
 export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {

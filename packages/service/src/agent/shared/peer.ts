@@ -47,6 +47,7 @@ import type {
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
+import type { SeriesParts } from '../../version-ports.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
 import type { IpfsNode } from './ipfs-node.ts'
@@ -80,6 +81,7 @@ export interface PeerSources {
   readonly pausedFor?: () => string | undefined
   readonly pins: Pins
   readonly trash: Trash
+  readonly series: SeriesParts
   readonly names: ClusterPeer['names']
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
@@ -238,6 +240,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       pinset: sources.pinset,
       trash,
       names: sources.names,
+      series: sources.series,
       tracker,
       connector,
       rpc,

@@ -9,6 +9,7 @@
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
+import { unmanaged } from '../../state/series.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
@@ -47,7 +48,7 @@ export function copyOf(
     shardSizeBytes: 0,
     userAllocations: [],
     expireAtMs: pin.expireAtMs,
-    metadata: { ...pin.metadata, [MIRRORED_FROM]: source.name, [MIRRORED_CLUSTER]: source.clusterId },
+    metadata: { ...unmanaged(pin.metadata), [MIRRORED_FROM]: source.name, [MIRRORED_CLUSTER]: source.clusterId },
     pinUpdate: undefined,
     origins: pin.origins
   }

@@ -29,6 +29,7 @@ import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
+import { versionRoutes } from './routes/versions.ts'
 
 /** The paths that need less than the pinset. Undefined: nothing. */
 const NEEDS = new Map<string, Need | undefined>([
@@ -146,6 +147,7 @@ function register(
   pinManyRoute(server, parts.peer)
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
+  versionRoutes(server, parts.peer)
   ipfsRoutes(server, parts.peer)
   backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)

@@ -54,13 +54,16 @@ export class NameResolver implements Names, Disposable {
   async resolve(name: string, options: ResolveOptions = {}): Promise<ResolvedName> {
     const seen = new Set<string>()
     const segments: string[] = []
+    const sequences = new Map<PeerIdString, bigint>()
     let untilMs = Number.POSITIVE_INFINITY
     for (let next = name; !seen.has(next) && seen.size < MAX_NAMES; ) {
       seen.add(next)
-      const { value, freshUntilMs } = await this.#targetOf(next, options)
+      const { value, freshUntilMs, sequence } = await this.#targetOf(next, options)
+      if (sequence !== undefined) sequences.set(keyIn(next), sequence)
       segments.unshift(...value.segments)
       untilMs = Math.min(untilMs, freshUntilMs)
-      if (value.namespace !== 'ipns') return { root: value.root, segments, ttlMs: Math.max(0, untilMs - Date.now()) }
+      if (value.namespace !== 'ipns')
+        return { root: value.root, segments, sequences, ttlMs: Math.max(0, untilMs - Date.now()) }
       next = value.root
     }
     throw new BadRequestError(`cannot resolve ${name}: it leads in a circle, or through more than ${MAX_NAMES} names`)
@@ -99,11 +102,11 @@ export class NameResolver implements Names, Disposable {
     return { value: { bytes, value, sequence, ttlMs, expiresAtMs }, freshUntilMs, usableUntilMs: expiresAtMs }
   }
 
-  async #targetOf(name: string, options: ResolveOptions): Promise<Answer<ContentPath>> {
+  async #targetOf(name: string, options: ResolveOptions): Promise<Answer<ContentPath> & { sequence?: bigint }> {
     if (name.includes('.')) return await this.#links.get(domainIn(name), options)
     const answer = await this.#recordOf(keyIn(name), options)
     try {
-      return { ...answer, value: parseContentPath(answer.value.value) }
+      return { ...answer, sequence: answer.value.sequence, value: parseContentPath(answer.value.value) }
     } catch (error) {
       throw new ApiError('content-not-found', `cannot resolve ${name}: its record has an ${errorMessage(error)}`)
     }

@@ -27,6 +27,7 @@ import type {
 } from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
 import { encodePin } from '../../state/pin-codec.ts'
+import { isManaged } from '../../state/series.ts'
 import {
   isEverywhere,
   mergeOptions,
@@ -137,7 +138,9 @@ export class LocalPins implements Pins {
   #prepare({ cid, options, part, stated }: PinsetRequest, existing: Pin | undefined, source: Pin | undefined): Pin {
     // An expired pin only waits for its removal, so it is replaced.
     if (stated !== undefined && existing !== undefined && !isExpired(existing))
-      return stated.length === 0 ? existing : this.#merged(existing, mergeOptions(existing, options, stated))
+      return stated.length === 0 && !isManaged(existing)
+        ? existing
+        : this.#merged(existing, mergeOptions(existing, options, stated))
     if (source !== undefined) return prepareUpdate(cid, options, source, existing, Date.now())
     // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()

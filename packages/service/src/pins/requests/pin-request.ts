@@ -15,6 +15,7 @@ import {
 import type { PinPart } from '../../ports.ts'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
+import { unmanaged } from '../../state/series.ts'
 
 export interface ReplicationDefaults {
   /** -1: every peer. */
@@ -53,6 +54,7 @@ export function preparePin(
   if (existing !== undefined) checkRepin(options, existing, type)
   return {
     ...options,
+    metadata: unmanaged(options.metadata),
     replicationFactorMin: min,
     replicationFactorMax: max,
     cid,
@@ -85,7 +87,7 @@ export function prepareUpdate(
   }
   if (existing !== undefined) checkRepin(source, existing, source.type)
   // The source may be a copy from another datacenter. The new pin belongs to this one, so that no mirror removes it.
-  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...metadata } = source.metadata
+  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...metadata } = unmanaged(source.metadata)
   return {
     ...source,
     cid,

@@ -114,6 +114,8 @@ export type PeerOverrides = Partial<FlatPeer>
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
     names: {} as ClusterPeer['names'],
+    versions: {} as ClusterPeer['versions'],
+    follows: {} as ClusterPeer['follows'],
     trash: {
       list: () => listOf([removedPin]),
       restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
@@ -208,8 +210,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers, backup, trash, names } = flat
-  return { id, version, health, workers, backup, trash, names, pins: flat, content: flat, peers }
+  const { id, version, health, workers, backup, trash, names, versions, follows } = flat
+  return { id, version, health, workers, backup, trash, names, versions, follows, pins: flat, content: flat, peers }
 }
 
 const isCallOptions = (argument: unknown): boolean =>

@@ -6,9 +6,18 @@
  * connection, and the client would not see the error.
  */
 
-import { type AddedOutput, BadRequestError, encodeJson, encodeLine, routes } from '@quorate/client/api'
+import {
+  type AddAnswer,
+  type AddedOutput,
+  type AddOptions,
+  BadRequestError,
+  encodeJson,
+  encodeLine,
+  type Route,
+  routes
+} from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
-import { headersOf, type RouteServer } from '../route-server.ts'
+import { type Call, headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'
 import { isMultipart, readUpload } from '../upload.ts'
 
@@ -18,7 +27,17 @@ const STATUS_DELAY_MS = 1_000
 const MAX_ARRAY_NAMES = 32 * 1024 * 1024
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
-  server.raw(routes.add, async ({ query, signal }, request, reply) => {
+  uploadRoute(server, routes.add, (entries, { query, signal }) => peer.content.add(entries, query, { signal }))
+}
+
+/** Serves a route that takes and answers what `/add` does. */
+export function uploadRoute<Params>(
+  server: RouteServer,
+  route: Route<Params, AddOptions, undefined, AddAnswer>,
+  add: (entries: ReturnType<typeof readUpload>, call: Call<Params, AddOptions, undefined>) => AsyncIterable<AddedOutput>
+): void {
+  server.raw(route, async (call, request, reply) => {
+    const { query, signal } = call
     if (!isMultipart(request.raw)) {
       const found = request.headers['content-type']
       throw new BadRequestError(
@@ -26,9 +45,9 @@ export function addRoute(server: RouteServer, peer: ClusterPeer): void {
       )
     }
     const response = reply.raw
-    const { codec, arrayCodec } = routes.add.answer
+    const { codec, arrayCodec } = route.answer
     reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
-    const outputs = peer.content.add(readUpload(request.raw, signal), query, { signal })
+    const outputs = add(readUpload(request.raw, signal), call)
     try {
       if (query.streamChannels && mustHoldBack(request.raw)) {
         await answerLines(

@@ -1,0 +1,36 @@
+/** Sends files to a route that imports them. Called by `client.ts` and `version-calls.ts`. */
+
+import { readObjectAnswer, readStreamAnswer } from './answers.ts'
+import { addDefaultsOf } from './api/add-options.ts'
+import type { AddAnswer, Route } from './api/route.ts'
+import type { AddedOutput, AddOptions } from './api/types.ts'
+import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
+import type { AbortOptions, Requester } from './requester.ts'
+
+export interface AddCallOptions extends AbortOptions {
+  /** Called with the number of content bytes sent so far. */
+  readonly onUpload?: (sentBytes: number) => void
+}
+
+export async function* upload<Params>(
+  send: Requester,
+  { route, params }: { readonly route: Route<Params, AddOptions, undefined, AddAnswer>; readonly params: Params },
+  sources: Iterable<AddSource> | AsyncIterable<AddSource>,
+  add: Partial<AddOptions>,
+  options: AddCallOptions
+): AsyncGenerator<AddedOutput> {
+  const boundary = createBoundary()
+  let sentBytes = 0
+  const onContent = (bytes: number): void => {
+    sentBytes += bytes
+    options.onUpload?.(sentBytes)
+  }
+  const defaults = addDefaultsOf(add.profile)
+  const query: AddOptions = { ...defaults, rawLeaves: defaults.rawLeaves || add.cidVersion === 1, ...add }
+  const exchange = await send.exchange(route, params, query, options, {
+    contentType: `multipart/form-data; boundary=${boundary}`,
+    stream: encodeMultipart(sources, boundary, onContent)
+  })
+  if (query.streamChannels) yield* readStreamAnswer(exchange, route.answer.codec)
+  else yield* await readObjectAnswer(exchange, route.answer.arrayCodec)
+}

@@ -1,0 +1,118 @@
+/** `publish`, `name versions` and `name rollback`: the versions of a website. Not commands of `ipfs-cluster-ctl`. */
+
+import { readdirSync, realpathSync } from 'node:fs'
+import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
+import type { Command } from '../command-table.ts'
+import { CtlError, exitCodes } from '../io.ts'
+import { printable } from '../layout.ts'
+import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
+import { measureSources, openSources } from '../sources.ts'
+import { openBar } from './add.ts'
+
+const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
+
+export const publish: Command = {
+  options: {
+    name: { alias: 'n', type: 'string', default: '', describe: 'The name to switch, from `name create`' },
+    keep: {
+      type: 'string',
+      describe: `How many versions stay pinned. By default as many as before, at first ${versionLimits.defaultKeep}`
+    },
+    hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files, such as .well-known' },
+    quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID' },
+    ...placementFlags,
+    'wait-timeout': {
+      alias: 'wt',
+      type: 'string',
+      default: '0s',
+      describe: 'Stop waiting for the copies after this time. 0s: no limit'
+    }
+  },
+  operands: { usage: '<folder>', min: 1, max: 1 },
+  run: async (args, context) => {
+    const { client, signal } = context
+    const name = args.text('name')
+    if (name === '') throw new CtlError('option --name is missing. Create a name with: quorate-ctl name create blog')
+    const keep = args.has('keep') ? args.integer('keep') : 0
+    if (args.has('keep') && (keep < 1 || keep > versionLimits.keep))
+      throw new CtlError(`option --keep must be from 1 to ${versionLimits.keep}, not ${keep}`)
+    const pin = readPinFlags(args)
+    const timeoutMs = readWaitTimeout(args)
+    const quiet = args.flag('quiet')
+    const walk = { recursive: true, hidden: args.flag('hidden'), signal }
+    const folder = siteFolder(args.operands[0] ?? '', walk.hidden)
+    const totalBytes = await measureSources([folder], walk, !quiet)
+    const bar = quiet ? undefined : await openBar(context, totalBytes)
+    let cid = ''
+    try {
+      const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
+      const add = { ...pin, recursive: true, cidVersion: 1 } as const
+      for await (const output of client.versions.upload(name, openSources([folder], walk), add, call))
+        cid = output.cid ?? cid
+    } finally {
+      bar?.clear()
+    }
+    const timeout = timeoutMs > 0 ? [AbortSignal.timeout(timeoutMs)] : []
+    const options = { keep, pin, signal: AbortSignal.any([signal, ...timeout]) }
+    const versions = await client.versions.publish(name, cid, options).catch((cause: unknown) => {
+      if (timeout[0]?.aborted !== true) throw cause
+      const message = `${cid} did not get its copies within ${timeoutMs} ms. See quorate-ctl name versions ${name}`
+      throw new CtlError(message, { exitCode: exitCodes.timedOut, cause })
+    })
+    await context.print(nameVersionsCodec, versions, quiet ? () => cid : layoutCurrent)
+  }
+}
+
+/** Follows a link, such as `dist` to a release, because the link itself is not a site. @throws {CtlError} */
+function siteFolder(path: string, hidden: boolean): string {
+  const refusal = (reason: string, cause?: unknown) =>
+    new CtlError(`cannot publish ${JSON.stringify(path)}: ${reason}`, { cause })
+  let names: string[]
+  try {
+    names = readdirSync(path)
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    throw refusal(code === 'ENOTDIR' ? 'it is not a folder' : message, error)
+  }
+  // A build that has failed must not replace the site.
+  if (!names.some((name) => hidden || !name.startsWith('.')))
+    throw refusal(names.length === 0 ? 'the folder is empty' : 'it has only hidden files, which need --hidden')
+  return realpathSync(path)
+}
+
+export const nameVersions: Command = {
+  options: {},
+  operands: { usage: '<name>', min: 1, max: 1 },
+  run: async (args, context) => {
+    const versions = await context.client.versions.list(args.operands[0] ?? '', { signal: context.signal })
+    await context.print(nameVersionsCodec, versions, layoutVersions)
+  }
+}
+
+export const nameRollback: Command = {
+  options: {},
+  operands: { usage: '<name> [<version>]', min: 1, max: 2 },
+  run: async ({ operands: [name = '', to] }, context) => {
+    if (to !== undefined && !/^[1-9]\d{0,14}$/.test(to))
+      throw new CtlError(`the version must be a number from quorate-ctl name versions, not ${JSON.stringify(to)}`)
+    const versions = await context.client.versions.rollBack(name, { to: Number(to ?? 0), signal: context.signal })
+    await context.print(nameVersionsCodec, versions, layoutCurrent)
+  }
+}
+
+function layoutCurrent({ name, key, versions }: NameVersions): string {
+  const current = versions.find(({ isCurrent }) => isCurrent)
+  const state =
+    current === undefined ? 'was changed again meanwhile' : `is at version ${current.number}: ${current.cid}`
+  return `${printable(name)} ${state}\n/ipns/${key}`
+}
+
+function layoutVersions({ name, versions, pending }: NameVersions): string {
+  const lines = [
+    ...pending.map(({ cid, sinceMs }) => `- | ${cid} | ${formatTime(sinceMs)} | not published yet`),
+    ...versions.map(({ number, cid, publishedAtMs, by, isCurrent }) =>
+      [number, cid, formatTime(publishedAtMs), printable(by), ...(isCurrent ? ['current'] : [])].join(' | ')
+    )
+  ]
+  return lines.join('\n') || `${printable(name)} has no versions`
+}

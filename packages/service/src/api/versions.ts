@@ -1,0 +1,143 @@
+/** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions } from '@quorate/base'
+import type { Verdict } from '@quorate/client'
+import {
+  type AddedOutput,
+  type AddOptions,
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type NameVersions,
+  NotEnoughAllocationsError,
+  type PublishVersionQuery
+} from '@quorate/client/api'
+import type { AddEntry } from '@quorate/ipfs'
+import { checkVersionOptions } from '../names/versions/local-versions.ts'
+import { leastCopies } from '../pins/upload/copies.ts'
+import type { Members, Pins, PinsApi } from '../ports.ts'
+import type { ChangeOptions, Follows, VersionStore, VersionsApi } from '../version-ports.ts'
+import type { ContentOperations } from './content.ts'
+
+const FIRST_PAUSE_MS = 50
+const LONGEST_PAUSE_MS = 1000
+/** A peer may be restarting, or try again, so a failure must last this long. */
+const FAILURE_MS = 5000
+
+export interface CopyCounters {
+  readonly pins: Pick<Pins, 'get'>
+  readonly members: Members
+  readonly status: PinsApi['status']
+}
+
+/** Whether a pin has its minimum number of copies. */
+export async function copiesOf(
+  { pins, members, status }: CopyCounters,
+  cid: CidString,
+  call: AbortOptions
+): Promise<Verdict> {
+  const pin = await pins.get(cid)
+  if (pin === undefined) return { type: 'failed', reason: `the pin of ${cid} was removed` }
+  if (pin.type !== 'pin') return { type: 'failed', reason: `${cid} is sharded content, whose copies cannot be counted` }
+  const { judgeProgress } = await import('@quorate/client')
+  return judgeProgress(await status(cid, { local: false }, call), {
+    status: 'pinned',
+    limit: leastCopies(pin, members)
+  })
+}
+
+export interface VersionOperationsComponents extends CopyCounters {
+  readonly versions: VersionStore
+  readonly content: Pick<ContentOperations, 'add'>
+  /** @throws {ApiError} if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+}
+
+/** Lets only a peer that may change the cluster begin or end a follow. */
+export function guardFollows(follows: Follows, refuseFollower: () => void): Follows {
+  return {
+    list: (call) => follows.list(call),
+    async add(path, pin, call) {
+      refuseFollower()
+      return await follows.add(path, pin, call)
+    },
+    async end(path, call) {
+      refuseFollower()
+      await follows.end(path, call)
+    }
+  }
+}
+
+export class VersionOperations implements VersionsApi {
+  readonly #parts: VersionOperationsComponents
+
+  constructor(components: VersionOperationsComponents) {
+    this.#parts = components
+  }
+
+  list(which: string, call?: AbortOptions): Promise<NameVersions> {
+    return this.#parts.versions.list(which, call)
+  }
+
+  async *upload(
+    which: string,
+    entries: AsyncIterable<AddEntry>,
+    add: AddOptions,
+    call: ChangeOptions = {}
+  ): AsyncIterable<AddedOutput> {
+    const { versions, content, refuseFollower } = this.#parts
+    refuseFollower()
+    checkVersionOptions(add)
+    if (add.shard || add.noPin || add.format === 'car')
+      throw new BadRequestError(
+        'shard, no-pin and format=car cannot be used for a version. Add the content, and publish its CID'
+      )
+    // A wrong name is reported before the upload.
+    const { key } = await versions.list(which, call)
+    yield* content.add(entries, add, { ...call, pinRoot: (root, options) => versions.stage(key, root, options, call) })
+  }
+
+  async publish(
+    which: string,
+    cid: CidString,
+    { keep, pin }: PublishVersionQuery,
+    call: ChangeOptions = {}
+  ): Promise<NameVersions> {
+    const { versions, refuseFollower } = this.#parts
+    refuseFollower()
+    await versions.stage(which, cid, pin, call)
+    await this.#awaitCopies(which, cid, call)
+    return await versions.switchTo(which, { cid, keep, isRollback: false }, call)
+  }
+
+  async rollBack(which: string, to: number, call: ChangeOptions = {}): Promise<NameVersions> {
+    this.#parts.refuseFollower()
+    const { name, key, versions } = await this.list(which, call)
+    const version =
+      to === 0
+        ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]
+        : versions.find(({ number }) => number === to)
+    if (version === undefined) {
+      const kept = versions.map(({ number }) => number).join(', ') || 'none'
+      throw new ApiError(
+        'pin-not-found',
+        `${name} has no ${to === 0 ? 'earlier version' : `version ${to}`}. Its versions: ${kept}`
+      )
+    }
+    await this.#awaitCopies(name, version.cid, call)
+    return await this.#parts.versions.switchTo(key, { cid: version.cid, keep: 0, isRollback: true }, call)
+  }
+
+  async #awaitCopies(name: string, cid: CidString, call: AbortOptions): Promise<void> {
+    let hopefulAtMs = performance.now()
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+      const verdict = await copiesOf(this.#parts, cid, call)
+      if (verdict.type === 'reached') return
+      if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+      else if (performance.now() > hopefulAtMs + FAILURE_MS)
+        throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
+      await delay(pauseMs, undefined, { signal: call.signal })
+    }
+  }
+}

@@ -1,0 +1,235 @@
+/** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-keeper.ts` takes on the leader. */
+
+import { type AbortOptions, Deadline } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type Follow,
+  formatContentPath,
+  type Pin,
+  type PinOptions,
+  parseContentPath,
+  parsePeerId,
+  readPinOptions,
+  writePinOptions
+} from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { Names } from '../../ports.ts'
+import type { FollowState, Series } from '../../state/series.ts'
+import type { ChangeOptions, Follows } from '../../version-ports.ts'
+import {
+  checkLasting,
+  checkSeriesOptions,
+  emptySeries,
+  replaced,
+  type SeriesChange,
+  type SeriesWriter
+} from '../versions/series-writer.ts'
+
+const MAX_FOLLOWS = 1000
+const MAX_PATH_CHARACTERS = 1024
+const MAX_OPTIONS_CHARACTERS = 8192
+const MAX_ERROR_CHARACTERS = 500
+/** Twice the longest chain of names. */
+const MAX_SEQUENCES = 64
+/** For the name, and the blocks on the way to the end of the path. */
+const LOOKUP_MS = 90_000
+
+export type FollowSeries = Series & { readonly follow: FollowState }
+
+export const isFollowing = (series: Series | undefined): series is FollowSeries =>
+  series?.follow !== undefined && series.versions.length > 0
+
+/** What a path leads to. */
+interface Target {
+  readonly cid: CidString
+  readonly sequences: ReadonlyMap<string, bigint>
+  readonly ttlMs: number
+}
+
+export interface LocalFollowsComponents {
+  readonly writer: SeriesWriter
+  readonly names: Pick<Names, 'resolve'>
+  readonly connector: Pick<IpfsConnector, 'resolve'>
+}
+
+export class LocalFollows implements Follows {
+  readonly #parts: LocalFollowsComponents
+
+  constructor(components: LocalFollowsComponents) {
+    this.#parts = components
+  }
+
+  all(): FollowSeries[] {
+    return [...this.#parts.writer.state.series().values()].filter(isFollowing)
+  }
+
+  get(id: string): FollowSeries | undefined {
+    const series = this.#parts.writer.state.series().get(id)
+    return isFollowing(series) ? series : undefined
+  }
+
+  async list(call: AbortOptions = {}): Promise<readonly Follow[]> {
+    await this.#parts.writer.refresh(call)
+    return this.all()
+      .map(({ follow: { path, error }, versions: [current], pending: [next] }) => ({
+        path,
+        cid: current!.cid,
+        sinceMs: current!.atMs,
+        next: next?.cid,
+        error
+      }))
+      .sort((a, b) => (a.path < b.path ? -1 : 1))
+  }
+
+  async add(path: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+    const { writer } = this.#parts
+    const id = idOf(path)
+    checkSeriesOptions(pinOptions)
+    const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
+    if (options.length > MAX_OPTIONS_CHARACTERS)
+      throw new BadRequestError(
+        `the options of a follow have ${options.length} characters, at most ${MAX_OPTIONS_CHARACTERS} are allowed`
+      )
+    const target = await this.#lookUp(path, call)
+    let cid = target.cid
+    await writer.change(async () => {
+      const known = this.get(id)
+      const before = writer.state.series().get(id) ?? emptySeries(id, 1)
+      if (known === undefined && this.all().length >= MAX_FOLLOWS)
+        throw new BadRequestError(`cannot follow ${path}: the cluster follows ${MAX_FOLLOWS} paths, which is its limit`)
+      const follow = { sequences: [], error: '', ...known?.follow, path, options }
+      const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow')
+      cid = known?.versions[0]?.cid ?? target.cid
+      if (known !== undefined)
+        return (await this.#towards({ ...known, follow }, target)) ?? { series: { ...known, follow } }
+      const versions = [{ number: 1, cid, atMs: Date.now(), by: '' }]
+      return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin }
+    }, call)
+    return await writer.pinOf(cid)
+  }
+
+  async end(path: string, call: ChangeOptions = {}): Promise<void> {
+    const id = idOf(path)
+    let wasFound = false
+    await this.#parts.writer.change(() => {
+      const series = this.get(id)
+      wasFound ||= series !== undefined
+      return series && { series: replaced({ ...series, versions: [] }, { pending: [] }) }
+    }, call)
+    if (!wasFound) throw new ApiError('pin-not-found', `no pin follows ${path}. See quorate-ctl pin follows`)
+  }
+
+  /** Looks the path up, and pins what it leads to as the successor. @returns how long the answer is valid, in ms */
+  async update({ id, follow }: FollowSeries, call: AbortOptions): Promise<number> {
+    const target = await this.#lookUp(follow.path, call)
+    await this.#change(id, (series) => this.#towards(series, target), call)
+    return target.ttlMs
+  }
+
+  /** Makes the successor the current pin. The caller has seen its copies. */
+  async promote(id: string, cid: CidString, call: AbortOptions): Promise<void> {
+    await this.#change(
+      id,
+      async (series) => {
+        if (series.pending[0]?.cid !== cid) return undefined
+        checkLasting(await this.#parts.writer.pinOf(cid), optionsOf(series.follow))
+        return { series: replaced(series, { versions: [{ number: 1, cid, atMs: Date.now(), by: '' }], pending: [] }) }
+      },
+      call
+    )
+  }
+
+  /** Stores why the pin may be out of date, so that every peer can list it. */
+  async report(id: string, problem: string, call: AbortOptions): Promise<void> {
+    const error = problem.slice(0, MAX_ERROR_CHARACTERS).toWellFormed()
+    if (this.get(id)?.follow.error === error) return
+    await this.#change(id, async (series) => ({ series: { ...series, follow: { ...series.follow, error } } }), call)
+  }
+
+  /** Does nothing if the follow has ended. */
+  async #change(
+    id: string,
+    change: (series: FollowSeries) => Promise<SeriesChange | undefined>,
+    call: AbortOptions
+  ): Promise<void> {
+    const attempt = () => {
+      const series = this.get(id)
+      return series && change(series)
+    }
+    await this.#parts.writer.change(attempt, { ...call, by: 'follow' })
+  }
+
+  /** @returns undefined if the series knows the target already */
+  async #towards(before: FollowSeries, target: Target): Promise<SeriesChange | undefined> {
+    const { cid } = target
+    const series = { ...before, follow: withSequences(before.follow, target) }
+    if (cid === (series.pending[0] ?? series.versions[0])?.cid)
+      return series.follow === before.follow ? undefined : { series }
+    if (cid === series.versions[0]?.cid) return { series: replaced(series, { pending: [] }) }
+    const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow')
+    return { series: replaced(series, { pending: [{ cid, atMs: Date.now() }] }), pin }
+  }
+
+  /** Kubo could resolve the name too, but does not tell the sequence numbers. */
+  async #lookUp(path: string, call: AbortOptions): Promise<Target> {
+    using deadline = new Deadline(
+      LOOKUP_MS,
+      call.signal,
+      () => new ApiError('ipfs-timeout', `cannot resolve ${path} within ${LOOKUP_MS / 1000} s`)
+    )
+    const { signal } = deadline
+    const below = parseContentPath(path)
+    const {
+      root,
+      ttlMs,
+      sequences = new Map(),
+      ...found
+    } = await this.#parts.names.resolve(below.root, { signal, isFresh: true })
+    const segments = [...found.segments, ...below.segments]
+    const whole = formatContentPath({ namespace: 'ipfs', root, segments })
+    const cid = segments.length === 0 ? root : await this.#parts.connector.resolve(whole, { signal })
+    return { cid, sequences, ttlMs }
+  }
+}
+
+const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))
+
+/** The same for all spellings of a name. @throws {BadRequestError} */
+function idOf(path: string): string {
+  if (path.length > MAX_PATH_CHARACTERS)
+    throw new BadRequestError(
+      `a followed path has ${path.length} characters, at most ${MAX_PATH_CHARACTERS} are allowed`
+    )
+  const parts = parseContentPath(path)
+  try {
+    const root = parts.root.includes('.') ? parts.root.replace(/\.$/, '').toLowerCase() : parsePeerId(parts.root)
+    return ['/ipns', root, ...parts.segments].join('/')
+  } catch (cause) {
+    throw new BadRequestError(`${JSON.stringify(parts.root)} is neither an IPNS key, such as k51…, nor a domain`, {
+      cause
+    })
+  }
+}
+
+/**
+ * @returns `follow` itself if it knows the sequence numbers of the target
+ * @throws {ApiError} if a record is older than one that was seen, also by an earlier leader
+ */
+function withSequences(follow: FollowState, { sequences }: Target): FollowState {
+  const seen = new Map(follow.sequences)
+  let isNew = false
+  for (const [key, sequence] of sequences) {
+    const highest = BigInt(seen.get(key) ?? -1)
+    if (sequence < highest)
+      throw new ApiError(
+        'content-not-found',
+        `the record of ${key} has the sequence number ${sequence}, and ${highest} was seen before`
+      )
+    isNew ||= sequence > highest
+    seen.delete(key)
+    seen.set(key, String(sequence))
+  }
+  return isNew ? { ...follow, sequences: [...seen].slice(-MAX_SEQUENCES) } : follow
+}

@@ -1,0 +1,141 @@
+/** The versions of the cluster's names, on a server. `api/versions.ts` waits for the copies between `stage` and `switchTo`. */
+
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type NameVersions,
+  type Pin,
+  type PinOptions,
+  versionLimits
+} from '@quorate/client/api'
+import type { OwnName, OwnNames } from '../../name-ports.ts'
+import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
+import { cidsOf, isNamed, pointsInto, type Series } from '../../state/series.ts'
+import type { NameOperation } from '../../state/stored-name.ts'
+import type { ChangeOptions, Switch, VersionStore } from '../../version-ports.ts'
+import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
+
+/** One more replaces the oldest, so that failed deployments cannot block a name. */
+const MAX_PENDING = 16
+/** Content that was not published within this time is unpinned. */
+const PENDING_MS = 24 * 60 * 60_000
+
+export interface SigningNames extends Pick<OwnNames, 'get'> {
+  /** The signed change of a name, which is not committed. */
+  prepare(which: string, value: string, options: AbortOptions): Promise<NameOperation>
+}
+
+export class LocalVersions implements VersionStore {
+  readonly #writer: SeriesWriter
+  readonly #names: SigningNames
+
+  constructor(writer: SeriesWriter, names: SigningNames) {
+    this.#writer = writer
+    this.#names = names
+  }
+
+  async list(which: string, call: AbortOptions = {}): Promise<NameVersions> {
+    return this.#describe(await this.#names.get(which, call))
+  }
+
+  async stage(which: string, cid: CidString, options: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+    checkVersionOptions(options)
+    await this.#writer.change(async () => {
+      const { id, label } = await this.#names.get(which, call)
+      const series = this.#seriesOf(id)
+      const pin = await this.#writer.pinFor(cid, { ...options, name: options.name || label }, 'publish')
+      const pending = [{ cid, atMs: Date.now() }, ...series.pending.filter((other) => other.cid !== cid)]
+      return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin }
+    }, call)
+    return await this.#writer.pinOf(cid)
+  }
+
+  async switchTo(which: string, to: Switch, call: ChangeOptions = {}): Promise<NameVersions> {
+    const { cid } = to
+    const name = await this.#names.get(which, call)
+    await this.#writer.change(async () => {
+      const series = this.#seriesOf(name.id)
+      const update = await this.#names.prepare(name.name, `/ipfs/${cid}`, call)
+      if (!cidsOf(series).includes(cid) || update.kind !== 'name-update')
+        throw new ApiError(
+          'pin-not-found',
+          `${name.label} was not switched, because ${cid} was removed from its versions meanwhile`
+        )
+      checkLasting(await this.#writer.pinOf(cid), { mode: 'recursive', expireAtMs: undefined })
+      return { series: to.isRollback ? series : withVersion(series, to, call.by ?? ''), name: update.name }
+    }, call)
+    return this.#describe(name)
+  }
+
+  /** Finishes what was left: content that was never published or that a name has stopped using, and the versions of removed names. For the leader. */
+  async tidy(call: AbortOptions): Promise<void> {
+    const { state } = this.#writer
+    for (const id of state.series().keys()) {
+      const change = () => {
+        const series = this.#tidied(state.series().get(id))
+        return series && { series }
+      }
+      if (change() !== undefined) await this.#writer.change(change, { ...call, by: 'publish' })
+    }
+  }
+
+  /** @returns undefined if there is nothing to do */
+  #tidied(series: Series | undefined): Series | undefined {
+    if (series === undefined) return undefined
+    const names = this.#writer.state.names()
+    if (series.follow === undefined) {
+      // The versions stay pinned, because they have no successor.
+      if (!names.has(series.id) && cidsOf(series).length > 0) {
+        const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
+        return replaced({ ...series, versions: [], pending }, { pending: [] })
+      }
+      const pending = series.pending.filter(({ atMs }) => Date.now() < atMs + PENDING_MS)
+      if (pending.length < series.pending.length) return replaced(series, { pending })
+    }
+    return series.retired.every((cid) => isNamed(names, cid)) ? undefined : series
+  }
+
+  #seriesOf(id: string): Series {
+    return this.#writer.state.series().get(id) ?? emptySeries(id, versionLimits.defaultKeep)
+  }
+
+  #describe({ id, label, name }: OwnName): NameVersions {
+    const { keep, versions, pending } = this.#seriesOf(id)
+    const value = this.#writer.state.names().get(id)?.published?.value
+    return {
+      name: label,
+      key: name,
+      keep,
+      versions: versions.map(({ atMs, ...version }) => ({
+        ...version,
+        publishedAtMs: atMs,
+        isCurrent: pointsInto(value, version.cid)
+      })),
+      pending: pending.map(({ cid, atMs }) => ({ cid, sinceMs: atMs }))
+    }
+  }
+}
+
+/** @throws {BadRequestError} */
+export function checkVersionOptions(options: PinOptions): void {
+  checkSeriesOptions(options)
+  if (options.expireAtMs !== undefined || options.mode === 'direct')
+    throw new BadRequestError(
+      'the pin of a version cannot expire or be direct, because the name needs all of its content'
+    )
+}
+
+/** The same content as in the newest version makes no new one. */
+function withVersion(series: Series, { cid, keep: wanted }: Switch, by: string): Series {
+  const keep = wanted || series.keep
+  const [newest] = series.versions
+  const version =
+    newest?.cid === cid
+      ? newest
+      : { number: series.lastNumber + 1, cid, atMs: Date.now(), by: by.slice(0, MAX_BY_LENGTH).toWellFormed() }
+  const versions = [version, ...series.versions.filter((other) => other.cid !== cid)].slice(0, keep)
+  const pending = series.pending.filter((other) => other.cid !== cid)
+  return { ...replaced(series, { versions, pending }), keep, lastNumber: Math.max(series.lastNumber, version.number) }
+}

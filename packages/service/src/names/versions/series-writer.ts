@@ -1,0 +1,116 @@
+/** Changes a series by compare-and-set, on a server. Used by `local-versions.ts` and `names/follow/`. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  InvalidPinError,
+  type Pin,
+  type PinOptions
+} from '@quorate/client/api'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import type { Pins } from '../../ports.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { MANAGED_BY, type Series, type SeriesWrite } from '../../state/series.ts'
+import type { ChangeOptions } from '../../version-ports.ts'
+
+const MAX_ATTEMPTS = 50
+const LONGEST_PAUSE_MS = 50
+
+export type SeriesChange = Omit<SeriesWrite, 'kind'>
+
+export interface SeriesWriterComponents {
+  readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
+  readonly consensus: Pick<RaftConsensus, 'logSeries' | 'withLeader' | 'readBarrier'>
+  readonly pins: Pick<Pins, 'plan' | 'refresh'>
+}
+
+export const emptySeries = (id: string, keep: number): Series => ({
+  id,
+  revision: 0,
+  keep,
+  lastNumber: 0,
+  versions: [],
+  pending: [],
+  retired: []
+})
+
+/** The series with other content. What it had before is retired; the state machine keeps what is still needed. */
+export function replaced(series: Series, next: Partial<Pick<Series, 'versions' | 'pending'>>): Series {
+  const { versions = series.versions, pending = series.pending } = next
+  const kept = new Set([...versions, ...pending].map(({ cid }) => cid))
+  const before = [...series.retired, ...[...series.versions, ...series.pending].map(({ cid }) => cid)]
+  return { ...series, versions, pending, retired: [...new Set(before)].filter((cid) => !kept.has(cid)) }
+}
+
+/** @throws {BadRequestError} for options that contradict the removal of old versions */
+export function checkSeriesOptions(options: PinOptions): void {
+  if (options.protected === true)
+    throw new BadRequestError(
+      'a pin that is replaced by its successor cannot be protected. Protect one version with: quorate-ctl pin protect'
+    )
+  if (options.pinUpdate !== undefined) throw new BadRequestError('pin-update cannot be used for a version or a follow')
+}
+
+/** @throws {InvalidPinError} if the pin keeps less than `wanted`, or for a shorter time */
+export function checkLasting(pin: Pin, wanted: Pick<PinOptions, 'mode' | 'expireAtMs'>): void {
+  const advice = `Pin it again first: quorate-ctl pin add ${pin.cid}`
+  if (pin.mode === 'direct' && wanted.mode !== 'direct')
+    throw new InvalidPinError(`${pin.cid} has a direct pin, which keeps only its first block. ${advice}`)
+  if (pin.protected !== true && pin.expireAtMs !== undefined && pin.expireAtMs < (wanted.expireAtMs ?? Infinity))
+    throw new InvalidPinError(
+      `${pin.cid} has a pin that expires at ${new Date(pin.expireAtMs).toISOString()}. ${advice}`
+    )
+}
+
+export class SeriesWriter {
+  readonly state: SeriesWriterComponents['state']
+  readonly #parts: SeriesWriterComponents
+
+  constructor(components: SeriesWriterComponents) {
+    this.#parts = components
+    this.state = components.state
+  }
+
+  /** Makes the reads that follow current, if there is a quorum. */
+  async refresh(call: AbortOptions): Promise<void> {
+    await this.#parts.pins.refresh('default', call)
+  }
+
+  /** @param change - reads the state and returns the write, or undefined for none. It is called again if another write came first */
+  async change(
+    change: () => Promise<SeriesChange | undefined> | SeriesChange | undefined,
+    call: ChangeOptions
+  ): Promise<void> {
+    const { consensus } = this.#parts
+    await consensus.withLeader('commit', call, (_leader, signal) => consensus.readBarrier({ signal }))
+    for (let attempt = 1; ; attempt++) {
+      const write = await change()
+      if (write === undefined) return
+      const result = await consensus.logSeries({ kind: 'series-write', ...write }, call)
+      if (result.ok) return
+      // Changes can be repeated, so an unknown result is treated like a conflict.
+      if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
+        throw new Error(`cannot change ${write.series.id}: ${result.message}`)
+      if (attempt === MAX_ATTEMPTS) throw new ApiError('name-changed', `${result.message}. Try again`)
+      await delay(Math.random() * LONGEST_PAUSE_MS, undefined, { signal: call.signal })
+    }
+  }
+
+  /** The pin for a write. If the content is pinned, the state machine uses it only if that pin is removed first. @throws {InvalidPinError} */
+  async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow'): Promise<Pin> {
+    const existing = await this.state.get(cid)
+    if (existing !== undefined) checkLasting(existing, options)
+    const pin = await this.#parts.pins.plan(options)
+    return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
+  }
+
+  /** @throws {ApiError} `pin-not-found` */
+  async pinOf(cid: CidString): Promise<Pin> {
+    const pin = await this.state.get(cid)
+    if (pin === undefined) throw new ApiError('pin-not-found', `the pin of ${cid} was removed meanwhile`)
+    return pin
+  }
+}
