@@ -82,12 +82,14 @@ it('follows a DNSLink through a failing lookup and a killed leader, until its pi
   await ctl('pin', 'add', '/ipns/example.org', '--follow', '--no-status')
   const leader = await leaderOf(servers)
   zone['_dnslink.example.org'] = 'fails'
+  // A new leader looks the name up at once, and the old one only after the TTL.
+  await leader.stop('SIGKILL')
+  const left = servers.filter((server) => server !== leader)
   await until('the worker reports the failure', async () => {
-    const workers = await Promise.all(servers.map((server) => Array.fromAsync(server.client.workers())))
+    const workers = await Promise.all(left.map((server) => Array.fromAsync(server.client.workers())))
     return workers.flat().some(({ name, state }) => name === 'follows' && state === 'failing')
   })
   assert.equal((await follow())?.cid, first)
-  await leader.stop('SIGKILL')
   const second = published[2]!
   link(second)
   await until('the next leader has replaced the pin', async () => (await follow())?.cid === second)
