@@ -38,8 +38,7 @@ async function ctl(...args: string[]): Promise<string> {
 const pinned = async (): Promise<string[]> =>
   (await Array.fromAsync(client.client.allocations({ consistency: 'linearizable' }))).map(({ cid }) => cid).sort()
 
-const current = async (): Promise<string | undefined> =>
-  (await client.client.names.list())[0]?.published?.value
+const current = async (): Promise<string | undefined> => (await client.client.names.list())[0]?.published?.value
 
 const published: string[] = []
 
