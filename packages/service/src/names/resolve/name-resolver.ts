@@ -63,7 +63,12 @@ export class NameResolver implements Names, Disposable {
       segments.unshift(...value.segments)
       untilMs = Math.min(untilMs, freshUntilMs)
       if (value.namespace !== 'ipns')
-        return { root: value.root, segments, sequences, ttlMs: Math.max(0, untilMs - Date.now()) }
+        return {
+          root: value.root,
+          segments,
+          ...(sequences.size > 0 && { sequences }),
+          ttlMs: Math.max(0, untilMs - Date.now())
+        }
       next = value.root
     }
     throw new BadRequestError(`cannot resolve ${name}: it leads in a circle, or through more than ${MAX_NAMES} names`)
