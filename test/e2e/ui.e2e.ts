@@ -167,6 +167,15 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       await page.getByText(`/ipfs/${missing}/<b>`).waitFor()
       await check(`names on a ${size}`)
 
+      const { cid: older } = await firstPin(peers[0]!, 'invoices 2026')
+      await client.versions.publish(size, older)
+      await client.versions.publish(size, (await firstPin(peers[0]!, 'backup-2026-11-03.tar.zst')).cid)
+      await open(`Versions ${size}`)
+      await dialog.getByRole('radio', { name: /^Version 1 / }).check()
+      await check(`versions on a ${size}`)
+      await submit('Switch')
+      await page.getByText(`/ipfs/${older}`).waitFor()
+
       await open(`Export ${size}`)
       const [download] = await Promise.all([page.waitForEvent('download'), submit('Download')])
       const file = await download.path()

@@ -7,12 +7,14 @@ import { client, nameUrl } from './api.ts'
 import { copyText, messageOf } from './dialog.tsx'
 import { formatDate } from './format.ts'
 import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
+import { Versions } from './name-versions.tsx'
 
 /** A change of a name causes no event. */
 const ASK_AGAIN_MS = 5_000
 
 const actions: readonly (readonly [string, ComponentType<NameDialogProps>])[] = [
   ['Publish', PublishName],
+  ['Versions', Versions],
   ['Export', ExportKey],
   ['Remove', RemoveName]
 ]

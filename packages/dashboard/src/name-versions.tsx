@@ -1,0 +1,46 @@
+/** The dialog with the versions that `quorate-ctl publish` has kept of a name. It goes back to one of them. */
+
+import type { NameVersion } from '@quorate/client'
+import { useEffect, useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { Dialog, messageOf, tell } from './dialog.tsx'
+import { formatDate, shortCid, shortName } from './format.ts'
+import type { NameDialogProps } from './name-dialogs.tsx'
+
+export function Versions({ name: { label }, onClose }: NameDialogProps) {
+  const [versions, setVersions] = useState<readonly NameVersion[]>([])
+  const [note, setNote] = useState('Reading the versions…')
+  useEffect(() => {
+    const ending = new AbortController()
+    client.versions.list(label, { signal: ending.signal }).then(
+      (list) => {
+        setVersions(list.versions)
+        setNote(list.versions.length === 0 ? 'There are none. "quorate-ctl publish" adds a folder as a version.' : '')
+      },
+      (failure) => setNote(messageOf(failure))
+    )
+    return () => ending.abort()
+  }, [label])
+  const switchTo = async (values: FormData): Promise<void> => {
+    const to = Number(values.get('version'))
+    await client.versions.rollBack(label, { to })
+    tell(`${label} leads to version ${to}`)
+  }
+  const choice = versions.some(({ isCurrent }) => !isCurrent) && { action: 'Switch', onSubmit: switchTo }
+  return (
+    <Dialog title={`Versions of ${label}`} {...choice} onClose={onClose}>
+      {note !== '' && <p role="status">{note}</p>}
+      {versions.map(({ number, cid, publishedAtMs, by, isCurrent }) => (
+        <label key={number} class="choice">
+          <input type="radio" name="version" value={number} disabled={isCurrent} required />
+          <span>
+            Version {number} {isCurrent && <b>current</b>} <code title={cid}>{shortCid(cid)}</code>
+            <small>
+              {formatDate(publishedAtMs)}, by <bdi>{shortName(by)}</bdi>
+            </small>
+          </span>
+        </label>
+      ))}
+    </Dialog>
+  )
+}
