@@ -31,12 +31,13 @@ import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
+import { COPY_SHARE } from './compaction.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { isReadFailure, PackFiles } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
-import { COPY_SHARE, type SweptStore, sweep } from './sweep.ts'
+import { type SweptStore, sweep } from './sweep.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
