@@ -39,7 +39,6 @@ import { BlockStore } from './store/block-store.ts'
 import { COLLECT_AT, Collector } from './store/collector.ts'
 import { COPY_SHARE } from './store/compaction.ts'
 import { Garbage } from './store/garbage.ts'
-import { NewLeaves } from './store/new-leaves.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import type { Place } from './store/pack-format.ts'
 import { isComplete } from './store/pin-audit.ts'
@@ -120,7 +119,7 @@ export class EmbeddedNode {
     })
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
-    const shared = { blocks: this.#blocks, garbage: this.#garbage, newLeaves: new NewLeaves() }
+    const shared = { blocks: this.#blocks, garbage: this.#garbage }
     this.#fetcher = new PinFetcher({
       ...shared,
       read: (cid, signal) => this.#read(cid, signal),
@@ -357,6 +356,7 @@ export class EmbeddedNode {
   async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {
     const cid = parseCid(cidString)
     if (!isLocal) return this.#read(cid, signal)
+    this.#blocks.pace.noteUse()
     const bytes = inlineBytes(cid) ?? this.#blocks.get(cid)
     if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
     return bytes
@@ -364,6 +364,7 @@ export class EmbeddedNode {
 
   /** For `pack-reader.ts`. A running garbage collection keeps these blocks, like all that are read. @param cids - as `packCid` makes them */
   locate(cids: readonly string[]): (Place | undefined)[] {
+    this.#blocks.pace.noteUse()
     return cids.map((packed) => {
       const cid = unpackCid(packed)
       this.#garbage.touch(cid)
@@ -437,6 +438,7 @@ export class EmbeddedNode {
     const inline = inlineBytes(cid)
     if (inline !== undefined) return inline
     assertHashKnown(cid)
+    this.#blocks.pace.noteUse()
     this.#garbage.touch(cid)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
     return this.#blocks.get(cid) ?? new Uint8Array(await this.#fetch(cid, signal))

@@ -10,7 +10,6 @@ import { NodeSet } from '../dag/multihash-set.ts'
 import type { ReadBlock } from '../dag/unixfs.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Garbage } from './store/garbage.ts'
-import type { NewLeaves } from './store/new-leaves.ts'
 import type { StoredPin } from './store/pin-store.ts'
 
 /** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
@@ -21,7 +20,6 @@ const PROGRESS_INTERVAL_MS = 50
 export interface PinFetcherComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
-  readonly newLeaves: NewLeaves
   /** Reads a block from disk, or fetches it. */
   readonly read: ReadBlock
   /** How many blocks the network can fetch at a time, if that is more than usual. */
@@ -61,9 +59,9 @@ export class PinFetcher {
       this.#components.garbage.touch(cid)
       let data: Uint8Array | undefined
       const isHere = this.#components.blocks.has(cid)
-      const isLeaf = isLeafCodec(cid) || this.#components.newLeaves.take(cid)
+      const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
       if (isHere && !isLeaf) data = this.#components.blocks.get(cid)
-      if (data === undefined && !(isHere && isLeaf)) {
+      if (data === undefined && !isLeaf) {
         if (isHere)
           this.#components.logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
         data = await fetch(cid, visitSignal)

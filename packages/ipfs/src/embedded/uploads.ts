@@ -11,7 +11,6 @@ import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { BlockKeeper } from './exchange/pushed-blocks.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Garbage, Hold } from './store/garbage.ts'
-import type { NewLeaves } from './store/new-leaves.ts'
 
 /** The number of blocks of an upload that are verified and written concurrently. */
 const CONCURRENT_PUTS = 16
@@ -19,7 +18,6 @@ const CONCURRENT_PUTS = 16
 export interface UploadsComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
-  readonly newLeaves: NewLeaves
   /** Stores a verified block within the size limit. Resolves to false if it already existed. */
   readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
   readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
@@ -98,10 +96,9 @@ export class Uploads implements BlockKeeper {
       throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
     }
     hold.blocks.add(cid)
-    const { blocks, store, newLeaves } = this.#components
+    const { blocks, store } = this.#components
     // An existing copy is read, so that adding content again repairs a damaged one.
-    const isNew = (await store(cid, bytes)) || (blocks.verify(cid) !== 'intact' && (await store(cid, bytes)))
-    if (isNew) newLeaves.note(cid, bytes)
+    if (!(await store(cid, bytes)) && blocks.verify(cid) !== 'intact') await store(cid, bytes)
   }
 
   end(uploadId: number): void {

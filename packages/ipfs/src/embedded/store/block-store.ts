@@ -32,6 +32,8 @@ import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { COPY_SHARE } from './compaction.ts'
+import { LeafNotes } from './leaf-notes.ts'
+import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { isReadFailure, PackFiles } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
@@ -99,6 +101,8 @@ export interface BlockStoreInit {
 export class BlockStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
+  readonly leaves: LeafNotes
+  readonly pace = new Pace()
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
   readonly #onLoss: BlockStoreInit['onLoss']
@@ -129,6 +133,7 @@ export class BlockStore {
   constructor(init: BlockStoreInit) {
     this.index = new BlockIndex(init.database)
     this.packs = new PackFiles(join(init.folder, 'packs'))
+    this.leaves = new LeafNotes(this.index, () => this.#gather())
     this.#onLoss = init.onLoss
     this.#onRemoval = init.onRemoval
     this.#database = init.database.db
@@ -214,8 +219,9 @@ export class BlockStore {
    */
   async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
     const key = blockKey(cid)
+    this.pace.noteUse()
     if (this.#has(key)) return false
-    this.#add(key, bytes)
+    this.#add(key, bytes, cid)
     await this.room()
     return true
   }
@@ -395,7 +401,8 @@ export class BlockStore {
 
   // --- writing --------------------------------------------------------------------------------------------------------------
 
-  #add(key: string, bytes: Uint8Array): void {
+  #add(key: string, bytes: Uint8Array, cid?: CID): void {
+    this.leaves.noteNew(key, bytes, cid)
     this.#unreadable.delete(key)
     this.#next.blocks.add(key, bytes)
     this.#gather()
@@ -454,6 +461,7 @@ export class BlockStore {
   }
 
   async #write(group: Group): Promise<void> {
+    const leaves = this.leaves.take(group.deleted, group.blocks.places)
     // Before blocks are appended whose locations could not be written.
     await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
     const batch: Change[] = []
@@ -462,6 +470,7 @@ export class BlockStore {
     const appended = group.bytes > 0 ? await this.#append(group) : []
     const changes = batch.concat(
       appended,
+      leaves,
       group.notes,
       group.commits.flatMap(({ changes }) => changes)
     )

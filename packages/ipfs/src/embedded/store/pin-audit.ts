@@ -11,9 +11,9 @@ import type { StoredPin } from './pin-store.ts'
 /** Made once, because a lost pack can affect a million pins. */
 const MISSING = new Error('a block is missing')
 
-/** Whether the store has all blocks of a pin. Reads only the blocks that can have links. */
+/** Whether the store has all blocks of a pin. Reads no block that is known to be a leaf. */
 export async function isComplete(
-  blocks: Pick<BlockStore, 'has' | 'get'>,
+  blocks: Pick<BlockStore, 'has' | 'get' | 'leaves'>,
   { cid: root, mode }: StoredPin,
   signal: AbortSignal
 ): Promise<boolean> {
@@ -25,7 +25,7 @@ export async function isComplete(
     return bytes
   }
   const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
-    if (!isLeafCodec(cid)) return await read(cid)
+    if (!blocks.leaves.isLeaf(cid)) return await read(cid)
     if (!isHere(cid)) throw MISSING
     return undefined
   }

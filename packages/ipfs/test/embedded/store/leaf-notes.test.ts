@@ -1,4 +1,4 @@
-/** Tests which blocks a pin reads after an upload. */
+/** Tests which blocks a walk of a DAG reads. */
 
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
@@ -8,22 +8,24 @@ import { block, node, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from './churn.ts'
 
-it('a pin reads all dag-pb blocks except leaves that an upload has just brought', async (t) => {
+it('a pin reads no leaf that is here, also after a restart', async (t) => {
   const folder = await temporaryFolder()
-  const ipfs = await startNode(folder)
+  let ipfs = await startNode(folder)
   t.after(() => ipfs.stop().then(() => rm(folder, { recursive: true })))
   const pin = (cid: string) => ipfs.pin(cid, { mode: 'recursive' }, t.signal, () => undefined)
-  const [old, added, malformed] = [node([]), node([]), block(Uint8Array.of(0xff), 0x70)]
-  const root = node([old, added])
-  await ipfs.putBlocks(streamOf([old]), 1, t.signal)
-  await pin(old.cid)
-  await ipfs.putBlocks(streamOf([old, added, root, malformed]), 2, t.signal)
+  const [chunk, cbor, malformed] = [node([]), block(Uint8Array.of(0xa0), 0x71), block(Uint8Array.of(0xff), 0x70)]
+  const root = node([chunk, cbor])
+  await ipfs.putBlocks(streamOf([chunk, cbor, root, malformed]), 1, t.signal)
+  await ipfs.stop()
+  ipfs = await startNode(folder)
 
   const get = t.mock.method(BlockStore.prototype, 'get')
   await pin(root.cid)
   assert.deepEqual(
     get.mock.calls.map((call) => String(call.arguments[0])),
-    [root.cid, old.cid]
+    [root.cid]
   )
   await assert.rejects(pin(malformed.cid), { code: 'corrupt' })
+  // The note is about another codec.
+  await assert.rejects(pin(block(cbor.bytes, 0x70).cid), { code: 'corrupt' })
 })
