@@ -90,8 +90,6 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Names.rename': { which: 'blog', label: 'site' },
     'Names.remove': { which: 'site' },
     'Names.importKey': { label: 'old', key: Uint8Array.of(8, 1, 18, 64, ...new Uint8Array(64)) },
-    'Names.exportKey': { which: 'blog', format: 'pem-pkcs8-cleartext' },
-    'Names.saved': null,
     'Names.restore': { label: 'old', key: Uint8Array.of(8, 0, 18, 2, 48, 0), sequence: 1n },
     'Names.announcements': null,
     'Consensus.join': { peer: id, ...joiner },

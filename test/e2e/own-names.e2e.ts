@@ -129,7 +129,10 @@ it('a Kubo resolves a name after the leader was killed, and the key stays on the
   await kuboResolves(second)
   await until('the client resolves the new value', () => resolvesOn(client.host, second), LONG_MS)
   await events.logged(second.slice('/ipfs/'.length))
-  await ctl(`name export blog -o ${quote(far.file('again.key'))}`)
+  const exporting = `quorate-ctl name export blog -o ${quote(far.file('again.key'))}`
+  const refused = await client.host.attempt(exporting, { timeoutMs: LONG_MS })
+  assert.match(refused.stdout + refused.stderr, /not sent to clients. Ask a server/)
+  await witness.run(exporting, { timeoutMs: LONG_MS })
   assert.deepEqual(await readFile(far.file('again.key')), key)
 
   await witness.run('quorate-service state export -f export.json')

@@ -1,19 +1,11 @@
 /**
- * The cluster's own names on a client, which asks a server for everything, and the server's answers. A key that is imported or exported passes through
+ * The cluster's own names on a client, which asks a server for everything, and the server's answers. No call returns a key. One that is imported passes through
  * the memory of the client, and is not kept. A call may be repeated at another server, so each is safe to repeat.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import type {
-  CreateNameOptions,
-  KeyFormat,
-  ListedName,
-  OwnName,
-  OwnNames,
-  PublishOptions,
-  SavedName
-} from '../name-ports.ts'
+import type { CreateNameOptions, ListedName, OwnName, OwnNames, PublishOptions, SavedName } from '../name-ports.ts'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -32,6 +24,14 @@ export interface RemoteNamesComponents {
 type Call = { readonly signal: AbortSignal; readonly timeoutMs: number }
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
+
+const refuseKeys = (): Promise<never> =>
+  Promise.reject(
+    new ApiError(
+      'forbidden',
+      'this peer is a client, and keys of names are not sent to clients. Ask a server, with --host'
+    )
+  )
 
 export class RemoteNames implements OwnNames {
   readonly #rpc: PeerRpc
@@ -106,16 +106,12 @@ export class RemoteNames implements OwnNames {
     )
   }
 
-  exportKey(which: string, format: KeyFormat, options: AbortOptions = {}): Promise<Uint8Array> {
-    return this.#ask('export a key', options, (server, call) =>
-      this.#rpc.call(server, methods.exportKey, { which, format }, call)
-    )
+  exportKey(): Promise<Uint8Array> {
+    return refuseKeys()
   }
 
-  saved(options: AbortOptions = {}): Promise<readonly SavedName[]> {
-    return this.#ask('read the names', options, (server, call) =>
-      Array.fromAsync(this.#rpc.stream(server, methods.saved, null, call))
-    )
+  saved(): Promise<readonly SavedName[]> {
+    return refuseKeys()
   }
 
   restore(saved: SavedName, options: AbortOptions = {}): Promise<'restored' | 'present'> {
@@ -155,9 +151,5 @@ export function answerNames(rpc: PeerRpc, local: OwnNames, notReady: () => strin
   rpc.handle(methods.rename, ({ which, label }, { signal }) => names().rename(which, label, { signal }))
   rpc.handle(methods.remove, ({ which }, { signal }) => names().remove(which, { signal }))
   rpc.handle(methods.importKey, ({ label, key }, { signal }) => names().importKey(label, key, { signal }))
-  rpc.handle(methods.exportKey, ({ which, format }, { signal }) => names().exportKey(which, format, { signal }))
-  rpc.handleStream(methods.saved, async function* (_request, { signal }) {
-    yield* await names().saved({ signal })
-  })
   rpc.handle(methods.restore, (saved, { signal }) => names().restore(saved, { signal }))
 }

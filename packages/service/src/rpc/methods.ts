@@ -374,13 +374,6 @@ export const rpcMethods = {
     rename: unary('Names.rename', 'member', z.object({ which, label }), ownName),
     remove: unary('Names.remove', 'member', z.object({ which }), ownName),
     importKey: unary('Names.importKey', 'member', z.object({ label, key: keyFile }), ownName),
-    exportKey: unary(
-      'Names.exportKey',
-      'member',
-      z.object({ which, format: z.enum(['libp2p-protobuf-cleartext', 'pem-pkcs8-cleartext']) }),
-      keyFile
-    ),
-    saved: stream('Names.saved', 'member', nothing, z.array(savedName)),
     restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
     /** Leader only: what it has announced of each name. */
     announcements: stream('Names.announcements', 'server', nothing, z.array(z.tuple([z.string(), announcement])))
