@@ -82,7 +82,12 @@ it('keys go out and in again in both formats, and others are refused', async (t)
     const { id } = await peer.names.create(keyType, { keyType })
     const pem = Buffer.from(await peer.names.exportKey(id, 'pem-pkcs8-cleartext'))
     const savedOnWindows = Buffer.from(`\ufeff${String(pem).replaceAll('\n', '\r\n')}`, 'utf16le')
-    for (const file of [await peer.names.exportKey(id, PROTOBUF), pem, savedOnWindows]) {
+    for (const file of [
+      await peer.names.exportKey(id, PROTOBUF),
+      pem,
+      savedOnWindows,
+      Buffer.from(String(pem).replaceAll('\n', '\r'))
+    ]) {
       await peer.names.remove(keyType)
       assert.equal((await peer.names.importKey(keyType, file)).id, id)
     }

@@ -51,7 +51,7 @@ export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
   let isWhole = false
   try {
     const start = text.indexOf('-----BEGIN ')
-    key = start < 0 ? privateKeyFromProtobuf(file) : fromPem(text.slice(start))
+    key = start < 0 ? privateKeyFromProtobuf(file) : fromPem(text.slice(start).replace(/\r\n?/g, '\n'))
     const probe = Buffer.from('probe')
     isWhole = key !== undefined && (await key.publicKey.verify(probe, await key.sign(probe)))
   } catch {
