@@ -1,31 +1,97 @@
-/** The files in the folder `packs` of the node: their sizes, and reading from them. Used by `block-store.ts` and `store-check.ts`. */
+/**
+ * The packs of the node: on which disk each is, its size, and reading from it. Used by `block-store.ts`, and by `disks.ts`, which adds and removes disks.
+ *
+ * A start reads only the names. The size of a pack is looked up when it is first needed, or by `measure`.
+ */
 
-import { closeSync, mkdirSync, openSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
+import { closeSync, mkdirSync, opendirSync, openSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { isDiskFull } from '@quorate/base/disk'
+import { IpfsRequestError } from '../../errors.ts'
+import { Disk } from './disk.ts'
 import { type Place, readBlock } from './pack-format.ts'
+import { PackTable } from './pack-table.ts'
 
 const OPEN_PACKS = 64
 const NAME = /^(\d{8,})\.pack$/
+/** The sizes of this many packs of a disk are looked up at once, so that the size of a small repository is always known. */
+const MEASURED_AT_ONCE = 256
+const TURN_MS = 10
+/** On a small listed disk a pack is at most this share of it, so that the disks fill evenly. */
+const PACK_SHARE = 0.05
 
 export const packPath = (folder: string, pack: number): string => join(folder, `${String(pack).padStart(8, '0')}.pack`)
 
+/** Undefined if the file is not a pack. */
+export function packNumber(name: string): number | undefined {
+  const pack = Number(NAME.exec(name)?.[1])
+  return pack <= 0xffff_ffff ? pack : undefined
+}
+
+/** The sizes of the packs, in the order of their numbers. */
+interface PackSizes extends Iterable<[pack: number, bytes: number]> {
+  readonly size: number
+  get(pack: number): number | undefined
+  has(pack: number): boolean
+  keys(): Generator<number, undefined>
+}
+
 export class PackFiles {
+  /** The folder `packs` of the node. Other disks may have packs too. */
   readonly folder: string
-  readonly #sizes = new Map<number, number>()
-  #bytes = 0
+  readonly builtIn: Disk
+  /** The disks of the configuration. Without any, `builtIn` gets the new packs. */
+  listed: readonly Disk[] = []
+  readonly table = new PackTable()
+  /** The size of each pack, as this node has written or last seen it. */
+  readonly sizes: PackSizes
+  readonly #onDiskLost: (() => void) | undefined
   /** Packs that are open for reading, most recently used last. */
   readonly #open = new Map<number, number>()
+  /** The disk on which a pack was last created, or could not be. */
+  #newestDisk: Disk | undefined
+  /** The disks on which the current write has failed. */
+  readonly #tried = new Set<Disk>()
+  /**
+   * The packs of a disk that comes back have blocks which the index, or a running sweep, does not know of. So no pack is deleted until the index
+   * was compared with them, and a new sweep has begun.
+   */
+  #deleting: 'allowed' | 'after-check' | 'from-next-sweep' = 'allowed'
 
-  constructor(folder: string) {
+  /** @param onDiskLost - called when the packs of a disk have become missing. It may be called in the middle of a read */
+  constructor(folder: string, onDiskLost?: () => void) {
     this.folder = folder
+    this.builtIn = new Disk(folder, true)
+    this.#onDiskLost = onDiskLost
+    const { table } = this
+    const get = (pack: number): number | undefined => table.size(pack) ?? this.#measure(pack)
+    this.sizes = {
+      get size() {
+        return table.count
+      },
+      get,
+      has: (pack) => table.disk(pack) !== undefined,
+      keys: () => table.keys(),
+      *[Symbol.iterator]() {
+        for (const pack of table.keys()) {
+          const bytes = get(pack)
+          if (bytes !== undefined) yield [pack, bytes]
+        }
+      }
+    }
   }
 
   open(): void {
     mkdirSync(this.folder, { recursive: true })
-    for (const name of readdirSync(this.folder)) {
-      const pack = Number(NAME.exec(name)?.[1])
-      const bytes = Number.isSafeInteger(pack) ? this.sizeOnDisk(pack) : undefined
-      if (bytes !== undefined) this.setSize(pack, bytes)
+    const folder = opendirSync(this.folder, { bufferSize: 1024 })
+    try {
+      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+        const pack = packNumber(entry.name)
+        if (pack !== undefined) this.add(pack, this.builtIn)
+      }
+    } finally {
+      folder.closeSync()
     }
   }
 
@@ -33,76 +99,223 @@ export class PackFiles {
     for (const pack of this.#open.keys()) this.#close(pack)
   }
 
-  /** The size of each pack, as this node has written or last seen it. */
-  get sizes(): ReadonlyMap<number, number> {
-    return this.#sizes
+  /** Notes a pack that was found on a disk, or that has moved there. */
+  add(pack: number, disk: Disk): void {
+    const bytes = this.table.size(pack)
+    this.#close(pack)
+    this.table.set(pack, disk, bytes)
+    if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
   }
 
-  /** The sum of `sizes`. */
+  /** Looks up the sizes that are not known yet, in short turns. */
+  async measure(signal: AbortSignal): Promise<void> {
+    if (this.table.unknownCount === 0) return
+    let turnBeganMs = performance.now()
+    for (const _entry of this.sizes) {
+      if (performance.now() - turnBeganMs < TURN_MS) continue
+      await nextTurn()
+      signal.throwIfAborted()
+      turnBeganMs = performance.now()
+    }
+  }
+
+  #measure(pack: number): number | undefined {
+    if (this.table.disk(pack) !== undefined) this.setSize(pack, this.sizeOnDisk(pack))
+    return this.table.size(pack)
+  }
+
+  /** The sum of the sizes that are known. */
   get bytes(): number {
-    return this.#bytes
+    return this.table.bytes
   }
 
+  /** It changes when the pack moves to another disk. */
   path(pack: number): string {
-    return packPath(this.folder, pack)
+    return packPath(this.table.disk(pack)?.folder ?? this.folder, pack)
   }
 
   /** Undefined if the file is missing. */
   sizeOnDisk(pack: number): number | undefined {
-    return statSync(this.path(pack), { throwIfNoEntry: false })?.size
+    try {
+      return statSync(this.path(pack)).size
+    } catch (error) {
+      if (this.#isMissing(pack, error) || isReadFailure(error)) return undefined
+      throw error
+    }
   }
 
-  /** @param bytes - undefined: the pack is gone */
+  /** Ignores a pack that is gone. @param bytes - undefined: the pack is gone */
   setSize(pack: number, bytes: number | undefined): void {
-    const before = this.#sizes.get(pack) ?? 0
-    this.#bytes += (bytes ?? 0) - before
+    const disk = this.table.disk(pack)
     // The descriptor may belong to a file that was deleted or replaced.
-    if (bytes === undefined || bytes < before) this.#close(pack)
-    if (bytes === undefined) this.#sizes.delete(pack)
-    else this.#sizes.set(pack, bytes)
+    if (bytes === undefined || bytes < (this.table.size(pack) ?? 0)) this.#close(pack)
+    if (bytes === undefined) this.table.delete(pack)
+    else if (disk !== undefined) this.table.set(pack, disk, bytes)
   }
 
   /** Whether the pack exists and is long enough for this block. */
   contains({ pack, offset, bytes }: Place): boolean {
-    return offset + bytes <= (this.#sizes.get(pack) ?? -1)
+    return offset + bytes <= (this.sizes.get(pack) ?? -1)
+  }
+
+  /** Adds the folder to a location, unless it is `this.folder`. */
+  withFolder(place: Place | undefined): PlaceOnDisk | undefined {
+    const disk = place && this.table.disk(place.pack)
+    return place === undefined || disk === undefined || disk.isBuiltIn ? place : { ...place, folder: disk.folder }
   }
 
   /** Returns undefined if the bytes are damaged or missing. @throws the error of the system */
   read(place: Place): Uint8Array | undefined {
     const { pack } = place
-    let file = this.#open.get(pack)
-    if (file === undefined) {
-      try {
+    try {
+      let file = this.#open.get(pack)
+      if (file === undefined) {
         file = openSync(this.path(pack), 'r')
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-        throw error
-      }
-      for (const oldest of this.#open.keys()) {
-        if (this.#open.size < OPEN_PACKS) break
-        this.#close(oldest)
-      }
-    } else this.#open.delete(pack)
-    this.#open.set(pack, file)
-    return readBlock(file, place)
+        for (const oldest of this.#open.keys()) {
+          if (this.#open.size < OPEN_PACKS) break
+          this.#close(oldest)
+        }
+      } else this.#open.delete(pack)
+      this.#open.set(pack, file)
+      return readBlock(file, place)
+    } catch (error) {
+      if (this.#isMissing(pack, error)) return undefined
+      throw error
+    }
   }
 
+  /** Whether an error means that the pack is missing, alone or with its disk. */
+  #isMissing(pack: number, error: unknown): boolean {
+    const { code } = error as NodeJS.ErrnoException
+    const disk = this.table.disk(pack)
+    // A lack of descriptors says nothing about the disk.
+    if (code === 'EMFILE' || code === 'ENFILE') return false
+    if (disk !== undefined && !this.confirm(disk)) return true
+    if (isReadFailure(error)) disk?.noteFault(error)
+    return code === 'ENOENT'
+  }
+
+  // --- deleting ---------------------------------------------------------------------------------------------------------------
+
+  /** @throws if a disk has come back during the sweep */
   truncate(pack: number, bytes: number): void {
+    if (!this.#mayChange(pack)) return
     truncateSync(this.path(pack), bytes)
     this.setSize(pack, bytes)
   }
 
+  /** @throws if a disk has come back during the sweep */
   remove(pack: number): void {
+    if (!this.#mayChange(pack)) return
     this.#close(pack)
     rmSync(this.path(pack), { force: true })
     this.setSize(pack, undefined)
   }
 
+  #mayChange(pack: number): boolean {
+    if (this.#deleting !== 'allowed')
+      throw new IpfsRequestError('the collection was ended, because a disk has come back meanwhile', 'failed')
+    const disk = this.table.disk(pack)
+    return disk !== undefined && this.confirm(disk)
+  }
+
+  /** Packs have appeared while the node runs. */
+  noteUnchecked(): void {
+    this.#deleting = 'after-check'
+  }
+
+  /** The index has the blocks of all packs. */
+  noteChecked(): void {
+    if (this.#deleting === 'after-check') this.#deleting = 'from-next-sweep'
+  }
+
+  noteSweep(): void {
+    if (this.#deleting === 'from-next-sweep') this.#deleting = 'allowed'
+  }
+
+  // --- disks ---------------------------------------------------------------------------------------------------------------
+
+  /** Whether the disk is in use and still has its marker. If it has lost the marker, its packs count as missing. */
+  confirm(disk: Disk): boolean {
+    const reason = disk.absence === undefined ? disk.whyGone() : undefined
+    if (reason !== undefined) this.drop(disk, reason)
+    return disk.absence === undefined
+  }
+
+  /** The packs of the disk count as missing from now on. */
+  drop(disk: Disk, reason: string): void {
+    disk.absence = reason
+    if (disk.packs === 0) return
+    for (const pack of this.table.keys(disk)) this.setSize(pack, undefined)
+    this.#onDiskLost?.()
+  }
+
+  /** The writable disk with the most room. One without a recent error is preferred. */
+  bestDisk(): Disk | undefined {
+    const rank = (disk: Disk): number => (disk.roomBytes <= 0 ? 2 : 0) + (disk.fault === undefined ? 0 : 1)
+    return (this.listed.length === 0 ? [this.builtIn] : this.listed)
+      .filter((disk) => disk.isWritable && !this.#tried.has(disk))
+      .sort((a, b) => rank(a) - rank(b) || b.roomBytes - a.roomBytes)[0]
+  }
+
+  /** Whether this many more bytes should go to the pack that is being written, and not to a new one. */
+  accepts(pack: number, bytes: number): boolean {
+    const disk = this.table.disk(pack)
+    if (disk?.isWritable !== true) return false
+    if (this.listed.length === 0) return true
+    if ((this.table.size(pack) ?? 0) >= disk.limitBytes * PACK_SHARE) return false
+    return disk.roomBytes >= bytes || this.bestDisk() === disk
+  }
+
+  /**
+   * Chooses the disk of a new pack, and calls `make` to create the file. The caller syncs its folder.
+   *
+   * @throws {IpfsRequestError} `no-space` if no disk can be written
+   */
+  create<T>(pack: number, make: (path: string) => T): T {
+    let disk = this.bestDisk()
+    while (disk !== undefined && !this.confirm(disk)) disk = this.bestDisk()
+    this.#newestDisk = disk
+    if (disk === undefined) throw new IpfsRequestError(`cannot store blocks: ${NO_DISK}`, 'no-space')
+    const made = make(packPath(disk.folder, pack))
+    this.table.set(pack, disk, 0)
+    return made
+  }
+
+  /** Calls `append`, which writes to the newest pack or creates one. If it fails on a listed disk, calls it again for each other disk. */
+  async onSomeDisk<T>(append: () => Promise<T>): Promise<T> {
+    try {
+      for (;;) {
+        try {
+          const result = await append()
+          if (this.#newestDisk?.absence === undefined) return result
+          throw new Error(`the disk ${this.#newestDisk.folder} is gone: ${this.#newestDisk.absence}`)
+        } catch (error) {
+          const disk = this.#newestDisk
+          if (disk === undefined || this.listed.length === 0 || this.#tried.has(disk)) throw error
+          if (this.confirm(disk) && !isDiskFull(error)) disk.noteFault(error)
+          this.#tried.add(disk)
+          if (this.bestDisk() === undefined) throw error
+        }
+      }
+    } finally {
+      this.#tried.clear()
+    }
+  }
+
   #close(pack: number): void {
     const file = this.#open.get(pack)
-    if (file !== undefined) closeSync(file)
     this.#open.delete(pack)
+    if (file !== undefined) closeSync(file)
   }
+}
+
+export const NO_DISK = 'each of the disks is missing or is being drained'
+
+/** A location, for a reader that does not know the disks. */
+export interface PlaceOnDisk extends Place {
+  /** @default the folder `packs` of the node */
+  readonly folder?: string
 }
 
 /** Whether the disk could not read a part of a file, for example because of a bad sector. */

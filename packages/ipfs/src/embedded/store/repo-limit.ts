@@ -14,6 +14,12 @@ const FREE_PART = 0.25
 /** The space on the disk is read again after this time. */
 const READ_INTERVAL_MS = 1_000
 
+/** How many more bytes the repository may put on a disk. Negative if the disk is too full. */
+export function spareBytes(space: DiskSpace | undefined): number {
+  if (space === undefined) return Number.POSITIVE_INFINITY
+  return Math.floor(space.freeBytes - Math.min(FREE_BYTES, space.totalBytes * FREE_PART))
+}
+
 export class RepoLimit {
   readonly #storageMaxBytes: number
   readonly #readSpace: () => DiskSpace | undefined
@@ -34,12 +40,7 @@ export class RepoLimit {
     const nowMs = performance.now()
     // Blocks that are stored in the meantime do not change the result, because they use what was free.
     if (nowMs - this.#readAtMs >= READ_INTERVAL_MS) {
-      const space = this.#readSpace()
-      const spareBytes =
-        space === undefined
-          ? Number.POSITIVE_INFINITY
-          : space.freeBytes - Math.min(FREE_BYTES, space.totalBytes * FREE_PART)
-      this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, Math.floor(spareBytes)))
+      this.#bytes = Math.min(this.#storageMaxBytes, usedBytes + Math.max(0, spareBytes(this.#readSpace())))
       this.#readAtMs = nowMs
     }
     return this.#bytes

@@ -11,8 +11,7 @@ import { promisify } from 'node:util'
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { checksumOf } from '../store/checksum.ts'
-import { packPath } from '../store/pack-files.ts'
-import type { Place } from '../store/pack-format.ts'
+import { type PlaceOnDisk as Place, packPath } from '../store/pack-files.ts'
 import { BlockLocator, type Locate } from './block-locator.ts'
 
 /** Well below the size of the thread pool, in which the log of consensus must not wait. */
@@ -48,7 +47,7 @@ export class PackReader {
   #readCount = 0
 
   /**
-   * @param folder - the folder of the packs
+   * @param folder - the folder of the packs whose location names none
    * @param removals - its only number changes whenever a block is deleted, lost or moved. Without it, no location is remembered
    */
   constructor(folder: string, locate: Locate, removals?: Int32Array) {
@@ -115,8 +114,8 @@ export class PackReader {
     return bytes
   }
 
-  async #readAt({ pack: number, offset, bytes, checksum }: Place): Promise<Uint8Array | undefined> {
-    const pack = this.#open.get(number) ?? this.#openPack(number)
+  async #readAt({ pack: number, folder = this.#folder, offset, bytes, checksum }: Place): Promise<Uint8Array | undefined> {
+    const pack = this.#open.get(number) ?? this.#openPack(number, folder)
     pack.users++
     try {
       const file = await pack.file
@@ -130,10 +129,10 @@ export class PackReader {
     }
   }
 
-  #openPack(number: number): OpenPack {
+  #openPack(number: number, folder: string): OpenPack {
     if (this.#open.size >= MAX_OPEN_PACKS) this.#retire(this.#open.keys().next().value!)
     const timer = setTimeout(() => this.#retire(number), OPEN_MS).unref()
-    const pack = { file: openFile(packPath(this.#folder, number), 'r'), timer, users: 1 }
+    const pack = { file: openFile(packPath(folder, number), 'r'), timer, users: 1 }
     this.#open.set(number, pack)
     return pack
   }
