@@ -139,6 +139,10 @@ export interface IpfsConnector extends Startable {
 
 /** What only the embedded node can do. */
 export interface EmbeddedFeatures {
+  /** The state of each disk in the list. */
+  disks?(options?: AbortOptions): Promise<readonly DiskStatus[]>
+  /** Replaces the list of disks. @throws {IpfsRequestError} if it lacks a disk that has content. Nothing is changed then */
+  setDisks?(disks: readonly DiskInit[], options?: AbortOptions): Promise<void>
   /** Whether a block is on this disk, without reading it. False in every case of doubt. */
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */
@@ -196,4 +200,25 @@ export interface SwarmRoles {
   readonly readers: readonly PeerIdString[]
   /** Whether every trusted node is among the addresses. */
   readonly isComplete: boolean
+}
+
+/** A folder in which the embedded node stores blocks. It is used only if it has the file `quorate-disk`, which is empty on a new disk. */
+export interface DiskInit {
+  readonly folder: string
+  /** 0: only the file system limits it. */
+  readonly capacityBytes: number
+  /** Move its content to the other disks. @default false */
+  readonly drain?: boolean
+}
+
+export interface DiskStatus {
+  readonly folder: string
+  /** A disk that is `drained` or `missing` can be removed from the list. */
+  readonly state: 'active' | 'draining' | 'drained' | 'missing'
+  readonly packs: number
+  readonly usedBytes: number
+  /** The configured capacity, or less if the file system has less space. */
+  readonly capacityBytes: number
+  /** What is wrong with the disk. Empty if nothing is. */
+  readonly detail: string
 }

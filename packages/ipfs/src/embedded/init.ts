@@ -1,5 +1,6 @@
 /** The options of an embedded node. The main thread sends them to the worker as plain data. */
 
+import type { DiskInit } from '../connector.ts'
 import type { MultiaddrString } from '../types.ts'
 import type { CertificateFiles } from './transport/web-socket-listener.ts'
 
@@ -34,6 +35,8 @@ export interface EmbeddedNodeInit {
   readonly announce?: AnnounceStrategy
   /** 0: no limit. Pins and uploads that would exceed it fail. */
   readonly storageMaxBytes: number
+  /** The folders for new packs. With any, their capacities replace `storageMaxBytes`. @default `packs` in `folder` */
+  readonly disks?: readonly DiskInit[]
   /** How often all pinned blocks are compared with their checksums. @default never */
   readonly scrubIntervalMs?: number
 }

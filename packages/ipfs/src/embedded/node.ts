@@ -6,7 +6,7 @@
  * removes them until `unpin`. The block store writes a pin together with its last blocks, or after them (`block-store.ts`).
  */
 
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger, WorkerStatus } from '@quorate/base'
@@ -17,6 +17,8 @@ import type { CID } from 'multiformats/cid'
 import type {
   AnnounceStatus,
   BlockCopies,
+  DiskInit,
+  DiskStatus,
   IpfsBlock,
   PinProgress,
   PublicReachState,
@@ -38,7 +40,10 @@ import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
 import { COLLECT_AT, Collector } from './store/collector.ts'
 import { COPY_SHARE } from './store/compaction.ts'
+import { diskRow } from './store/disk-rows.ts'
+import { Disks } from './store/disks.ts'
 import { Garbage } from './store/garbage.ts'
+import { lostPinsNoteIn } from './store/lost-pins-note.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import type { Place } from './store/pack-format.ts'
 import { isComplete } from './store/pin-audit.ts'
@@ -88,6 +93,7 @@ export class EmbeddedNode {
   readonly #collector: Collector
   readonly #scrubber: Scrubber
   readonly #limit: RepoLimit
+  readonly #disks: Disks
   readonly #uploads: Uploads
   readonly #fetcher: PinFetcher
   readonly #stopped = new AbortController()
@@ -143,11 +149,22 @@ export class EmbeddedNode {
         },
         onFound: (cid, bytes) => this.#network?.exchange.stored(cid, bytes),
         onPinsLost: () => owner.onPinsLost(),
+        settleDuplicates: () => this.#disks.settleDuplicates(),
         onUnusable: (error) => this.noteFailure(error)
       },
       this.#stopped.signal
     )
-    this.#limit = new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder))
+    this.#disks = new Disks(
+      {
+        blocks: this.#blocks,
+        logger,
+        isChecked: () => this.#upkeep.doubt === undefined,
+        onPacksFound: () => this.#upkeep.checkAgain()
+      },
+      init.folder,
+      this.#stopped.signal
+    )
+    this.#limit = new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder), this.#disks)
   }
 
   async start(): Promise<void> {
@@ -159,6 +176,7 @@ export class EmbeddedNode {
       await openIndex(this.#database, folder, this.#logger)
       this.#blocks.open()
       await this.#pins.open()
+      await this.#disks.start(this.#init.disks ?? [])
       this.#upkeep.start(() => this.#scrubber.start())
       this.#collector.start()
       this.#network = await Network.start(
@@ -230,13 +248,24 @@ export class EmbeddedNode {
     return [
       this.#scrubber.status(),
       this.#collector.status(),
-      this.#announcer?.status() ?? { name: 'announcing', state: 'off', detail }
+      this.#announcer?.status() ?? { name: 'announcing', state: 'off', detail },
+      ...this.disks().map(diskRow)
     ]
+  }
+
+  disks(): DiskStatus[] {
+    return this.#disks.statuses()
+  }
+
+  /** See `Disks.set`. */
+  setDisks(disks: readonly DiskInit[]): Promise<void> {
+    return this.#disks.set(disks)
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
     const collected = this.#collector.stop()
+    await this.#disks.ended()
     await this.#upkeep.ended()
     await this.#scrubber.stop()
     await this.#announcer?.stop()
@@ -395,7 +424,11 @@ export class EmbeddedNode {
     try {
       const { doubt } = this.#upkeep
       if (doubt !== undefined) throw new Error(doubt)
-      return (await this.#owner.missingPins(signal)).map(({ cid, mode }) => ({ cid: parseCid(cid), mode }))
+      this.#blocks.packs.allowDeleting()
+      const { hasLoss } = this.#blocks
+      const missing = await this.#owner.missingPins(signal)
+      this.#disks.assertNoneNeeded(hasLoss || missing.length > 0 || existsSync(lostPinsNoteIn(this.#init.folder)))
+      return missing.map(({ cid, mode }) => ({ cid: parseCid(cid), mode }))
     } catch (cause) {
       signal.throwIfAborted()
       const message = `garbage is not collected before all pins are known: ${errorMessage(cause)}`
@@ -464,7 +497,7 @@ export class EmbeddedNode {
     }
     if (exceeds(1)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()
-      const why = storageMaxBytes === this.#init.storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
+      const why = this.#limit.reason
       const failure = this.#collector.failure === undefined ? '' : `, and ${this.#collector.failure}`
       throw new IpfsRequestError(
         `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})${failure}`,

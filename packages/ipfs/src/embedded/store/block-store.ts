@@ -23,7 +23,7 @@
  * must check and delete a block in one step. Downloads and the block server only `locate` blocks here (`pack-reader.ts`).
  */
 
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { isDiskFull, repairLog, syncFolder } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
@@ -35,7 +35,7 @@ import { COPY_SHARE } from './compaction.ts'
 import { LeafNotes } from './leaf-notes.ts'
 import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
-import { isReadFailure, PackFiles } from './pack-files.ts'
+import { isReadFailure, PackFiles, type PlaceOnDisk } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
@@ -132,7 +132,7 @@ export class BlockStore {
 
   constructor(init: BlockStoreInit) {
     this.index = new BlockIndex(init.database)
-    this.packs = new PackFiles(join(init.folder, 'packs'))
+    this.packs = new PackFiles(join(init.folder, 'packs'), () => this.#lose())
     this.leaves = new LeafNotes(this.index, () => this.#gather())
     this.#onLoss = init.onLoss
     this.#onRemoval = init.onRemoval
@@ -145,7 +145,7 @@ export class BlockStore {
   open(): void {
     this.index.open()
     this.packs.open()
-    for (const pack of this.packs.sizes.keys()) this.index.lastPack = Math.max(this.index.lastPack, pack)
+    this.index.lastPack = Math.max(this.index.lastPack, this.packs.table.last)
     if (this.index.get(LOSS_KEY) !== undefined) this.#losses++
   }
 
@@ -198,9 +198,11 @@ export class BlockStore {
   }
 
   /** Where another thread can read a block. Undefined if the block is missing, unreadable or not written yet. */
-  locate(cid: CID): Place | undefined {
+  locate(cid: CID): PlaceOnDisk | undefined {
     const key = blockKey(cid)
-    return this.#unwritten(key) !== undefined || this.#unreadable.has(key) ? undefined : this.#find(key)
+    return this.#unwritten(key) !== undefined || this.#unreadable.has(key)
+      ? undefined
+      : this.packs.withFolder(this.#find(key))
   }
 
   /** Reads a block from the file that is on disk now. If it is damaged, the store accepts it again. */
@@ -362,6 +364,7 @@ export class BlockStore {
 
   /** Returns false if the block is not on disk, or if it is being written again, because then a caller wants it. */
   #delete(key: string): boolean {
+    this.packs.assertDeleting()
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
     this.#next.deleted.add(key)
     this.#onRemoval?.()
@@ -378,6 +381,13 @@ export class BlockStore {
     this.#gather()
   }
 
+  /** Resolves when no existing pack gets more blocks. */
+  async endPack(): Promise<void> {
+    await this.commit()
+    this.#beginPack()
+    await this.commit()
+  }
+
   /** Makes the next group go to a new pack. */
   #beginPack(): void {
     const newest = this.#newest
@@ -386,16 +396,16 @@ export class BlockStore {
     if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
   }
 
-  async #packToWrite(): Promise<PackWriter> {
+  async #packToWrite(bytes: number): Promise<PackWriter> {
     // A deleted file still accepts writes.
     if (this.#newest !== undefined) this.lookAt(this.#newest.number)
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
+    if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
     const number = ++this.index.lastPack
-    const pack = new PackWriter(number, this.packs.path(number))
-    this.packs.setSize(number, 0)
+    const pack = this.packs.create(number, (path) => new PackWriter(number, path))
     this.#newest = pack
-    await syncFolder(this.packs.folder)
+    await syncFolder(dirname(this.packs.path(number)))
     return pack
   }
 
@@ -467,7 +477,7 @@ export class BlockStore {
     const batch: Change[] = []
     // Deletions come first, because a block may have been stored again after its deletion.
     for (const key of group.deleted) batch.push({ type: 'del', key: PLACE_PREFIX + key })
-    const appended = group.bytes > 0 ? await this.#append(group) : []
+    const appended = group.bytes > 0 ? await this.packs.onSomeDisk(() => this.#append(group)) : []
     const changes = batch.concat(
       appended,
       leaves,
@@ -484,7 +494,7 @@ export class BlockStore {
 
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
   async #append(group: Group): Promise<Change[]> {
-    const pack = await this.#packToWrite()
+    const pack = await this.#packToWrite(group.bytes)
     const start = await pack.append(group.blocks).catch((error: unknown) => {
       if (this.#newest === pack) this.#newest = undefined
       throw error

@@ -53,11 +53,7 @@ export class PackFiles {
   #newestDisk: Disk | undefined
   /** The disks on which the current write has failed. */
   readonly #tried = new Set<Disk>()
-  /**
-   * The packs of a disk that comes back have blocks which the index, or a running sweep, does not know of. So no pack is deleted until the index
-   * was compared with them, and a new sweep has begun.
-   */
-  #deleting: 'allowed' | 'after-check' | 'from-next-sweep' = 'allowed'
+  #isDeletingStopped = false
 
   /** @param onDiskLost - called when the packs of a disk have become missing. It may be called in the middle of a read */
   constructor(folder: string, onDiskLost?: () => void) {
@@ -197,14 +193,14 @@ export class PackFiles {
 
   // --- deleting ---------------------------------------------------------------------------------------------------------------
 
-  /** @throws if a disk has come back during the sweep */
+  /** @throws after `stopDeleting` */
   truncate(pack: number, bytes: number): void {
     if (!this.#mayChange(pack)) return
     truncateSync(this.path(pack), bytes)
     this.setSize(pack, bytes)
   }
 
-  /** @throws if a disk has come back during the sweep */
+  /** @throws after `stopDeleting` */
   remove(pack: number): void {
     if (!this.#mayChange(pack)) return
     this.#close(pack)
@@ -213,24 +209,29 @@ export class PackFiles {
   }
 
   #mayChange(pack: number): boolean {
-    if (this.#deleting !== 'allowed')
-      throw new IpfsRequestError('the collection was ended, because a disk has come back meanwhile', 'failed')
     const disk = this.table.disk(pack)
-    return disk !== undefined && this.confirm(disk)
+    const isPresent = disk !== undefined && this.confirm(disk)
+    this.assertDeleting()
+    return isPresent
   }
 
-  /** Packs have appeared while the node runs. */
-  noteUnchecked(): void {
-    this.#deleting = 'after-check'
+  /**
+   * Ends a running collection at its next deletion, because a disk has gone or come back. The collection has not seen the links in the blocks
+   * of that disk, nor which of its packs are needed.
+   */
+  stopDeleting(): void {
+    this.#isDeletingStopped = true
   }
 
-  /** The index has the blocks of all packs. */
-  noteChecked(): void {
-    if (this.#deleting === 'after-check') this.#deleting = 'from-next-sweep'
+  /** Call it when a collection begins, and the index agrees with the packs. */
+  allowDeleting(): void {
+    this.#isDeletingStopped = false
   }
 
-  noteSweep(): void {
-    if (this.#deleting === 'from-next-sweep') this.#deleting = 'allowed'
+  /** @throws {IpfsRequestError} after `stopDeleting` */
+  assertDeleting(): void {
+    if (this.#isDeletingStopped)
+      throw new IpfsRequestError('the collection was ended, because a disk has gone or come back meanwhile', 'failed')
   }
 
   // --- disks ---------------------------------------------------------------------------------------------------------------
@@ -246,6 +247,7 @@ export class PackFiles {
   drop(disk: Disk, reason: string): void {
     disk.absence = reason
     if (disk.packs === 0) return
+    this.stopDeleting()
     for (const pack of this.table.keys(disk)) this.setSize(pack, undefined)
     this.#onDiskLost?.()
   }
@@ -276,7 +278,8 @@ export class PackFiles {
     let disk = this.bestDisk()
     while (disk !== undefined && !this.confirm(disk)) disk = this.bestDisk()
     this.#newestDisk = disk
-    if (disk === undefined) throw new IpfsRequestError(`cannot store blocks: ${NO_DISK}`, 'no-space')
+    if (disk === undefined)
+      throw new IpfsRequestError('cannot store blocks: each disk is missing or is being drained', 'no-space')
     const made = make(packPath(disk.folder, pack))
     this.table.set(pack, disk, 0)
     return made
@@ -309,8 +312,6 @@ export class PackFiles {
     if (file !== undefined) closeSync(file)
   }
 }
-
-export const NO_DISK = 'each of the disks is missing or is being drained'
 
 /** A location, for a reader that does not know the disks. */
 export interface PlaceOnDisk extends Place {

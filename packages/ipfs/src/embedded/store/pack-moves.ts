@@ -65,13 +65,13 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, path, pause))
   // The crash may have come before the name of the copy was durable.
   if (isEqual) await syncFolder(other?.folder ?? packs.folder)
+  if (!isEqual) await blocks.endPack()
   if (!packs.confirm(disk)) return false
   const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
   if (isEqual && holders.length === 2) {
     rmSync(path)
     return false
   }
-  if (holders.length === 2) await blocks.endPack()
   packs.setSize(pack, undefined)
   for (const holder of holders) {
     const number = ++index.lastPack

@@ -20,9 +20,15 @@ export function spareBytes(space: DiskSpace | undefined): number {
   return Math.floor(space.freeBytes - Math.min(FREE_BYTES, space.totalBytes * FREE_PART))
 }
 
+interface ListedDisks {
+  /** Replaces the other limits, unless it is undefined. */
+  readonly limitBytes: number | undefined
+}
+
 export class RepoLimit {
   readonly #storageMaxBytes: number
   readonly #readSpace: () => DiskSpace | undefined
+  readonly #disks: ListedDisks | undefined
   #bytes = 0
   #readAtMs = Number.NEGATIVE_INFINITY
 
@@ -30,13 +36,22 @@ export class RepoLimit {
    * @param storageMaxBytes - 0: only the disk limits the repository
    * @param readSpace - returns undefined if the space is not known: then only `storage_max` limits the repository
    */
-  constructor(storageMaxBytes: number, readSpace: () => DiskSpace | undefined) {
+  constructor(storageMaxBytes: number, readSpace: () => DiskSpace | undefined, disks?: ListedDisks) {
+    this.#disks = disks
     this.#storageMaxBytes = storageMaxBytes || Number.POSITIVE_INFINITY
     this.#readSpace = readSpace
   }
 
+  /** What has set the last result of `bytes`. */
+  get reason(): string {
+    if (this.#disks?.limitBytes !== undefined) return 'the disks that are in use are full'
+    return this.#bytes === this.#storageMaxBytes ? 'storage_max' : 'the disk is nearly full'
+  }
+
   /** The number of bytes that the repository may have, if it has `usedBytes` now. */
   bytes(usedBytes: number): number {
+    const listed = this.#disks?.limitBytes
+    if (listed !== undefined) return listed
     const nowMs = performance.now()
     // Blocks that are stored in the meantime do not change the result, because they use what was free.
     if (nowMs - this.#readAtMs >= READ_INTERVAL_MS) {

@@ -57,11 +57,13 @@ export async function checkStore(
 ): Promise<CheckResult> {
   const { index } = store
   // Later packs have no entries in the view that is scanned.
-  const sizes = new Map(store.packs.sizes)
+  const { packs } = store
+  const { last, count } = packs.table
   const indexed = new Map<number, number>()
   let isEmpty = true
   let lost = 0
   const scan = await index.scan(async (page) => {
+    await packs.measure(signal)
     const lostBefore = lost
     for (const [key, value] of page) {
       isEmpty = false
@@ -69,18 +71,20 @@ export async function checkStore(
       if (!key.startsWith(PLACE_PREFIX)) continue
       if (value.length !== PLACE_BYTES) throw new MalformedIndexError('the index has a malformed location')
       const place = decodePlace(value)
-      if (place.offset + place.bytes > (sizes.get(place.pack) ?? -1) && store.forget(key.slice(1), place)) lost++
+      if (!packs.contains(place) && store.forget(key.slice(1), place)) lost++
     }
     if (lost > lostBefore) await store.commit()
   }, signal)
 
   const isAltered = scan.difference !== 0
-  if ((isAltered && scan.hasSum) || (isEmpty && sizes.size > 0)) {
+  if ((isAltered && scan.hasSum) || (isEmpty && count > 0)) {
     await listener.onIndexDamaged?.()
     await index.scan(async (page) => assertWellFormed(page), signal)
   }
   let found = 0
-  for (const [pack, end] of sizes) {
+  await packs.measure(signal)
+  for (const [pack, end] of packs.sizes) {
+    if (pack > last) break
     const known = isAltered ? 0 : (indexed.get(pack) ?? 0)
     if (known < end) found += await adopt(store, { pack, start: known, end }, listener, signal)
     else if (known > end) await store.commit([packChange(pack, end)])

@@ -25,18 +25,24 @@ export interface UpkeepComponents extends Required<CheckListener> {
   readonly blocks: BlockStore
   readonly pins: PinStore
   readonly logger: Logger
+  /** Resolves to true if the store must be checked again. */
+  readonly settleDuplicates: () => Promise<boolean>
   /** Some pins count as absent from now on. */
   readonly onPinsLost: () => void
   /** The index cannot be corrected while it is open. */
   readonly onUnusable: (error: unknown) => void
 }
 
+const CHECKING = 'the IPFS node is still comparing its index with its packs'
+
 export class Upkeep {
   /** Why the index may not agree with the packs. Undefined once it does. */
-  doubt: string | undefined = 'the IPFS node is still comparing its index with its packs'
+  doubt: string | undefined = CHECKING
   readonly #parts: UpkeepComponents
   readonly #signal: AbortSignal
   #checking: Promise<void> = Promise.resolve()
+  /** Packs have appeared that the running check may not have seen. */
+  #hasNewPacks = false
   #auditing: Promise<void> | undefined
   #loops: readonly Promise<void>[] = []
 
@@ -53,6 +59,15 @@ export class Upkeep {
       if (!this.#signal.aborted) onChecked()
     })
     this.#loops = [this.#watch(), checked]
+  }
+
+  /** Checks the store again, because a disk with packs has appeared. */
+  checkAgain(): void {
+    this.#parts.blocks.packs.stopDeleting()
+    this.#hasNewPacks = true
+    if (this.doubt !== undefined) return
+    this.doubt = CHECKING
+    this.#checking = this.#persist('compare the index with the packs', () => this.#check())
   }
 
   /** Resolves when the check has ended, and the pins that lack blocks are known, or when the work was ended. */
@@ -78,10 +93,14 @@ export class Upkeep {
 
   async #check(): Promise<void> {
     const { blocks, logger } = this.#parts
+    const folders = blocks.packs.listed.length === 0 ? blocks.packs.folder : 'the folders of the disks'
     try {
-      const { found, lost } = await checkStore(blocks, this.#parts, this.#signal)
-      if (found > 0) logger.info({ found }, 'added blocks to the index that were only in the packs')
-      if (lost > 0) logger.error({ lost }, `blocks are lost: files in ${blocks.packs.folder} are missing or too short`)
+      do {
+        this.#hasNewPacks = false
+        const { found, lost } = await checkStore(blocks, this.#parts, this.#signal)
+        if (found > 0) logger.info({ found }, 'added blocks to the index that were only in the packs')
+        if (lost > 0) logger.error({ lost }, `blocks are lost: files in ${folders} are missing or too short`)
+      } while ((await this.#parts.settleDuplicates()) || this.#hasNewPacks)
     } catch (error) {
       this.doubt = `the IPFS node cannot compare its index with its packs: ${errorMessage(error)}`
       throw error

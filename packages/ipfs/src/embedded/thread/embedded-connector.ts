@@ -10,6 +10,8 @@ import { errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type {
   AnnounceStatus,
+  DiskInit,
+  DiskStatus,
   EmbeddedFeatures,
   IpfsBlock,
   IpfsConnector,
@@ -95,6 +97,8 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   cat: 'cat',
   repoGc: 'repoGc',
   repoStat: 'repoStat',
+  disks: 'disks',
+  setDisks: 'setDisks',
   workers: 'workers',
   getNameRecords: 'getNameRecords',
   putNameRecord: 'putNameRecord',
@@ -126,7 +130,7 @@ interface Running {
 
 class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   readonly embedded: EmbeddedFeatures = this
-  readonly #init: EmbeddedNodeInit
+  #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
   readonly #packs: PackReader
@@ -183,9 +187,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   async #launch(): Promise<void> {
     // The worker has the same extension as this file: .ts in the source, .js in the build.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const init = this.#init
     const worker = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
       name: 'quorate-ipfs',
-      workerData: { init: this.#init, removals: this.#removals } satisfies WorkerData,
+      workerData: { init, removals: this.#removals } satisfies WorkerData,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
       stdout: false,
       stderr: false
@@ -217,6 +222,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
           ready = true
           if (this.#stopping) worker.postMessage({ type: 'stop' })
           this.#running = running
+          if (init !== this.#init) this.#sendDisks(this.#init.disks ?? [])
           resolve()
         } else if (message.type === 'failed') cause = message.error.message
         // The node has stopped, but timers of its libraries would keep the thread running for another second.
@@ -427,6 +433,24 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
 
   async repoStat(options?: AbortOptions): Promise<RepoStat> {
     return (await this.#ask(functions.repoStat, [], options)) as RepoStat
+  }
+
+  async disks(options?: AbortOptions): Promise<readonly DiskStatus[]> {
+    return (await this.#ask(functions.disks, [], options)) as readonly DiskStatus[]
+  }
+
+  async setDisks(disks: readonly DiskInit[], options?: AbortOptions): Promise<void> {
+    options?.signal?.throwIfAborted()
+    // Without the signal, because the next thread must get the list that this one has.
+    if (this.#running !== undefined) await this.#ask(functions.setDisks, [disks])
+    this.#init = { ...this.#init, disks }
+  }
+
+  /** For a list that has changed while the thread was starting. */
+  #sendDisks(disks: readonly DiskInit[]): void {
+    this.setDisks(disks).catch((error: unknown) =>
+      this.#logger.error({ error: errorMessage(error) }, 'cannot change the disks')
+    )
   }
 
   async workers(options?: AbortOptions): Promise<readonly WorkerStatus[]> {

@@ -114,7 +114,13 @@ export class PackReader {
     return bytes
   }
 
-  async #readAt({ pack: number, folder = this.#folder, offset, bytes, checksum }: Place): Promise<Uint8Array | undefined> {
+  async #readAt({
+    pack: number,
+    folder = this.#folder,
+    offset,
+    bytes,
+    checksum
+  }: Place): Promise<Uint8Array | undefined> {
     const pack = this.#open.get(number) ?? this.#openPack(number, folder)
     pack.users++
     try {

@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Logger } from '@quorate/base'
 import { returnMemoryWhenIdle } from '@quorate/base'
-import type { AnnounceStatus, BlockCopies, IpfsBlock, SwarmRoles } from '../../connector.ts'
+import type { AnnounceStatus, BlockCopies, DiskInit, IpfsBlock, SwarmRoles } from '../../connector.ts'
 import type { CidString, MultiaddrString, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { EmbeddedNode, type NodePinOptions } from '../node.ts'
@@ -100,6 +100,8 @@ const handlers = {
   cat: ([cid], call) => node.cat(cid as CidString, call.signal),
   repoGc: (_args, call) => node.repoGc(call.signal),
   repoStat: async () => node.repoStat(),
+  disks: async () => node.disks(),
+  setDisks: ([disks]) => node.setDisks(disks as readonly DiskInit[]),
   workers: async () => node.workers(),
   getNameRecords: ([name], call) => node.getNameRecords(name as string, call.signal),
   putNameRecord: ([name, record], call) => node.putNameRecord(name as string, record as Uint8Array, call.signal),

@@ -1,0 +1,300 @@
+/**
+ * The disks of the configuration: takes each into use when it has its marker (`disk.ts`), notices when one is gone or back, and drains those that
+ * should be emptied. Started by `node.ts`. See `docs/decisions/0058-several-disks.md`.
+ */
+
+import { randomUUID } from 'node:crypto'
+import { statSync } from 'node:fs'
+import { opendir, readFile, rm, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage, type Logger } from '@quorate/base'
+import { replaceFile } from '@quorate/base/disk'
+import type { DiskInit, DiskStatus } from '../../connector.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import { packChange } from './block-index.ts'
+import type { BlockStore } from './block-store.ts'
+import { Disk, MARKER } from './disk.ts'
+import { packNumber } from './pack-files.ts'
+import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
+
+/** `pack-table.ts` has one byte for the disk of a pack. */
+const MAX_DISKS = 200
+const WATCH_INTERVAL_MS = 2000
+/** A disk that does not answer for this time counts as missing. A sleeping one needs about ten seconds. */
+const ANSWER_MS = 60_000
+/** How long a start or a change of the list waits for a disk. */
+const FIRST_ANSWER_MS = 15_000
+const DRAIN_AGAIN_MS = 60_000
+/** More packs than a missing disk can have. */
+const NUMBER_GAP = 1_000_000
+
+export interface DisksComponents {
+  readonly blocks: BlockStore
+  readonly logger: Logger
+  /** Whether the index agrees with the packs. */
+  readonly isChecked: () => boolean
+  /** A disk with packs was taken into use after the start. */
+  readonly onPacksFound: () => void
+}
+
+export class Disks {
+  readonly #parts: DisksComponents
+  readonly #idFile: string
+  readonly #signal: AbortSignal
+  #storeId: Promise<string> | undefined
+  /** At most one for each disk, so that a hanging disk takes only one thread of the pool. */
+  readonly #looks = new Map<Disk, { readonly ended: Promise<void>; readonly beganMs: number }>()
+  /** Packs whose number another disk has too. */
+  readonly #duplicates: { readonly pack: number; readonly disk: Disk }[] = []
+  /** Why a disk could not be drained, and when. */
+  readonly #drainFailures = new WeakMap<Disk, { readonly text: string; readonly atMs: number }>()
+  readonly #logged = new WeakMap<Disk, string | undefined>()
+  #timer: NodeJS.Timeout | undefined
+  #draining: Promise<void> | undefined
+
+  /** @param folder - of the node. @param signal - ends all work */
+  constructor(components: DisksComponents, folder: string, signal: AbortSignal) {
+    this.#parts = components
+    this.#idFile = join(folder, 'store.id')
+    this.#signal = signal
+  }
+
+  /** Call it after the store is opened, and before it is checked. */
+  async start(list: readonly DiskInit[]): Promise<void> {
+    const { index, packs } = this.#parts.blocks
+    await this.set(list)
+    // An index that is new or old does not know which numbers the packs on a missing disk have.
+    if (this.#missing !== undefined && index.get(packChange(packs.table.last).key) === undefined)
+      index.lastPack = Math.max(index.lastPack, packs.table.last + NUMBER_GAP)
+    this.#timer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS).unref()
+  }
+
+  /** Resolves after the signal has aborted. */
+  async ended(): Promise<void> {
+    clearInterval(this.#timer)
+    await this.#draining
+  }
+
+  /** @throws {IpfsRequestError} `bad-request` if the list lacks a disk that has packs. Nothing is changed then */
+  async set(list: readonly DiskInit[]): Promise<void> {
+    const { packs } = this.#parts.blocks
+    const wanted = new Map(list.map((init) => [resolve(init.folder), init]))
+    if (wanted.size !== list.length || list.length > MAX_DISKS)
+      throw new IpfsRequestError(`the disks must be at most ${MAX_DISKS} different folders`, 'bad-request')
+    const removed = packs.listed.filter((disk) => !disk.isBuiltIn && !wanted.has(disk.folder))
+    const filled = removed.find((disk) => disk.packs > 0 || this.#duplicates.some((each) => each.disk === disk))
+    if (filled !== undefined) {
+      const advice = 'Keep it in the list with "drain": true until it is drained, or unmount it'
+      throw new IpfsRequestError(`the disk ${filled.folder} still has content. ${advice}`, 'bad-request')
+    }
+    for (const disk of removed) packs.drop(disk, 'it is not in the list')
+    const known = [packs.builtIn, ...packs.listed]
+    packs.builtIn.role = list.length === 0 ? 'write' : 'read'
+    packs.builtIn.capacityBytes = Number.POSITIVE_INFINITY
+    packs.listed = Array.from(wanted, ([folder, { capacityBytes, drain }]) => {
+      const disk = known.find((each) => resolve(each.folder) === folder) ?? new Disk(folder, false)
+      disk.role = drain === true ? 'drain' : 'write'
+      disk.capacityBytes = capacityBytes || Number.POSITIVE_INFINITY
+      this.#drainFailures.delete(disk)
+      return disk
+    })
+    if (list.length === 0) return
+    const done = new AbortController()
+    const limit = delay(FIRST_ANSWER_MS, undefined, { signal: AbortSignal.any([this.#signal, done.signal]) })
+    await Promise.race([Promise.all(packs.listed.map((disk) => this.#look(disk))), limit]).finally(() => done.abort())
+    this.#drainSoon()
+  }
+
+  /**
+   * A missing disk may come back, and its blocks may link to blocks on other disks. So no garbage is collected while it may have a part of a pin.
+   *
+   * @throws if a disk is missing and `mayLackBlocks` is true
+   */
+  assertNoneNeeded(mayLackBlocks: boolean): void {
+    if (this.#missing === undefined || !mayLackBlocks) return
+    throw new Error(`the disk ${this.#missing} may have parts of pins. Mount it, or remove it from the list of disks`)
+  }
+
+  /** The folder of a disk that is not in use. */
+  get #missing(): string | undefined {
+    return this.#parts.blocks.packs.listed.find((disk) => disk.absence !== undefined)?.folder
+  }
+
+  /** The number of bytes that the repository may have. Undefined without a list. */
+  get limitBytes(): number | undefined {
+    const { listed, bytes } = this.#parts.blocks.packs
+    if (listed.length === 0) return undefined
+    const room = listed.reduce((sum, disk) => sum + (disk.isWritable ? Math.max(0, disk.roomBytes) : 0), 0)
+    return Math.min(Number.MAX_SAFE_INTEGER, bytes + room)
+  }
+
+  statuses(): DiskStatus[] {
+    return this.#parts.blocks.packs.listed.map((disk) => {
+      const { folder, packs, bytes, absence } = disk
+      const failure = this.#drainFailures.get(disk)?.text ?? disk.fault
+      const drain = packs === 0 && this.#parts.isChecked() ? 'drained' : 'draining'
+      const present = disk.role === 'drain' ? drain : 'active'
+      return {
+        folder,
+        state: absence === undefined ? present : 'missing',
+        packs,
+        usedBytes: bytes,
+        capacityBytes: absence === undefined ? Math.max(0, disk.limitBytes) : 0,
+        detail: absence ?? (present === 'drained' ? '' : (failure ?? ''))
+      }
+    })
+  }
+
+  /** Settles the numbers that two disks have. Resolves to true if packs have new numbers, which the index does not know. */
+  async settleDuplicates(): Promise<boolean> {
+    let isChanged = false
+    for (let next = this.#duplicates[0]; next !== undefined; next = this.#duplicates[0]) {
+      if (await settleDuplicate(this.#parts.blocks, next.pack, next.disk, this.#pause())) isChanged = true
+      this.#duplicates.shift()
+    }
+    return isChanged
+  }
+
+  // --- watching -------------------------------------------------------------------------------------------------------------
+
+  #watch(): void {
+    const { packs } = this.#parts.blocks
+    for (const disk of packs.listed) {
+      const beganMs = this.#looks.get(disk)?.beganMs
+      if (beganMs === undefined) void this.#look(disk)
+      else if (!disk.isBuiltIn && disk.absence === undefined && performance.now() - beganMs >= ANSWER_MS)
+        packs.drop(disk, 'it does not answer')
+      if (beganMs !== undefined) this.#log(disk)
+    }
+    this.#drainSoon()
+  }
+
+  /** Never rejects. */
+  #look(disk: Disk): Promise<void> {
+    const running = this.#looks.get(disk)
+    if (running !== undefined) return running.ended
+    const { packs } = this.#parts.blocks
+    const look = async (): Promise<void> => {
+      if (disk.absence !== undefined) await this.#attach(disk)
+      // In the thread pool first, where a hanging disk does not stop the node.
+      else await readFile(join(disk.folder, MARKER)).catch(() => undefined)
+      if (this.#signal.aborted || !packs.confirm(disk)) return
+      const isSharing = (other: Disk): boolean => other.isWritable && other.identity.device === disk.identity.device
+      disk.readSpace(packs.listed.filter(isSharing).length)
+    }
+    const ended = look()
+      .catch((error: unknown) => {
+        if (disk.absence === undefined) disk.noteFault(error)
+        else disk.absence = errorMessage(error)
+      })
+      .then(() => {
+        this.#looks.delete(disk)
+        this.#log(disk)
+      })
+    this.#looks.set(disk, { ended, beganMs: performance.now() })
+    return ended
+  }
+
+  #log(disk: Disk): void {
+    const { folder, absence, packs } = disk
+    if (this.#signal.aborted || (this.#logged.has(disk) && this.#logged.get(disk) === absence)) return
+    this.#logged.set(disk, absence)
+    if (absence === undefined) this.#parts.logger.info({ folder, packs }, 'a disk is in use')
+    else this.#parts.logger.error({ folder }, `a disk is not used, because ${absence}`)
+  }
+
+  async #attach(disk: Disk): Promise<void> {
+    const { packs, index } = this.#parts.blocks
+    this.#storeId ??= readStoreId(this.#idFile).catch((error: unknown) => {
+      this.#storeId = undefined
+      throw error
+    })
+    const marker = await disk.readMarker(await this.#storeId)
+    const { dev: device, ino: inode } = await stat(disk.folder, { bigint: true })
+    const numbers: number[] = []
+    for await (const { name } of await opendir(disk.folder, { bufferSize: 1024 })) {
+      const pack = packNumber(name)
+      if (pack !== undefined) numbers.push(pack)
+    }
+    const builtIn = statSync(packs.folder, { bigint: true })
+    packs.builtIn.identity = { marker: '', device: builtIn.dev, inode: builtIn.ino }
+    // Each pack of a folder with two names would look like a spare copy of itself.
+    const same = [packs.builtIn, ...packs.listed].find(
+      ({ absence, identity }) =>
+        absence === undefined &&
+        (identity.marker === marker || (identity.device === device && identity.inode === inode))
+    )
+    if (same !== undefined) throw new Error(`it is the same folder as ${same.folder}, or a copy of it`)
+    disk.identity = { marker, device, inode }
+    const reason = disk.whyGone()
+    if (reason !== undefined) throw new Error(reason)
+    if (this.#signal.aborted || !packs.listed.includes(disk)) return
+    disk.absence = undefined
+    for (const pack of numbers) {
+      index.lastPack = Math.max(index.lastPack, pack)
+      if (packs.sizes.has(pack)) this.#duplicates.push({ pack, disk })
+      else packs.add(pack, disk)
+    }
+    if (numbers.length > 0 && this.#timer !== undefined) this.#parts.onPacksFound()
+    if (this.#draining === undefined) await rm(join(disk.folder, UNFINISHED_COPY), { force: true })
+  }
+
+  // --- draining -------------------------------------------------------------------------------------------------------------
+
+  #drainSoon(): void {
+    const isDue = (disk: Disk): boolean =>
+      disk.role === 'drain' &&
+      disk.packs > 0 &&
+      performance.now() - (this.#drainFailures.get(disk)?.atMs ?? -DRAIN_AGAIN_MS) >= DRAIN_AGAIN_MS
+    const disk = this.#parts.blocks.packs.listed.find(isDue)
+    if (disk === undefined || this.#signal.aborted || !this.#parts.isChecked()) return
+    this.#draining ??= this.#drain(disk).finally(() => {
+      this.#draining = undefined
+    })
+  }
+
+  /** Never rejects. A pack that cannot be moved does not keep the others from moving. */
+  async #drain(disk: Disk): Promise<void> {
+    const { blocks, logger, isChecked } = this.#parts
+    const { packs } = blocks
+    const pause = this.#pause()
+    let failure: string | undefined
+    await blocks.endPack().catch(() => undefined)
+    for (const pack of packs.table.keys(disk)) {
+      if (disk.role !== 'drain' || this.#signal.aborted || !isChecked()) return
+      const to = packs.bestDisk()
+      if (to === undefined || to.roomBytes < (packs.table.size(pack) ?? 0)) {
+        failure = 'the other disks have no room for its content'
+        break
+      }
+      await movePack(packs, pack, to, pause).catch((error: unknown) => {
+        failure = `cannot move pack ${pack}: ${errorMessage(error)}`
+      })
+    }
+    if (this.#signal.aborted) return
+    if (failure === undefined) this.#drainFailures.delete(disk)
+    else {
+      this.#drainFailures.set(disk, { text: failure, atMs: performance.now() })
+      logger.error({ folder: disk.folder, error: failure }, 'cannot drain a disk, will try again')
+    }
+    if (disk.packs === 0 && disk.absence === undefined) logger.info({ folder: disk.folder }, 'a disk is drained')
+  }
+
+  #pause(): () => Promise<void> {
+    const turn = this.#parts.blocks.pace.turn(this.#signal)
+    return () => turn.pause()
+  }
+}
+
+/** Reads the ID that the markers of this node have, or creates it. The key of the node would not do, because a damaged one is replaced. */
+async function readStoreId(path: string): Promise<string> {
+  const stored = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error
+    return ''
+  })
+  if (stored.trim() !== '') return stored.trim()
+  const id = randomUUID()
+  await replaceFile(path, `${id}\n`, { mode: 0o600 })
+  return id
+}
