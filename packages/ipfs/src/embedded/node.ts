@@ -38,8 +38,7 @@ import { PinFetcher } from './pin-fetcher.ts'
 import { Announcer } from './routing/announcer.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
-import { COLLECT_AT, Collector } from './store/collector.ts'
-import { COPY_SHARE } from './store/compaction.ts'
+import { Collector } from './store/collector.ts'
 import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
 import { Garbage } from './store/garbage.ts'
@@ -117,12 +116,15 @@ export class EmbeddedNode {
     })
     this.#served = new ServedBlocks(this.#blocks)
     this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
-    this.#garbage = new Garbage({
-      blocks: this.#blocks,
-      pins: this.#pins,
-      restore: (cid, signal) => this.#restore(cid, signal),
-      missingPins: (signal) => this.#missingPins(signal)
-    })
+    this.#garbage = new Garbage(
+      {
+        blocks: this.#blocks,
+        pins: this.#pins,
+        restore: (cid, signal) => this.#restore(cid, signal),
+        missingPins: (signal) => this.#missingPins(signal)
+      },
+      { folder: init.folder }
+    )
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     const shared = { blocks: this.#blocks, garbage: this.#garbage }
@@ -490,10 +492,9 @@ export class EmbeddedNode {
       const { bytes } = this.#blocks
       return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
     }
-    if (exceeds(COLLECT_AT)) {
-      const collecting = this.#collector.onNearlyFull(exceeds(1))
-      // The collection needs the rest.
-      if (exceeds(1 - COPY_SHARE)) await collecting
+    for (const wait of this.#collector.waitsForRoom(exceeds)) {
+      this.#blocks.pace.hurry()
+      await wait
     }
     if (exceeds(1)) {
       const { repoSizeBytes, storageMaxBytes } = this.repoStat()

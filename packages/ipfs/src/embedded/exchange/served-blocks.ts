@@ -25,6 +25,7 @@ export class ServedBlocks {
 
   /** Undefined if the block is missing or damaged. The store is asked in every case of doubt, because it reports losses. */
   async read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    this.#blocks.pace.noteUse()
     const bytes = await this.#packs.read(packCid(cid), undefined)
     signal.throwIfAborted()
     return bytes ?? this.#blocks.get(cid)

@@ -261,6 +261,7 @@ export class BlockStore {
     const store: SweptStore = {
       index: this.index,
       packs: this.packs,
+      pace: this.pace,
       mark: () => this.mark,
       commit: (since) => this.commit([], since),
       room: () => this.room(),

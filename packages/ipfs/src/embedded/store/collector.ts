@@ -1,16 +1,22 @@
 /** Decides when garbage is collected: on request, and when the repository is nearly full. `garbage.ts` decides what is deleted. */
 
+import { setTimeout as delay } from 'node:timers/promises'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { RepoStat } from '../../connector.ts'
+import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
 
 /** Garbage is collected when this part of the possible size of the repository is in use, as Kubo does by default. */
-export const COLLECT_AT = 0.9
-/** If the repository stays that full, it must grow by this part before the next collection, because each one reads all pinned content. */
+const COLLECT_AT = 0.9
+/** If the repository stays that full, it must grow by this part before the next collection, because each one walks all pins. */
 const COLLECT_AGAIN_AFTER = 0.01
 /** The pause after an automatic collection has failed. */
 const COLLECT_RETRY_MS = 2000
+/** While a collection runs, new blocks leave this much of the repository to compaction, or `COPY_SHARE` of a small one. It is four packs. */
+const COPY_BYTES = 256 * 1024 * 1024
+/** Blocks that wait for room look for it this often. */
+const LOOK_INTERVAL_MS = 20
 
 export interface CollectorComponents {
   readonly garbage: Garbage
@@ -30,6 +36,8 @@ export class Collector implements BackgroundWorker {
   #mayHaveGarbage = true
   /** The size of the repository at the end of the last collection. */
   #bytesAfterCollection = 0
+  /** Shared by all blocks that wait for room. */
+  #nextLook: Promise<void> | undefined
 
   constructor(components: CollectorComponents) {
     this.#parts = components
@@ -42,6 +50,7 @@ export class Collector implements BackgroundWorker {
   async stop(): Promise<void> {
     this.#stopping.abort()
     await this.#collecting
+    await this.#nextLook
   }
 
   status(): WorkerStatus {
@@ -59,21 +68,38 @@ export class Collector implements BackgroundWorker {
   }
 
   /**
-   * Begins a collection if it may free space. Called for each new block while more than `COLLECT_AT` of the repository is in use.
+   * Begins a collection if the repository is nearly full, and yields what a new block must wait for: nothing while it fits, and otherwise until the
+   * collection has made room or has ended. The generator is synchronous, so that the caller can store the block before another one takes the room.
    *
-   * @param isFull - the block does not fit
-   * @returns the automatic collection that runs, if any. It never rejects
+   * @param exceeds - whether the repository with the block would be larger than this part of its limit
    */
-  onNearlyFull(isFull: boolean): Promise<void> | undefined {
+  *waitsForRoom(exceeds: (part: number) => boolean): Generator<Promise<void>> {
+    // The first collection may have begun before the garbage was there.
+    for (let round = 0; round < 2 && exceeds(COLLECT_AT); round++) {
+      this.#collectIfUseful(exceeds(1))
+      const collecting = this.#collecting
+      const part = 1 - Math.min(COPY_SHARE, COPY_BYTES / this.#parts.repoStat().storageMaxBytes)
+      if (collecting === undefined || !exceeds(part)) return
+      while (this.#collecting === collecting && exceeds(part)) {
+        this.#nextLook ??= delay(LOOK_INTERVAL_MS).then(() => {
+          this.#nextLook = undefined
+        })
+        yield this.#nextLook
+      }
+      if (!exceeds(1)) return
+    }
+  }
+
+  /** @param isFull - a block does not fit */
+  #collectIfUseful(isFull: boolean): void {
     const { repoSizeBytes, storageMaxBytes } = this.#parts.repoStat()
     const hasGrown = repoSizeBytes - this.#bytesAfterCollection >= COLLECT_AGAIN_AFTER * storageMaxBytes
     const isDue = performance.now() - (this.#collectFailure?.atMs ?? Number.NEGATIVE_INFINITY) >= COLLECT_RETRY_MS
-    if (this.#isStarted && this.#mayHaveGarbage && isDue && (hasGrown || isFull)) {
+    if (this.#isStarted && !this.#stopping.signal.aborted && this.#mayHaveGarbage && isDue && (hasGrown || isFull)) {
       this.#collecting ??= this.#collectAutomatically().finally(() => {
         this.#collecting = undefined
       })
     }
-    return this.#collecting
   }
 
   /** Yields each deleted block. */

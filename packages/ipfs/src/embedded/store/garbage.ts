@@ -10,18 +10,38 @@
  * Why this protects an unfinished pin: let B be a block that the pin has already visited. If the visit happened after the collection began,
  * B was touched. If it happened before, the parents of B were on disk by then, so marking reaches B from the root. `touch` and "delete if
  * not touched" are both synchronous, so they cannot interleave: a pin that visits B after its deletion finds it missing and fetches it.
+ *
+ * Memory is limited: the marks, the visited nodes and the nodes that wait to be read go to temporary files. If the disk has no room for the marks, the
+ * collection makes several passes. Each pass is a whole collection, with its own proof, that deletes only the blocks in a range of hashes.
  */
 
+import { randomBytes } from 'node:crypto'
 import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { inlineBytes, RAW } from '../../dag/cids.ts'
-import { walkDag } from '../../dag/dag-walk.ts'
-import { isLeafCodec, linksOf } from '../../dag/links.ts'
+import { blockKey, multihashKey, RAW } from '../../dag/cids.ts'
 import { MultihashSet, NodeSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from './block-store.ts'
+import { Marker } from './marker.ts'
+import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
+import { Scratch } from './scratch.ts'
+import { SpillingSet } from './spilling-set.ts'
+import { SpillingStack } from './spilling-stack.ts'
+
+/** The memory for about 1.6 million marks. The visited nodes get half as much, and the nodes that wait to be read an eighth. */
+const MARK_BYTES = 32 * 1024 * 1024
+const MAX_PASSES = 4096
+
+export interface GarbageInit {
+  /** Where temporary files go. */
+  readonly folder: string
+  /** @default MARK_BYTES */
+  readonly markBytes?: number
+  /** How much of the disk the temporary files may still use. @default see `Scratch` */
+  readonly freeBytes?: () => number
+}
 
 /** Protects blocks from garbage collection until `release`. */
 export class Hold {
@@ -39,14 +59,16 @@ export interface GarbageComponents {
 
 export class Garbage {
   readonly #components: GarbageComponents
+  readonly #init: GarbageInit
   readonly #holds = new Set<Hold>()
   readonly #pinning = new Map<object, StoredPin>()
   readonly #activity = new Activity('collection')
   readonly #one = new Semaphore(1)
-  /** Blocks touched since the current collection began. Undefined if none runs. */
-  #touched: MultihashSet | undefined
+  /** Of the current pass. Undefined if none runs. */
+  #marks: Marks | undefined
 
-  constructor(components: GarbageComponents) {
+  constructor(components: GarbageComponents, init: GarbageInit) {
+    this.#init = init
     this.#components = components
   }
 
@@ -80,7 +102,7 @@ export class Garbage {
    * Must be called immediately before a check whether a block exists, with no `await` in between, if the caller will rely on that block.
    */
   touch(cid: CID): void {
-    this.#touched?.add(cid)
+    this.#marks?.add(blockKey(cid))
   }
 
   /**
@@ -92,14 +114,15 @@ export class Garbage {
     try {
       signal.throwIfAborted()
       this.#activity.begin('blocks deleted')
-      const touched = new MultihashSet()
-      this.#touched = touched
-      const marked = await this.#mark(signal)
-      const isNeeded = (multihash: Uint8Array): boolean =>
-        marked.hasBytes(multihash) || touched.hasBytes(multihash) || this.#isHeld(multihash)
-      for await (const multihash of this.#components.blocks.sweep(isNeeded, signal)) {
-        this.#activity.advance()
-        yield CID.createV1(RAW, Digest.decode(multihash))
+      const salt = randomBytes(8).toString('hex')
+      for (let start = 0, width = 1; start < 1; ) {
+        try {
+          yield* this.#pass({ start, width }, salt, signal)
+          start += width
+        } catch (error) {
+          if (!(error instanceof NoRoomForMarksError) || width <= 1 / MAX_PASSES) throw error
+          width /= 2
+        }
       }
       this.#activity.finish()
     } catch (error) {
@@ -108,8 +131,29 @@ export class Garbage {
     } finally {
       // The caller may have cancelled the collection.
       this.#activity.wait('idle', '')
-      this.#touched = undefined
       done()
+    }
+  }
+
+  async *#pass(range: Range, salt: string, signal: AbortSignal): AsyncGenerator<CID> {
+    const { blocks, restore } = this.#components
+    const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
+    await using scratch = new Scratch(folder, freeBytes)
+    const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
+    this.#marks = marks
+    try {
+      const visited = new SpillingSet(scratch, markBytes / 2)
+      const pending = new SpillingStack(scratch, markBytes / 8)
+      const mayNote = (): boolean => scratch.hasRoom(0)
+      await this.#mark(new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal), signal)
+      const isNeeded = (multihash: Uint8Array): boolean =>
+        !marks.isUnmarked(multihashKey(multihash)) || this.#isHeld(multihash)
+      for await (const multihash of blocks.sweep(isNeeded, signal)) {
+        this.#activity.advance()
+        yield CID.createV1(RAW, Digest.decode(multihash))
+      }
+    } finally {
+      this.#marks = undefined
     }
   }
 
@@ -118,55 +162,24 @@ export class Garbage {
     return false
   }
 
-  async #mark(signal: AbortSignal): Promise<MultihashSet> {
-    const marked = new MultihashSet()
-    const seen = new NodeSet()
-    const { blocks, pins, restore, missingPins } = this.#components
-    const here = (cid: CID): Uint8Array | undefined => inlineBytes(cid) ?? blocks.get(cid)
-    const pinned = async (cid: CID, walkSignal: AbortSignal) => here(cid) ?? (await restore(cid, walkSignal))
-    const walk = (root: CID, linked: (cid: CID, signal: AbortSignal) => Promise<Uint8Array | undefined>) =>
-      walkDag({
-        root,
-        seen,
-        visit: async (cid, walkSignal) => {
-          marked.add(cid)
-          return isLeafCodec(cid) ? undefined : await linked(cid, walkSignal)
-        },
-        reread: pinned,
-        signal
-      })
+  async #mark(marker: Marker, signal: AbortSignal): Promise<void> {
+    const { pins, missingPins } = this.#components
     const missing = await missingPins(signal)
     const wanted = new NodeSet()
     for (const { cid } of missing) wanted.add(cid)
     const unfinished = [...this.#pinning.values(), ...missing]
     for await (const pin of pins.list()) {
-      if (pin.mode === 'direct') marked.add(pin.cid)
       // An incomplete pin that the owner does not want would never be repaired, and would prevent every collection.
-      else if (pins.isIncomplete(pin.cid) && !wanted.has(pin.cid)) unfinished.push(pin)
+      if (pins.isIncomplete(pin.cid) && !wanted.has(pin.cid)) unfinished.push(pin)
       else {
-        await walk(pin.cid, pinned).catch((cause: unknown) => {
+        await marker.mark(pin, true).catch((cause: unknown) => {
           if (!(cause instanceof IpfsRequestError)) throw cause
           const advice = `Nothing was deleted. Add the content of ${pin.cid} again, or unpin it`
           throw new IpfsRequestError(`${cause.message}. ${advice}`, cause.code, { cause })
         })
       }
     }
-    // After the finished pins, because these walks also end at a damaged block of a finished pin, and `seen` would hide it.
-    for (const pin of unfinished) {
-      // A missing or malformed block ends this branch. The unfinished pin cannot have visited anything below it.
-      if (pin.mode === 'recursive') await walk(pin.cid, async (cid) => followable(cid, here(cid)))
-      else marked.add(pin.cid)
-    }
-    return marked
-  }
-}
-
-function followable(cid: CID, bytes: Uint8Array | undefined): Uint8Array | undefined {
-  if (bytes === undefined) return undefined
-  try {
-    linksOf(cid, bytes)
-    return bytes
-  } catch {
-    return undefined
+    // After the finished pins, because these walks also end at a damaged block of a finished pin, which would then count as visited.
+    for (const pin of unfinished) await marker.mark(pin, false)
   }
 }

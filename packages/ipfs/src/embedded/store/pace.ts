@@ -28,16 +28,22 @@ export interface Turn {
 
 export class Pace {
   #usedAtMs = Number.NEGATIVE_INFINITY
+  #hurriedAtMs = Number.NEGATIVE_INFINITY
 
   /** An upload or a read uses the store. */
   noteUse(): void {
     this.#usedAtMs = performance.now()
   }
 
+  /** An upload waits for the background work, which therefore runs as if the store had no users. */
+  hurry(): void {
+    this.#hurriedAtMs = performance.now()
+  }
+
   /** Begins the first turn of a job. */
   turn(signal: AbortSignal): Turn {
     let beganMs = performance.now()
-    const isBusy = (nowMs: number): boolean => nowMs - this.#usedAtMs < BUSY_MS
+    const isBusy = (nowMs: number): boolean => nowMs - this.#usedAtMs < BUSY_MS && nowMs - this.#hurriedAtMs >= BUSY_MS
     return {
       get isOver() {
         const nowMs = performance.now()

@@ -4,13 +4,18 @@
 
 import type { BlockIndex } from './block-index.ts'
 import { compactPacks } from './compaction.ts'
+import type { Pace } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, type Place } from './pack-format.ts'
+
+/** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
+const DELETIONS_AT_A_TIME = 1024
 
 /** What a sweep needs from the block store. Keys are those of `blockKey`. */
 export interface SweptStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
+  readonly pace: Pace
   mark(): number
   /** Resolves when all changes so far are durable. @throws if a write has failed since this `mark` */
   commit(since?: number): Promise<void>
@@ -43,16 +48,20 @@ export async function* sweep(
   const firstNew = store.index.lastPack + 1
   await store.commit()
   const neededBytes = new Map<number, number>()
+  const turn = store.pace.turn(signal)
+  let deleted = 0
   for await (const page of store.index.places(signal)) {
-    const deleted: Uint8Array[] = []
     for (const [key, place] of page) {
+      if (turn.isOver) await turn.pause()
       const multihash = Buffer.from(key, 'latin1')
       if (isNeeded(multihash) || !store.delete(key)) {
         const recordBytes = HEADER_BYTES + multihash.length + place.bytes
         neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
-      } else deleted.push(multihash)
+      } else {
+        yield multihash
+        if (++deleted % DELETIONS_AT_A_TIME === 0) await store.commit()
+      }
     }
-    yield* deleted
   }
   await compactPacks(store, neededBytes, firstNew, signal)
 }

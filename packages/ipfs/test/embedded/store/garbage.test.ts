@@ -6,12 +6,9 @@ import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
-import { CID } from 'multiformats/cid'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
-import type { BlockStore } from '../../../src/embedded/store/block-store.ts'
 import { Garbage } from '../../../src/embedded/store/garbage.ts'
-import type { PinStore } from '../../../src/embedded/store/pin-store.ts'
-import { collect, multihashOf, node, randomBlock, streamOf } from '../../blocks.ts'
+import { collect, randomBlock, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { churn, forest, type Root, startNode } from './churn.ts'
 
@@ -26,34 +23,24 @@ async function assertComplete(ipfs: EmbeddedNode, { cid, blocks }: Root): Promis
 }
 
 describe('garbage collection', { timeout: 300_000 }, () => {
-  it('keeps the blocks below a damaged node that a pin and an unfinished pin share', async () => {
-    const leaf = randomBlock()
-    const shared = node([leaf])
-    const [pinned, unfinished] = [node([shared]), node([shared])]
-    const here = new Map([leaf, pinned, unfinished].map((block) => [multihashOf(block.cid), block.bytes]))
-    const garbage = new Garbage({
-      blocks: {
-        get: (cid: CID) => here.get(multihashOf(cid.toString())),
-        async *sweep(isNeeded: (multihash: Uint8Array) => boolean) {
-          for (const hex of here.keys()) {
-            const multihash = Buffer.from(hex, 'hex')
-            if (!isNeeded(multihash)) yield multihash
-          }
-        }
-      } as unknown as BlockStore,
-      pins: {
-        isIncomplete: () => false,
-        async *list() {
-          yield { cid: CID.parse(pinned.cid), mode: 'recursive' }
-        }
-      } as unknown as PinStore,
-      restore: async () => shared.bytes,
-      missingPins: async () => []
+  it('lets an upload wait only until there is room for it', async (t) => {
+    const folder = await temporaryFolder()
+    const ipfs = await startNode(folder, 1_000_000)
+    const mayEnd = Promise.withResolvers<void>()
+    t.after(async () => {
+      mayEnd.resolve()
+      await ipfs.stop()
+      await rm(folder, { recursive: true })
     })
-    const deleted = await garbage.whilePinning({ cid: CID.parse(unfinished.cid), mode: 'recursive' }, () =>
-      collect(garbage.collect(never))
-    )
-    assert.deepEqual(deleted, [])
+    const original = Garbage.prototype.collect
+    t.mock.method(Garbage.prototype, 'collect', async function* (this: Garbage, signal: AbortSignal) {
+      yield* original.call(this, signal)
+      await mayEnd.promise
+    })
+    await ipfs.putBlocks(streamOf([randomBlock(800_000)]), 1, never)
+    ipfs.release(1)
+    await ipfs.putBlocks(streamOf([randomBlock(500_000)]), 2, never)
+    assert.ok(ipfs.repoStat().repoSizeBytes < 600_000)
   })
 
   it('deletes a block whose pin was aborted', async () => {

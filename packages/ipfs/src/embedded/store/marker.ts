@@ -1,0 +1,117 @@
+/**
+ * Marks the blocks below pins, for one pass of a collection. Called by `garbage.ts`.
+ *
+ * It does not use `dag-walk.ts`, whose memory grows with the depth of a DAG, and whose promises cost more than the work for a leaf.
+ */
+
+import type { CID } from 'multiformats/cid'
+import { blockKey, inlineBytes, packCid, unpackCid } from '../../dag/cids.ts'
+import { CONCURRENT_VISITS } from '../../dag/dag-walk.ts'
+import { linksOf } from '../../dag/links.ts'
+import type { BlockStore } from './block-store.ts'
+import type { Marks } from './marks.ts'
+import type { Turn } from './pace.ts'
+import type { StoredPin } from './pin-store.ts'
+import { fingerprintOf, type SpillingSet } from './spilling-set.ts'
+import type { SpillingStack } from './spilling-stack.ts'
+
+const NOTES_AT_A_TIME = 1024
+/** Forgetting the visited nodes is safe, but the repeated visits in a DAG with many shared nodes may never end. */
+const MAX_FORGETTING = 1000
+
+export interface MarkerComponents {
+  readonly blocks: BlockStore
+  readonly marks: Marks
+  /** The nodes that were put on `pending`. A node is a block with a codec, because the links of a block depend on it. */
+  readonly visited: SpillingSet
+  readonly pending: SpillingStack
+  readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
+  readonly salt: string
+  /** Whether the index has room for notes about the leaves that had to be read. */
+  readonly mayNote: () => boolean
+}
+
+export class Marker {
+  readonly #parts: MarkerComponents
+  readonly #signal: AbortSignal
+  readonly #turn: Turn
+  #mayNote: boolean
+  #forgotten = 0
+
+  constructor(components: MarkerComponents, signal: AbortSignal) {
+    this.#parts = components
+    this.#signal = signal
+    this.#turn = components.blocks.pace.turn(signal)
+    this.#mayNote = components.mayNote()
+  }
+
+  /**
+   * @param isFinished - if false, a missing or malformed block ends its branch, because the pin cannot have visited anything below it
+   * @throws {IpfsRequestError} if a block of a finished pin can have links, and cannot be read or fetched
+   */
+  async mark({ cid: root, mode }: StoredPin, isFinished: boolean): Promise<void> {
+    const { blocks, marks, pending } = this.#parts
+    if (mode === 'direct') marks.add(blockKey(root))
+    else this.#reach(root)
+    const missing: CID[] = []
+    for (;;) {
+      marks.assertComplete()
+      if (this.#turn.isOver) await this.#turn.pause()
+      const packed = missing.length < CONCURRENT_VISITS ? pending.pop() : undefined
+      if (packed === undefined) {
+        if (missing.length === 0) return
+        await this.#restore(missing.splice(0))
+        continue
+      }
+      const cid = unpackCid(packed)
+      const bytes = inlineBytes(cid) ?? blocks.get(cid)
+      if (bytes !== undefined) await this.#follow(cid, bytes, isFinished)
+      else if (isFinished) missing.push(cid)
+    }
+  }
+
+  #reach(cid: CID): void {
+    const { blocks, marks, visited, pending, salt } = this.#parts
+    const key = blockKey(cid)
+    marks.add(key)
+    if (blocks.leaves.isLeaf(cid)) return
+    const result = visited.add(fingerprintOf(salt, `${cid.code} ${key}`))
+    if (result === 'present') return
+    pending.push(packCid(cid))
+    if (result === 'added') return
+    if (++this.#forgotten > MAX_FORGETTING)
+      throw new Error('the disk has no room for the nodes that the collection has visited. Free some space on it')
+    visited.clear()
+  }
+
+  async #follow(cid: CID, bytes: Uint8Array, isFinished: boolean): Promise<void> {
+    let links: CID[]
+    try {
+      links = linksOf(cid, bytes)
+    } catch (error) {
+      if (isFinished) throw error
+      return
+    }
+    for (const link of links) {
+      this.#reach(link)
+      if (this.#turn.isOver) await this.#turn.pause()
+    }
+    if (links.length > 0 || !this.#mayNote || inlineBytes(cid) !== undefined) return
+    const { blocks, mayNote } = this.#parts
+    blocks.leaves.note(blockKey(cid), bytes, cid)
+    if (blocks.leaves.waiting < NOTES_AT_A_TIME) return
+    // The collection does not need the notes.
+    this.#mayNote = await blocks.commit().then(mayNote, () => false)
+  }
+
+  /** Fetches missing blocks at the same time, and follows their links. */
+  async #restore(cids: readonly CID[]): Promise<void> {
+    const failed = new AbortController()
+    const signal = AbortSignal.any([this.#signal, failed.signal])
+    const fetched = await Promise.all(
+      cids.map((cid) => this.#parts.restore(cid, signal).catch((error: unknown) => failed.abort(error)))
+    )
+    signal.throwIfAborted()
+    for (const [at, cid] of cids.entries()) await this.#follow(cid, fetched[at]!, true)
+  }
+}

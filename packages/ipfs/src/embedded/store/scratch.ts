@@ -1,0 +1,82 @@
+/** The memory and the temporary files of one pass of a collection. The files have no name, so the system frees them after a crash too. */
+
+import { close, openSync, readSync, rmSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { crc32 } from 'node:zlib'
+import { isDiskFull, spaceOf } from '@quorate/base/disk'
+
+/** What the repository leaves free for its owner (`repo-limit.ts`). */
+const FREE_BYTES = 256 * 1024 * 1024
+
+export class ScratchFile {
+  readonly #file: number
+
+  constructor(path: string) {
+    this.#file = openSync(path, 'w+', 0o600)
+    rmSync(path)
+  }
+
+  /** Returns false if the disk is full. */
+  write(bytes: Uint8Array, offset: number): boolean {
+    try {
+      return writeSync(this.#file, bytes, 0, bytes.length, offset) === bytes.length
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      return false
+    }
+  }
+
+  /** Fills `bytes`. @param checksum - their CRC-32, which the caller has kept in memory @throws if the disk returns other bytes */
+  read(bytes: Uint8Array, offset: number, checksum: number): void {
+    if (readSync(this.#file, bytes, 0, bytes.length, offset) !== bytes.length || crc32(bytes) !== checksum)
+      throw new Error(
+        `the disk has lost or changed byte ${offset} or a later one of a temporary file of the collection`
+      )
+  }
+
+  /** Never rejects. It is asynchronous, because freeing a large file takes time. */
+  close(): Promise<void> {
+    return promisify(close)(this.#file).catch(() => undefined)
+  }
+}
+
+export class Scratch implements AsyncDisposable {
+  readonly #folder: string
+  readonly #freeBytes: () => number
+  readonly #files: ScratchFile[] = []
+  readonly #memory: ArrayBuffer[] = []
+
+  /** @param freeBytes - how much of the disk may be used. @default half of what the repository could still use */
+  constructor(folder: string, freeBytes?: () => number) {
+    this.#folder = folder
+    this.#freeBytes = freeBytes ?? (() => ((spaceOf(folder)?.freeBytes ?? Number.POSITIVE_INFINITY) - FREE_BYTES) / 2)
+  }
+
+  allocate(bytes: number): Uint32Array {
+    this.#memory.push(new ArrayBuffer(bytes))
+    return new Uint32Array(this.#memory.at(-1)!)
+  }
+
+  hasRoom(bytes: number): boolean {
+    return this.#freeBytes() >= bytes
+  }
+
+  /** Undefined if the disk has no room for a file of this size. */
+  create(bytes: number): ScratchFile | undefined {
+    if (!this.hasRoom(bytes)) return undefined
+    try {
+      this.#files.push(new ScratchFile(join(this.#folder, 'collection.tmp')))
+      return this.#files.at(-1)
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      return undefined
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // Frees the memory before the next pass takes its own.
+    for (const buffer of this.#memory.splice(0)) buffer.transfer(0)
+    await Promise.all(this.#files.splice(0).map((file) => file.close()))
+  }
+}

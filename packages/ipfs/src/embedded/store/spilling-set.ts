@@ -1,0 +1,125 @@
+/**
+ * A set of fingerprints that uses a fixed amount of memory, and the disk beyond it. A collection has one for its marks and one for the visited nodes.
+ *
+ * The set is a list of hash tables, called levels. The first two are in memory. Each further one is a file of four times the size of the level before.
+ * A fingerprint selects one page in each level, and is appended to the first of them that is not full. So nothing is ever moved, and a lookup ends at
+ * the first page that is not full.
+ *
+ * The length and the CRC-32 of each page stay in memory, 5 bytes for 255 elements. A page that the disk has lost or changed therefore causes an error,
+ * and never a wrong answer. All calls are synchronous, because a collection checks and deletes a block in one step.
+ */
+
+import { hash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
+import type { Scratch, ScratchFile } from './scratch.ts'
+
+const WORDS = 4
+const SLOT_BYTES = WORDS * 4
+/** With one unused slot, a page is a page of the file system. */
+const PAGE_SLOTS = 255
+const GROWTH = 4
+/** The first level is this many times smaller than the second, so that a small set needs little memory. */
+const SMALL_LEVEL = 32
+
+const fingerprint = new Uint32Array(WORDS)
+const fingerprintBytes = Buffer.from(fingerprint.buffer)
+const pageRead = new Uint32Array(PAGE_SLOTS * WORDS)
+
+/**
+ * The first half of a SHA-256. The result is valid until the next call.
+ *
+ * @param salt - random and of a fixed length, so that the author of a DAG cannot fill one page
+ */
+export function fingerprintOf(salt: string, text: string): Uint32Array {
+  fingerprintBytes.write(hash('sha256', salt + text, 'binary'), 'latin1')
+  return fingerprint
+}
+
+interface Level {
+  readonly counts: Uint8Array
+  readonly checksums: Uint32Array
+  readonly slots: Uint32Array | ScratchFile
+}
+
+export class SpillingSet {
+  readonly #scratch: Scratch
+  readonly #pageSlots: number
+  readonly #memoryPages: number
+  readonly #levels: Level[] = []
+
+  /** @param memoryBytes - the size of the larger level in memory */
+  constructor(scratch: Scratch, memoryBytes: number) {
+    this.#scratch = scratch
+    this.#pageSlots = Math.max(1, Math.min(PAGE_SLOTS, Math.floor(memoryBytes / SLOT_BYTES) - 1))
+    this.#memoryPages = Math.ceil(memoryBytes / this.#pageBytes)
+  }
+
+  get #pageBytes(): number {
+    return (this.#pageSlots + 1) * SLOT_BYTES
+  }
+
+  /** @throws if the disk fails */
+  has(element: Uint32Array): boolean {
+    return this.#find(element) === 'present'
+  }
+
+  /** @throws if the disk fails */
+  add(element: Uint32Array): 'added' | 'present' | 'no-room' {
+    const found = this.#find(element)
+    if (found === 'present') return found
+    const level = found ?? this.#addLevel()
+    if (level === undefined) return 'no-room'
+    const { counts, checksums, slots } = level
+    const page = element[0]! % counts.length
+    const offset = page * this.#pageBytes + counts[page]! * SLOT_BYTES
+    if (slots instanceof Uint32Array) slots.set(element, offset / 4)
+    else {
+      const bytes = new Uint8Array(element.buffer, element.byteOffset, SLOT_BYTES)
+      if (!slots.write(bytes, offset)) return 'no-room'
+      checksums[page] = crc32(bytes, checksums[page])
+    }
+    counts[page]!++
+    return 'added'
+  }
+
+  clear(): void {
+    for (const { counts, checksums } of this.#levels) {
+      counts.fill(0)
+      checksums.fill(0)
+    }
+  }
+
+  /** For an absent element, returns the first level that has room for it, if any. */
+  #find(element: Uint32Array): 'present' | Level | undefined {
+    const first = element[0]!
+    for (const level of this.#levels) {
+      const page = first % level.counts.length
+      const count = level.counts[page]!
+      if (count === 0) return level
+      const offset = page * this.#pageBytes
+      let words: Uint32Array = pageRead
+      let start = 0
+      if (level.slots instanceof Uint32Array) {
+        words = level.slots
+        start = offset / 4
+      } else level.slots.read(new Uint8Array(pageRead.buffer, 0, count * SLOT_BYTES), offset, level.checksums[page]!)
+      for (let at = start, end = start + count * WORDS; at < end; at += WORDS) {
+        if (words[at] !== first) continue
+        if (words[at + 1] === element[1] && words[at + 2] === element[2] && words[at + 3] === element[3])
+          return 'present'
+      }
+      if (count < this.#pageSlots) return level
+    }
+    return undefined
+  }
+
+  #addLevel(): Level | undefined {
+    const depth = this.#levels.length
+    const pages = depth === 0 ? Math.ceil(this.#memoryPages / SMALL_LEVEL) : this.#memoryPages * GROWTH ** (depth - 1)
+    const bytes = pages * this.#pageBytes
+    const slots = depth < 2 ? this.#scratch.allocate(bytes) : this.#scratch.create(bytes)
+    if (slots === undefined) return undefined
+    this.#levels.push({ counts: new Uint8Array(pages), checksums: new Uint32Array(pages), slots })
+    return this.#levels.at(-1)
+  }
+}

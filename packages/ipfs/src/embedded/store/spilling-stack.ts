@@ -1,0 +1,73 @@
+/** The nodes that a collection has yet to read. The author of a DAG controls their number, so all but the newest go to disk. */
+
+import { crc32 } from 'node:zlib'
+import type { Scratch, ScratchFile } from './scratch.ts'
+
+/** What a string costs in memory besides its characters. */
+const ITEM_BYTES = 32
+
+/** Older items: where they are in the file, or their bytes if the disk is full. */
+type Chunk = { readonly offset: number; readonly length: number; readonly checksum: number } | Buffer
+
+export class SpillingStack {
+  readonly #scratch: Scratch
+  readonly #memoryBytes: number
+  readonly #chunks: Chunk[] = []
+  #items: string[] = []
+  #itemBytes = 0
+  #file: ScratchFile | undefined
+  #fileBytes = 0
+
+  constructor(scratch: Scratch, memoryBytes: number) {
+    this.#scratch = scratch
+    this.#memoryBytes = memoryBytes
+  }
+
+  /** @param item - latin1 */
+  push(item: string): void {
+    this.#items.push(item)
+    this.#itemBytes += ITEM_BYTES + item.length
+    if (this.#itemBytes > this.#memoryBytes) this.#spill()
+  }
+
+  /** @throws if the disk fails */
+  pop(): string | undefined {
+    if (this.#items.length === 0) this.#load()
+    const item = this.#items.pop()
+    if (item !== undefined) this.#itemBytes -= ITEM_BYTES + item.length
+    return item
+  }
+
+  /** Moves only the older half, so that the next `pop` does not load it again. */
+  #spill(): void {
+    const items = this.#items.splice(0, Math.ceil(this.#items.length / 2))
+    const bytes = Buffer.alloc(items.reduce((sum, item) => sum + 4 + item.length, 0))
+    let at = 0
+    for (const item of items) {
+      at = bytes.writeUInt32LE(item.length, at)
+      at += bytes.write(item, at, 'latin1')
+      this.#itemBytes -= ITEM_BYTES + item.length
+    }
+    this.#file ??= this.#scratch.create(bytes.length)
+    if (this.#scratch.hasRoom(bytes.length) && this.#file?.write(bytes, this.#fileBytes)) {
+      this.#chunks.push({ offset: this.#fileBytes, length: bytes.length, checksum: crc32(bytes) })
+      this.#fileBytes += bytes.length
+    } else this.#chunks.push(bytes)
+  }
+
+  #load(): void {
+    const chunk = this.#chunks.pop()
+    if (chunk === undefined) return
+    const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.alloc(chunk.length)
+    if (!Buffer.isBuffer(chunk)) {
+      this.#file!.read(bytes, chunk.offset, chunk.checksum)
+      this.#fileBytes = chunk.offset
+    }
+    for (let at = 0; at < bytes.length; ) {
+      const length = bytes.readUInt32LE(at)
+      this.#items.push(bytes.toString('latin1', at + 4, at + 4 + length))
+      this.#itemBytes += ITEM_BYTES + length
+      at += 4 + length
+    }
+  }
+}
