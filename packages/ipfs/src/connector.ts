@@ -18,6 +18,8 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly origins?: readonly MultiaddrString[]
   /** A remote node stores the content, so a private node must not reveal the CID by asking strangers for it. */
   readonly isAtRemote?: boolean | undefined
+  /** When the pin was made, in milliseconds since the Unix epoch. While the embedded node rebuilds its index, it fetches nothing for an older pin. */
+  readonly pinnedAtMs?: number | undefined
   /** A pin that the new one shares most blocks with. */
   readonly updateFrom?: CidString | undefined
   /** Called on progress. A pin has no time limit of its own, so the caller cancels one without progress. */

@@ -42,9 +42,11 @@ import { Collector } from './store/collector.ts'
 import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
 import { Garbage } from './store/garbage.ts'
+import { IndexRebuild } from './store/index-rebuild.ts'
 import { lostPinsNoteIn } from './store/lost-pins-note.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import type { Place } from './store/pack-format.ts'
+import { PackSealer } from './store/pack-sealer.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
@@ -77,6 +79,7 @@ export interface NodePinOptions {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
   readonly isAtRemote?: boolean | undefined
+  readonly pinnedAtMs?: number | undefined
 }
 
 export class EmbeddedNode {
@@ -91,6 +94,8 @@ export class EmbeddedNode {
   readonly #garbage: Garbage
   readonly #collector: Collector
   readonly #scrubber: Scrubber
+  readonly #sealer: PackSealer
+  readonly #rebuild = new IndexRebuild()
   readonly #limit: RepoLimit
   readonly #disks: Disks
   readonly #uploads: Uploads
@@ -127,6 +132,7 @@ export class EmbeddedNode {
     )
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
+    this.#sealer = new PackSealer({ blocks: this.#blocks, repoStat: () => this.repoStat() })
     const shared = { blocks: this.#blocks, garbage: this.#garbage }
     this.#fetcher = new PinFetcher({
       ...shared,
@@ -149,7 +155,8 @@ export class EmbeddedNode {
           logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
           return noteLostPins(init.folder)
         },
-        onFound: (cid, bytes) => this.#network?.exchange.stored(cid, bytes),
+        rebuild: this.#rebuild,
+        onFound: (cid) => this.#network?.exchange.found(cid, () => this.#blocks.get(cid)),
         onPinsLost: () => owner.onPinsLost(),
         settleDuplicates: () => this.#disks.settleDuplicates(),
         onUnusable: (error) => this.noteFailure(error)
@@ -177,9 +184,13 @@ export class EmbeddedNode {
     try {
       await openIndex(this.#database, folder, this.#logger)
       this.#blocks.open()
+      if (await this.#rebuild.open(this.#blocks, this.#database)) await noteLostPins(folder)
       await this.#pins.open()
       await this.#disks.start(this.#init.disks ?? [])
-      this.#upkeep.start(() => this.#scrubber.start())
+      this.#upkeep.start(() => {
+        this.#scrubber.start()
+        this.#sealer.start()
+      })
       this.#collector.start()
       this.#network = await Network.start(
         { blocks: this.#blocks, served: this.#served, keeper: this.#uploads, logger: this.#logger },
@@ -250,6 +261,8 @@ export class EmbeddedNode {
     return [
       this.#scrubber.status(),
       this.#collector.status(),
+      this.#rebuild.activity.status(),
+      this.#sealer.status(),
       this.#announcer?.status() ?? { name: 'announcing', state: 'off', detail },
       ...this.disks().map(diskRow)
     ]
@@ -269,7 +282,7 @@ export class EmbeddedNode {
     const collected = this.#collector.stop()
     await this.#disks.ended()
     await this.#upkeep.ended()
-    await this.#scrubber.stop()
+    await Promise.all([this.#scrubber.stop(), this.#sealer.stop()])
     await this.#announcer?.stop()
     await this.#network?.stop()
     this.#served.close()
@@ -319,7 +332,10 @@ export class EmbeddedNode {
         { origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
         signal
       )
-      const fetch = (block: CID, fetchSignal: AbortSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask)
+      const fetch = this.#rebuild.before(
+        (block, fetchSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask),
+        { blocks: this.#blocks, pinnedAtMs: options.pinnedAtMs, onWait: (search) => report({ search }) }
+      )
       await this.#fetcher.fetchAll(pin, fetch, signal, report)
       signal.throwIfAborted()
       await this.#pins.put(cid, options.mode, since)

@@ -541,6 +541,7 @@ export class Runner {
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom: pin.pinUpdate,
+      pinnedAtMs: pin.timestampMs,
       onProgress: (progress) => this.#progressed(run, progress)
     })
   }

@@ -219,9 +219,14 @@ export class Exchange {
   }
 
   /** Must be called when a block was stored on this node. Ends all requests for it. */
-  stored(cid: CID, bytes: Uint8Array): void {
-    if (this.#wants.size > 0) this.#settle(blockKey(cid), bytes)
+  stored(cid: CID, bytes: Uint8Array | undefined): void {
+    if (this.#wants.size > 0 && bytes !== undefined) this.#settle(blockKey(cid), bytes)
     if (this.#isBitswapUsed) this.#broker?.announce?.(cid).catch(() => undefined)
+  }
+
+  /** Like `stored`, for a block that is read only if a request waits for it. */
+  found(cid: CID, read: () => Uint8Array | undefined): void {
+    this.stored(cid, this.#wants.has(blockKey(cid)) ? read() : undefined)
   }
 
   #settle(key: string, bytes: Uint8Array): void {

@@ -79,6 +79,12 @@ export class BlockIndex {
     return value === undefined ? undefined : decodePlace(value)
   }
 
+  /** The size up to which the index has the locations of the blocks of a pack. */
+  coveredBytes(pack: number): number | undefined {
+    const value = this.get(PACK_PREFIX + pack)
+    return value === undefined ? undefined : Number(Buffer.from(value))
+  }
+
   /** Writes durably, out of the reserve if the disk is full. Only one call at a time. */
   async write(changes: readonly Change[]): Promise<void> {
     const database = this.#database

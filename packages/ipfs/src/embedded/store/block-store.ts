@@ -37,6 +37,7 @@ import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { isReadFailure, PackFiles, type PlaceOnDisk } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
+import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 import { type SweptStore, sweep } from './sweep.ts'
@@ -102,6 +103,7 @@ export class BlockStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
   readonly leaves: LeafNotes
+  readonly tables: PackTables
   readonly pace = new Pace()
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
@@ -134,6 +136,7 @@ export class BlockStore {
     this.index = new BlockIndex(init.database)
     this.packs = new PackFiles(join(init.folder, 'packs'), () => this.#lose())
     this.leaves = new LeafNotes(this.index, () => this.#gather())
+    this.tables = new PackTables(init.folder, this.packs, this.index)
     this.#onLoss = init.onLoss
     this.#onRemoval = init.onRemoval
     this.#database = init.database.db
@@ -163,6 +166,11 @@ export class BlockStore {
   /** Bytes on disk, including garbage, and bytes that are not written yet. */
   get bytes(): number {
     return this.packs.bytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
+  }
+
+  /** The pack that new blocks are appended to. */
+  get newestPack(): number | undefined {
+    return this.#newest?.number
   }
 
   get #unwrittenBytes(): number {
@@ -261,6 +269,7 @@ export class BlockStore {
     const store: SweptStore = {
       index: this.index,
       packs: this.packs,
+      tables: this.tables,
       pace: this.pace,
       mark: () => this.mark,
       commit: (since) => this.commit([], since),
@@ -291,6 +300,7 @@ export class BlockStore {
     this.#next.deleted.add(key)
     // The pack may be put back from a backup.
     this.#next.notes.push(packChange(place.pack))
+    this.tables.revoke(place.pack)
     this.#lose()
     return true
   }
@@ -378,7 +388,7 @@ export class BlockStore {
   #remove(pack: number): void {
     this.packs.remove(pack)
     this.#onRemoval?.()
-    this.#next.notes.push(packChange(pack))
+    this.#next.notes.push(packChange(pack), tableChange(pack))
     this.#gather()
   }
 

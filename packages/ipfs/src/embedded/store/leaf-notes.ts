@@ -25,7 +25,7 @@ function leafCodecOf(bytes: Uint8Array, cid?: CID): number | undefined {
 }
 
 /** The entry of a note. @param key - the `blockKey` */
-function leafChange(key: string, codec: number): Change {
+export function leafChange(key: string, codec: number): Change {
   return { type: 'put', key: PREFIX + key, value: Uint8Array.of(codec & 0xff, codec >> 8) }
 }
 

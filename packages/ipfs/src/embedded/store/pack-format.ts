@@ -4,7 +4,7 @@
  * A record in a pack, little endian: length of the bytes (4), CRC-32 of the bytes (4), length of the multihash (1), multihash, bytes. A
  * location has 4 bytes each for the pack, the offset of the block, its length and its CRC-32.
  *
- * Packs of earlier releases also contain padding: records with a multihash of one byte and a wrong checksum, which readers skip.
+ * Packs of earlier releases also contain padding: records with a multihash of one byte and a wrong checksum, which readers skip. The last record may be a table (`pack-tables.ts`).
  */
 
 import { readSync } from 'node:fs'
@@ -13,6 +13,9 @@ import { checksumOf } from './checksum.ts'
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
 export const PLACE_BYTES = 16
+/** What a table and padding have in the place of a multihash. */
+export const TABLE_KEY = 'T'
+export const PADDING_KEY = '\0'
 
 /** The location of a block. */
 export interface Place {

@@ -1,5 +1,5 @@
 /**
- * Finds the intact blocks in a pack without the help of the index. Called by `store-check.ts`.
+ * Finds the intact blocks in a pack without the help of the index. Called by `pack-adoption.ts` and `pack-listing.ts`.
  *
  * A damaged header does not say where the next record begins. The search then tries each following byte, so that the blocks behind it are not lost. Content
  * can look like a record, so a block counts only if it matches its hash.
@@ -9,7 +9,7 @@ import { readSync } from 'node:fs'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { MAX_BLOCK_BYTES, matchesCid, RAW } from '../../dag/cids.ts'
-import { HEADER_BYTES, type Place, readBlock } from './pack-format.ts'
+import { HEADER_BYTES, PADDING_KEY, type Place, readBlock, TABLE_KEY } from './pack-format.ts'
 
 const LONGEST_HEADER_BYTES = HEADER_BYTES + 255
 const WINDOW_BYTES = 8192
@@ -41,7 +41,8 @@ export function cidOfKey(key: string): CID | undefined {
   }
 }
 
-export function* searchPack(init: SearchInit): Generator<PackRecord> {
+/** Yields `damage` at the first byte that belongs to no record, and again from time to time, so that the caller can pause. */
+export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> {
   const { pack, file, end, isKnown } = init
   const window = Buffer.alloc(WINDOW_BYTES)
   let windowStart = Number.NEGATIVE_INFINITY
@@ -53,25 +54,33 @@ export function* searchPack(init: SearchInit): Generator<PackRecord> {
     const at = start - windowStart
     const [bytes, keyBytes] = [window.readUInt32LE(at), window.readUInt8(at + 8)]
     const offset = start + HEADER_BYTES + keyBytes
-    if (keyBytes < 2 || bytes > MAX_BLOCK_BYTES || offset + bytes > end) return undefined
+    if (keyBytes === 0 || (keyBytes > 1 && bytes > MAX_BLOCK_BYTES) || offset + bytes > end) return undefined
     const key = window.toString('latin1', at + HEADER_BYTES, at + HEADER_BYTES + keyBytes)
     return { key, place: { pack, offset, bytes, checksum: window.readUInt32LE(at + 4) } }
   }
   const recordAt = (start: number): PackRecord | undefined => {
     const header = headerAt(start)
-    const cid = header && cidOfKey(header.key)
+    const cid = header && header.key.length > 1 ? cidOfKey(header.key) : undefined
     if (header === undefined || cid === undefined) return undefined
     if (isKnown(header.key, header.place)) return { ...header, bytes: undefined }
     const bytes = readBlock(file, header.place)
     return bytes !== undefined && matches(cid, bytes) ? { ...header, bytes } : undefined
   }
+  /** The location of the bytes of an intact table or padding. */
+  const fillerAt = (start: number): Place | undefined => {
+    const header = headerAt(start)
+    if (header?.key !== TABLE_KEY && header?.key !== PADDING_KEY) return undefined
+    const { key, place } = header
+    return readBlock(file, key === TABLE_KEY ? place : { ...place, checksum: ~place.checksum >>> 0 }) && place
+  }
+  let skippedBytes = 0
   for (let { start } = init; start < end; ) {
     const record = recordAt(start)
-    if (record === undefined) start++
-    else {
-      yield record
-      start = record.place.offset + record.place.bytes
-    }
+    if (record !== undefined) yield record
+    // Behind damage, the search may be inside of a block, whose content must not make it jump.
+    const place = record?.place ?? (skippedBytes === 0 ? fillerAt(start) : undefined)
+    if (place === undefined && skippedBytes++ % WINDOW_BYTES === 0) yield 'damage'
+    start = place === undefined ? start + 1 : place.offset + place.bytes
   }
 }
 

@@ -1,45 +1,54 @@
 /**
  * Reads every block from time to time, so that the block store notices damage. Without this, damage is found only when the block is needed, and by then the
- * other copies may be damaged too. The progress is stored, because a pass can take longer than a peer runs. Started by `node.ts` after the check of the store.
+ * other copies may be damaged too. It reads pack by pack in the order of the bytes, which a hard disk does fastest. Started by `node.ts` after the check of the store.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, errorMessage } from '@quorate/base'
 import type { BlockStore } from './block-store.ts'
+import type { Turn } from './pace.ts'
+import { isSamePlace } from './pack-format.ts'
+import { listPack, readListed } from './pack-listing.ts'
 import { cidOfKey } from './pack-search.ts'
+import { tableChange } from './pack-tables.ts'
+import { loadScrubProgress, type ScrubPass, type ScrubProgress, scrubChanges } from './scrub-progress.ts'
 
-/** Slow enough not to delay pins and uploads. Reads 1 TB in 36 hours. */
-const BYTES_PER_SECOND = 8 * 1024 * 1024
-/** A smaller block counts as this much, because a disk reads no less. */
-const LEAST_BYTES = 4096
+const MIB = 1024 * 1024
+/** A small store is not read more slowly than this. */
+const LEAST_BYTES_PER_SECOND = 8 * MIB
+/** About what one hard disk reads. */
+const MOST_BYTES_PER_SECOND = 128 * MIB
+/** A pass is planned for this share of the interval. The rest is for the time that it yields to users. */
+const INTERVAL_SHARE = 0.8
 /** Shorter pauses are added up. */
 const LEAST_PAUSE_MS = 10
-/** A process that is killed repeats this much of a pass. */
+/** A process that is killed repeats this much of a pass, and one pack. */
 const SAVE_INTERVAL_MS = 5000
-const LONGEST_TIMER_MS = 2 ** 31 - 1
-const KEY = '/scrubbed'
-const TIME_BYTES = 8
-
-interface Progress {
-  /** When the last pass ended, or when the store was first used. Milliseconds since the Unix epoch. */
-  readonly endedAtMs: number
-  /** The `blockKey` of the last block that the current pass has read. Empty between two passes. */
-  readonly after: string
-}
+/** One scan of the index serves this many damaged packs. */
+const UNLISTED_PACKS = 1000
+/** A rebuild of the index can make a pass due at any time. */
+const LONGEST_WAIT_MS = 60_000
 
 export interface ScrubInit {
-  readonly blocks: Pick<BlockStore, 'index' | 'verify' | 'commit'>
+  readonly blocks: BlockStore
   readonly logger: Logger
-  /** From the end of a pass to the start of the next. 0: no scrub. */
+  /** From the start of a pass to the start of the next. 0: no scrub. */
   readonly intervalMs: number
 }
+
+/** In bytes per second. */
+export const scrubRate = (bytes: number, intervalMs: number): number =>
+  Math.min(MOST_BYTES_PER_SECOND, Math.max(LEAST_BYTES_PER_SECOND, (bytes * 1000) / (intervalMs * INTERVAL_SHARE)))
 
 export class Scrubber implements BackgroundWorker {
   readonly #init: ScrubInit
   readonly #activity = new Activity('scrub')
   readonly #stopping = new AbortController()
   #running: Promise<void> | undefined
+  /** Describes the pass that runs. */
+  #describe: (() => string) | undefined
+  #damaged = 0
 
   constructor(init: ScrubInit) {
     this.#init = init
@@ -48,7 +57,7 @@ export class Scrubber implements BackgroundWorker {
   }
 
   start(): void {
-    if (this.#init.intervalMs > 0) this.#running = scrub(this.#init, this.#activity, this.#stopping.signal)
+    if (this.#init.intervalMs > 0) this.#running ??= this.#run(this.#stopping.signal)
   }
 
   async stop(): Promise<void> {
@@ -57,85 +66,140 @@ export class Scrubber implements BackgroundWorker {
   }
 
   status(): WorkerStatus {
-    return this.#activity.status()
+    return { ...this.#activity.status(), ...(this.#describe && { detail: this.#describe() }) }
   }
-}
 
-/** Runs until the signal aborts. Never rejects. */
-async function scrub(init: ScrubInit, activity: Activity, signal: AbortSignal): Promise<void> {
-  const { blocks, logger, intervalMs } = init
-  while (!signal.aborted) {
-    try {
-      let progress = load(blocks)
-      // The second case follows a clock that was set back.
-      if (progress === undefined || progress.endedAtMs > Date.now()) {
-        progress = { endedAtMs: Date.now(), after: progress?.after ?? '' }
-        await save(blocks, progress)
-      }
-      const waitMs = progress.after === '' ? progress.endedAtMs + intervalMs - Date.now() : 0
-      activity.wait('idle', `next pass at ${new Date(Date.now() + Math.max(0, waitMs)).toISOString().slice(0, 19)}Z`)
-      await pause(waitMs, signal)
-      if (waitMs <= LONGEST_TIMER_MS) await pass(init, progress, activity, signal)
-    } catch (error) {
-      if (signal.aborted) return
-      activity.fail(error)
-      logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
-      await pause(Math.min(intervalMs, 60_000), signal).catch(() => undefined)
-    }
-  }
-}
-
-async function pass(
-  { blocks, logger }: ScrubInit,
-  from: Progress,
-  activity: Activity,
-  signal: AbortSignal
-): Promise<void> {
-  let { after } = from
-  let damaged = 0
-  let allowedAtMs = performance.now()
-  let savedAtMs = allowedAtMs
-  activity.begin('blocks read')
-  try {
-    for await (const page of blocks.index.places(signal, after)) {
-      for (const [key, place] of page) {
-        const cid = cidOfKey(key)
-        if (cid !== undefined && blocks.verify(cid) === 'damaged') {
-          damaged++
-          activity.noteError(`block ${cid} is damaged`)
+  /** Runs until the signal aborts. Never rejects. */
+  async #run(signal: AbortSignal): Promise<void> {
+    const { blocks, logger, intervalMs } = this.#init
+    while (!signal.aborted) {
+      try {
+        let progress = loadScrubProgress(blocks.index)
+        // The second case follows a clock that was set back.
+        if (progress === undefined || progress.lastBeganAtMs > Date.now()) {
+          progress = { ...progress, lastBeganAtMs: Date.now() }
+          await blocks.commit(scrubChanges(progress))
         }
-        activity.advance()
-        after = key
-        const nowMs = performance.now()
-        const readMs = (Math.max(place.bytes, LEAST_BYTES) * 1000) / BYTES_PER_SECOND
-        allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + readMs
-        if (allowedAtMs - nowMs >= LEAST_PAUSE_MS) await pause(allowedAtMs - nowMs, signal)
-        if (nowMs - savedAtMs < SAVE_INTERVAL_MS) continue
-        savedAtMs = nowMs
-        await save(blocks, { ...from, after })
+        const dueAtMs = progress.lastBeganAtMs + intervalMs
+        const waitMs = dueAtMs - Date.now()
+        if (progress.pass !== undefined || waitMs <= 0) await this.#pass(progress, signal)
+        else {
+          const last =
+            progress.lastTookMs === undefined ? '' : `the last pass took ${durationOf(progress.lastTookMs)}; `
+          this.#activity.wait('idle', `${last}next pass at ${new Date(dueAtMs).toISOString().slice(0, 19)}Z`)
+          await delay(Math.min(waitMs, LONGEST_WAIT_MS), undefined, { signal })
+        }
+      } catch (error) {
+        if (signal.aborted) return
+        this.#activity.fail(error)
+        logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
+        await delay(Math.min(intervalMs, LONGEST_WAIT_MS), undefined, { signal }).catch(() => undefined)
       }
     }
-  } catch (error) {
-    await save(blocks, { ...from, after })
-    throw error
   }
-  await save(blocks, { endedAtMs: Date.now(), after: '' })
-  activity.finish()
-  logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
+
+  async #pass(progress: ScrubProgress, signal: AbortSignal): Promise<void> {
+    const { blocks, logger, intervalMs } = this.#init
+    const pass = progress.pass ?? { beganAtMs: Date.now(), tookMs: 0, pack: -1, unlisted: [] }
+    const turn = blocks.pace.turn(signal)
+    const packs = Uint32Array.from(blocks.packs.sizes.keys())
+      .filter((pack) => pack > pass.pack)
+      .sort()
+    const sizeOf = (pack: number): number => blocks.packs.sizes.get(pack) ?? 0
+    const totalBytes = packs.reduce((sum, pack) => sum + sizeOf(pack), 0)
+    const rate = scrubRate(blocks.packs.bytes, intervalMs)
+    const [resumedAtMs, earlierMs] = [performance.now(), pass.tookMs]
+    let [allowedAtMs, savedAtMs, readBytes] = [resumedAtMs, resumedAtMs, 0]
+    const onRead = async (bytes: number): Promise<void> => {
+      readBytes += bytes
+      const nowMs = performance.now()
+      // Time that was lost to users is made up for, but no faster than the limit.
+      const plannedAtMs = resumedAtMs + (readBytes * 1000) / rate
+      allowedAtMs = Math.max(allowedAtMs, nowMs - LEAST_PAUSE_MS) + (bytes * 1000) / MOST_BYTES_PER_SECOND
+      const waitMs = Math.max(plannedAtMs, allowedAtMs) - nowMs
+      if (waitMs >= LEAST_PAUSE_MS) await delay(waitMs, undefined, { signal })
+    }
+    const save = (): Promise<void> => {
+      savedAtMs = performance.now()
+      pass.tookMs = earlierMs + savedAtMs - resumedAtMs
+      return blocks.commit(scrubChanges({ ...progress, pass }))
+    }
+    this.#damaged = 0
+    this.#activity.begin('blocks read')
+    this.#describe = () => {
+      const ms = performance.now() - resumedAtMs
+      const realRate = readBytes === 0 ? rate : (readBytes * 1000) / ms
+      const leftMs = (Math.max(0, totalBytes - readBytes) * 1000) / realRate
+      return `${(realRate / MIB).toFixed(1)} MiB/s; this pass takes about ${durationOf(earlierMs + ms + leftMs)}, of which ${durationOf(leftMs)} are left`
+    }
+    try {
+      for (const pack of packs) {
+        if (!(await this.#readPack(pack, turn, onRead))) pass.unlisted.push(pack)
+        pass.pack = pack
+        if (pass.unlisted.length >= UNLISTED_PACKS) await this.#readUnlisted(pass, turn, signal)
+        if (performance.now() - savedAtMs >= SAVE_INTERVAL_MS) await save()
+        if (turn.isOver) await turn.pause()
+      }
+      if (pass.unlisted.length > 0) await this.#readUnlisted(pass, turn, signal)
+    } catch (error) {
+      await save()
+      throw error
+    } finally {
+      this.#describe = undefined
+    }
+    await blocks.commit(
+      scrubChanges({ lastBeganAtMs: pass.beganAtMs, lastTookMs: earlierMs + performance.now() - resumedAtMs })
+    )
+    this.#activity.finish()
+    const damaged = this.#damaged
+    logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
+  }
+
+  /** @returns false if the pack may have further blocks */
+  async #readPack(pack: number, turn: Turn, onRead: (bytes: number) => Promise<void>): Promise<boolean> {
+    const { blocks } = this.#init
+    blocks.lookAt(pack)
+    if (!blocks.packs.sizes.has(pack)) return true
+    const list = await listPack(blocks, pack, turn)
+    // Its table is damaged. `pack-sealer.ts` appends another one.
+    if (!list.isTable && blocks.tables.rangeOf(pack) !== undefined && blocks.index.coveredBytes(pack) !== undefined)
+      await blocks.commit([tableChange(pack)])
+    let end = 0
+    for await (const [{ key, place }, bytes] of readListed(blocks, list, turn)) {
+      if (bytes === undefined) {
+        if (isSamePlace(blocks.index.place(key), place)) this.#verify(key)
+        // A rebuild of the index would bring this garbage back.
+        else blocks.tables.revoke(pack)
+      }
+      this.#activity.advance()
+      await onRead(place.offset + place.bytes - end)
+      end = place.offset + place.bytes
+    }
+    return list.isComplete
+  }
+
+  async #readUnlisted(pass: ScrubPass, turn: Turn, signal: AbortSignal): Promise<void> {
+    const packs = new Set(pass.unlisted)
+    for await (const page of this.#init.blocks.index.places(signal)) {
+      for (const [key, { pack }] of page) {
+        if (packs.has(pack)) this.#verify(key)
+        if (turn.isOver) await turn.pause()
+      }
+    }
+    pass.unlisted = []
+  }
+
+  #verify(key: string): void {
+    const cid = cidOfKey(key)
+    if (cid === undefined || this.#init.blocks.verify(cid) !== 'damaged') return
+    this.#damaged++
+    this.#activity.noteError(`block ${cid} is damaged`)
+  }
 }
 
-const pause = (ms: number, signal: AbortSignal): Promise<void> =>
-  delay(Math.min(Math.max(0, ms), LONGEST_TIMER_MS), undefined, { signal })
-
-function load(blocks: ScrubInit['blocks']): Progress | undefined {
-  const value = Buffer.from(blocks.index.get(KEY) ?? [])
-  if (value.length < TIME_BYTES || !Number.isFinite(value.readDoubleBE())) return undefined
-  return { endedAtMs: value.readDoubleBE(), after: value.toString('latin1', TIME_BYTES) }
-}
-
-function save(blocks: ScrubInit['blocks'], { endedAtMs, after }: Progress): Promise<void> {
-  const value = Buffer.alloc(TIME_BYTES + after.length)
-  value.writeDoubleBE(endedAtMs)
-  value.write(after, TIME_BYTES, 'latin1')
-  return blocks.commit([{ type: 'put', key: KEY, value }])
+function durationOf(ms: number): string {
+  const seconds = ms / 1000
+  if (seconds < 120) return `${Math.ceil(seconds)} s`
+  if (seconds < 7200) return `${Math.round(seconds / 60)} min`
+  return seconds < 172_800 ? `${(seconds / 3600).toFixed(1)} h` : `${(seconds / 86_400).toFixed(1)} days`
 }

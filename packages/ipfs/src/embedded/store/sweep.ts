@@ -7,6 +7,7 @@ import { compactPacks } from './compaction.ts'
 import type { Pace } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, type Place } from './pack-format.ts'
+import type { PackTables } from './pack-tables.ts'
 
 /** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
 const DELETIONS_AT_A_TIME = 1024
@@ -15,6 +16,7 @@ const DELETIONS_AT_A_TIME = 1024
 export interface SweptStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
+  readonly tables: PackTables
   readonly pace: Pace
   mark(): number
   /** Resolves when all changes so far are durable. @throws if a write has failed since this `mark` */

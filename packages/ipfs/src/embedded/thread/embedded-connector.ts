@@ -350,8 +350,8 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   }
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const { mode, origins, isAtRemote, onProgress } = options
-    await this.#call(functions.pin, [cid, { mode, origins, isAtRemote }], {
+    const { mode, origins, isAtRemote, pinnedAtMs, onProgress } = options
+    await this.#call(functions.pin, [cid, { mode, origins, isAtRemote, pinnedAtMs }], {
       signal: options.signal,
       onProgress: onProgress === undefined ? undefined : (value) => onProgress(value as PinProgress)
     })
@@ -458,7 +458,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
       return (await this.#ask(functions.workers, [], options, WORKERS_TIMEOUT_MS)) as readonly WorkerStatus[]
     } catch (error) {
       options?.signal?.throwIfAborted()
-      return ['scrub', 'collection', 'announcing'].map((name) => ({
+      return ['scrub', 'collection', 'index', 'tables', 'announcing'].map((name) => ({
         name,
         state: 'unknown',
         detail: errorMessage(error)

@@ -46,8 +46,8 @@ async function assertReadable(recordSizes: readonly number[], before?: Uint8Arra
       assert.ok(block.equals(readBlock(file, { ...place, pack: 1, offset: start + place.offset })!))
     }
     assert.equal(statSync(path).size, writer.bytes)
-    const found = [...searchPack({ pack: 1, file, start: 0, end: writer.bytes, isKnown: () => false })].map(
-      ({ bytes }) => bytes
+    const found = [...searchPack({ pack: 1, file, start: 0, end: writer.bytes, isKnown: () => false })].map((record) =>
+      record === 'damage' ? assert.fail('the pack is intact') : record.bytes
     )
     assert.equal(found.length, blocks.length)
     assert.ok(blocks.every((block, at) => block.equals(found[at]!)))

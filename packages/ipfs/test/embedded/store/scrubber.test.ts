@@ -1,64 +1,52 @@
 import assert from 'node:assert/strict'
-import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
-import { afterEach, beforeEach, it } from 'node:test'
-import { LevelDatastore } from 'datastore-level'
-import { CID } from 'multiformats/cid'
-import { BlockStore } from '../../../src/embedded/store/block-store.ts'
-import { Scrubber } from '../../../src/embedded/store/scrubber.ts'
+import { it } from 'node:test'
+import { Scrubber, scrubRate } from '../../../src/embedded/store/scrubber.ts'
 import { randomBlock } from '../../blocks.ts'
-import { quiet, temporaryFolder } from '../embedded-node.ts'
+import { quiet } from '../embedded-node.ts'
+import { TestStore, until } from './test-store.ts'
 
 const DAY_MS = 86_400_000
-const BLOCKS = 100
-let folder: string
-let database: LevelDatastore
-let store: BlockStore
+const MIB = 1024 * 1024
 
-beforeEach(async () => {
-  folder = await temporaryFolder()
-  database = new LevelDatastore(join(folder, 'index'))
-  await database.open()
-  store = new BlockStore({ folder, database })
-  store.open()
-  for (const { cid, bytes } of Array.from({ length: BLOCKS }, () => randomBlock(100_000)))
-    await store.put(CID.parse(cid), bytes)
-  await store.commit()
+it('reads at the rate that the interval needs, within its limits', () => {
+  assert.equal(scrubRate(1e9, DAY_MS), 8 * MIB)
+  assert.equal(Math.round(4e12 / scrubRate(4e12, DAY_MS)), 0.8 * 86_400)
+  assert.equal(scrubRate(1e14, DAY_MS), 128 * MIB)
 })
 
-afterEach(async () => {
-  await store.close()
-  await database.close()
-  await rm(folder, { recursive: true, force: true })
-})
+it('counts the interval across restarts, and continues an interrupted pass', { timeout: 60_000 }, async (t) => {
+  await using test = await TestStore.open()
+  for (let pack = 0; pack < 3; pack++) await test.addPack([randomBlock()])
+  const { blocks } = test
+  const scrubber = () => new Scrubber({ blocks, logger: quiet, intervalMs: DAY_MS })
+  const first = scrubber()
+  first.start()
+  await until(() => first.status().detail.startsWith('next pass at')).finally(() => first.stop())
+  assert.equal(first.status().progress, undefined)
 
-/** One run of a peer. It ends after it has read `count` blocks, or with 0 as soon as it has stored its progress. */
-async function run(count: number): Promise<string[]> {
-  const read: string[] = []
-  const stop = new AbortController()
-  const blocks = {
-    index: store.index,
-    commit: (...args: Parameters<BlockStore['commit']>) =>
-      store.commit(...args).finally(() => count === 0 && stop.abort()),
-    verify(cid: CID) {
-      if (read.push(cid.toString()) === count) stop.abort()
-      return store.verify(cid)
-    }
-  }
-  const scrubber = new Scrubber({ blocks, logger: quiet, intervalMs: DAY_MS })
-  const stopped = new Promise((resolve) => stop.signal.addEventListener('abort', () => resolve(scrubber.stop())))
-  scrubber.start()
-  await stopped
-  assert.equal(scrubber.status().progress?.done ?? 0, read.length)
-  return read
-}
-
-it('counts the interval across restarts, and continues an interrupted pass', { timeout: 30_000 }, async (t) => {
-  assert.deepEqual(await run(0), [])
   const tomorrowMs = Date.now() + DAY_MS
   t.mock.method(Date, 'now', () => tomorrowMs)
-  const first = await run(30)
-  assert.ok(first.length < BLOCKS)
-  const second = await run(BLOCKS - first.length)
-  assert.equal(new Set([...first, ...second]).size, BLOCKS)
+  const [second, third] = [scrubber(), scrubber()]
+  const read: number[] = []
+  t.mock.method(blocks, 'lookAt', (pack: number) => {
+    if (read.push(pack) === 2) throw new Error('interrupted')
+  })
+  second.start()
+  await until(() => second.status().state === 'failing').finally(() => second.stop())
+  third.start()
+  await until(() => /^the last pass took \d+ s; next pass/.test(third.status().detail)).finally(() => third.stop())
+  assert.deepEqual(read, [1, 2, 2, 3])
+})
+
+it('finds a damaged block, also if its header is damaged too', { timeout: 60_000 }, async () => {
+  await using test = await TestStore.open()
+  const [body, both, intact] = [randomBlock(), randomBlock(), randomBlock()]
+  await test.addPack([body, both, intact])
+  await test.flip(1, body)
+  await test.flip(1, both, -43)
+  await test.flip(1, both)
+  const scrubber = new Scrubber({ blocks: test.blocks, logger: quiet, intervalMs: 50 })
+  scrubber.start()
+  await until(() => scrubber.status().finishedAtMs !== undefined).finally(() => scrubber.stop())
+  assert.deepEqual([body, both, intact].map(test.has), [false, false, true])
 })

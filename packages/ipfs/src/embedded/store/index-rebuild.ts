@@ -1,0 +1,62 @@
+/**
+ * Shows the progress of `store-check.ts` as the worker `index`, and lets pins wait for blocks that it may be about to find in the packs. Without this, a
+ * node that has lost its index would fetch all of its content again. Used by `node.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { Activity } from '@quorate/base'
+import type { LevelDatastore } from 'datastore-level'
+import type { CID } from 'multiformats/cid'
+import type { ReadBlock } from '../../dag/unixfs.ts'
+import type { BlockStore } from './block-store.ts'
+
+/** This key is in the index until a rebuild is complete. */
+export const REBUILD_KEY = '/rebuilding'
+const POLL_MS = 100
+
+interface WaitingPin {
+  readonly blocks: BlockStore
+  readonly pinnedAtMs: number | undefined
+  /** Gets the reason in words. */
+  readonly onWait: (reason: string) => void
+}
+
+export class IndexRebuild {
+  readonly activity = new Activity('index')
+  /** Since when the packs may have blocks that the index lacks. Milliseconds since the Unix epoch. */
+  #sinceMs: number | undefined
+
+  /**
+   * Call it before the first write to the index, and before the first pin.
+   *
+   * @returns whether the index is lost: it is empty although there are packs
+   */
+  async open(blocks: BlockStore, database: LevelDatastore): Promise<boolean> {
+    const isLost = blocks.packs.sizes.size > 0 && (await database.db.keys({ limit: 1 }).all()).length === 0
+    if (isLost || blocks.index.get(REBUILD_KEY) !== undefined) this.begin()
+    return isLost
+  }
+
+  begin(): void {
+    this.#sinceMs ??= Date.now()
+  }
+
+  end(): void {
+    this.#sinceMs = undefined
+  }
+
+  /** Returns a `fetch` that first waits until the rebuild has found the block or has ended. A pin that is younger than the rebuild does not wait. */
+  before(fetch: ReadBlock, { blocks, pinnedAtMs = 0, onWait }: WaitingPin): ReadBlock {
+    const mayFind = (): boolean => this.#sinceMs !== undefined && pinnedAtMs < this.#sinceMs
+    const find = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
+      onWait('the IPFS node is rebuilding its index, and may find the content on its disk')
+      for (;;) {
+        const bytes = blocks.get(cid)
+        if (bytes !== undefined) return bytes
+        if (!mayFind()) return await fetch(cid, signal)
+        await delay(POLL_MS, undefined, { signal })
+      }
+    }
+    return (cid, signal) => (mayFind() ? find : fetch)(cid, signal)
+  }
+}

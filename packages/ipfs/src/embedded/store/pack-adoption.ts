@@ -1,0 +1,91 @@
+/** Adds the blocks of a pack to the index: from its table if it has one, otherwise by a search. Called by `store-check.ts`. */
+
+import { closeSync, openSync } from 'node:fs'
+import type { CID } from 'multiformats/cid'
+import { type Change, packChange, placeChange } from './block-index.ts'
+import type { BlockStore } from './block-store.ts'
+import { leafChange } from './leaf-notes.ts'
+import type { Turn } from './pace.ts'
+import { isReadFailure } from './pack-files.ts'
+import { isSamePlace, type Place } from './pack-format.ts'
+import { cidOfKey, searchPack } from './pack-search.ts'
+import { isMissing, TABLE_PREFIX, tableChange } from './pack-tables.ts'
+import { scrubAtOnce } from './scrub-progress.ts'
+
+/** A small batch fits into the reserve of a full disk. */
+const BATCH_CHANGES = 2048
+
+/**
+ * Leaves out the blocks of which the index has an intact copy.
+ *
+ * @param start - the index has the blocks before this offset
+ * @returns the number of added blocks
+ */
+export async function adoptPack(
+  store: BlockStore,
+  { pack, start, end }: { readonly pack: number; readonly start: number; readonly end: number },
+  onFound: (cid: CID) => void,
+  turn: Turn
+): Promise<number> {
+  const isKnown = (key: string, place: Place): boolean => isSamePlace(store.index.place(key), place)
+  let found = 0
+  let changes: Change[] = []
+  let blocks: { readonly cid: CID; readonly key: string; readonly place: Place }[] = []
+  const flush = async (): Promise<void> => {
+    // A copy that was stored in the meantime is verified, and stays.
+    const added = blocks.filter(({ cid }) => !store.has(cid))
+    await store.commit([...added.map(({ key, place }) => placeChange(key, place)), ...changes])
+    for (const { cid } of added) onFound(cid)
+    found += added.length
+    changes = []
+    blocks = []
+  }
+  const add = (key: string, place: Place): boolean => {
+    const cid = cidOfKey(key)
+    if (cid === undefined || store.verify(cid) === 'intact') return false
+    blocks.push({ cid, key, place })
+    return true
+  }
+  const rest = async (): Promise<void> => {
+    if (blocks.length + changes.length >= BATCH_CHANGES) await flush()
+    if (turn.isOver) await turn.pause()
+  }
+
+  // These two keys disagree after a block of the pack was lost, also if an earlier release noticed that and left the table valid.
+  const hasLostBlock =
+    store.index.coveredBytes(pack) === undefined && store.index.get(TABLE_PREFIX + pack) !== undefined
+  const table = hasLostBlock ? undefined : await store.tables.read(pack)
+  let file: number | undefined
+  try {
+    if (table?.end === end) {
+      for (const { key, place, leaf } of table.list) {
+        if (place.offset >= start && !isKnown(key, place) && add(key, place) && leaf !== undefined)
+          changes.push(leafChange(key, leaf))
+        await rest()
+      }
+      changes.push(tableChange(pack, table))
+      // The index may have been lost to a fault that has damaged blocks too.
+      if (found + blocks.length > 0) changes.push(scrubAtOnce())
+    } else {
+      file = openSync(store.packs.path(pack), 'r')
+      let isDamaged = false
+      for (const record of searchPack({ pack, start, end, file, isKnown })) {
+        if (record === 'damage') isDamaged = true
+        else if (record.bytes !== undefined && add(record.key, record.place))
+          store.leaves.note(record.key, record.bytes)
+        await rest()
+      }
+      if (isDamaged) store.tables.revoke(pack)
+      changes.push(tableChange(pack))
+    }
+    changes.push(packChange(pack, end))
+  } catch (error) {
+    if (!isReadFailure(error) && !isMissing(error)) throw error
+    // The rest may have needed blocks. The next start tries again.
+    store.keepPack(pack)
+  } finally {
+    if (file !== undefined) closeSync(file)
+  }
+  await flush()
+  return found
+}

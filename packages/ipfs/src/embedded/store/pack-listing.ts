@@ -1,0 +1,71 @@
+/** Lists and reads the blocks of one pack, in the order of their bytes. Used by `compaction.ts`, `scrubber.ts` and `pack-sealer.ts`. */
+
+import { closeSync, openSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import type { BlockStore } from './block-store.ts'
+import { checksumOf } from './checksum.ts'
+import type { Turn } from './pace.ts'
+import { isReadFailure } from './pack-files.ts'
+import { isSamePlace, type Place } from './pack-format.ts'
+import { searchPack } from './pack-search.ts'
+import { isMissing, type PackEntry, PackList } from './pack-tables.ts'
+
+const READ_BYTES = 1024 * 1024
+
+type ListedStore = Pick<BlockStore, 'index' | 'packs' | 'tables'>
+
+/** Reads the table of the pack, or else searches the pack. */
+export async function listPack(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
+  return (await store.tables.read(pack))?.list ?? (await listRecords(store, pack, turn))
+}
+
+/** Reads the header of each record, and the bytes of those that the index does not know. The entries have no leaf notes. */
+export async function listRecords(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
+  const list = new PackList(pack)
+  const isKnown = (key: string, place: Place): boolean => isSamePlace(store.index.place(key), place)
+  let file: number | undefined
+  try {
+    file = openSync(store.packs.path(pack), 'r')
+    for (const record of searchPack({ pack, file, start: 0, end: store.packs.sizes.get(pack) ?? 0, isKnown })) {
+      if (record === 'damage') list.isComplete = false
+      else list.add({ key: record.key, place: record.place, leaf: undefined })
+      if (turn.isOver) await turn.pause()
+    }
+  } catch (error) {
+    if (!isReadFailure(error) && !isMissing(error)) throw error
+    list.isComplete = false
+  } finally {
+    if (file !== undefined) closeSync(file)
+  }
+  return list
+}
+
+/**
+ * Reads the listed blocks in the thread pool, many at a time.
+ *
+ * @returns each entry with its bytes, which are valid until the next entry. They are undefined if the block is damaged or cannot be read
+ */
+export async function* readListed(
+  store: ListedStore,
+  list: PackList,
+  turn: Turn
+): AsyncGenerator<[PackEntry, Uint8Array | undefined]> {
+  const unlessLost = (error: unknown): undefined => {
+    if (!isReadFailure(error) && !isMissing(error)) throw error
+  }
+  await using file = await open(store.packs.path(list.pack), 'r').catch(unlessLost)
+  let buffer = Buffer.alloc(0)
+  let [start, end] = [0, 0]
+  for (const entry of list) {
+    const { offset, bytes, checksum } = entry.place
+    if (offset + bytes > end) {
+      if (buffer.length < Math.max(bytes, READ_BYTES)) buffer = Buffer.allocUnsafeSlow(Math.max(bytes, READ_BYTES))
+      const read = await file?.read(buffer, 0, buffer.length, offset).catch(unlessLost)
+      start = offset
+      end = start + (read?.bytesRead ?? 0)
+    }
+    const block = offset + bytes <= end ? buffer.subarray(offset - start, offset - start + bytes) : undefined
+    yield [entry, block !== undefined && checksumOf(block) === checksum ? block : undefined]
+    if (turn.isOver) await turn.pause()
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Appends a table (`pack-tables.ts`) to each pack that gets no more blocks. This also migrates the packs of earlier releases in place: it reads each
+ * of them once, and notes their leaves. A pack without a table is only slower to list, so this work may be skipped or interrupted at any point.
+ * Started by `node.ts` after the check of the store.
+ */
+
+import { closeSync, fdatasync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Activity, type BackgroundWorker, errorMessage, type WorkerStatus } from '@quorate/base'
+import { spaceOf } from '@quorate/base/disk'
+import type { RepoStat } from '../../connector.ts'
+import { packChange } from './block-index.ts'
+import type { BlockStore } from './block-store.ts'
+import type { Turn } from './pace.ts'
+import { isSamePlace } from './pack-format.ts'
+import { listRecords, readListed } from './pack-listing.ts'
+import { isMissing, PackList, tableChange } from './pack-tables.ts'
+
+/** A smaller pack is searched about as fast as a table is read. */
+const LEAST_PACK_BYTES = 4 * 1024 * 1024
+/** A table leaves at least this much of the disk free. */
+const FREE_BYTES = 64 * 1024 * 1024
+/** Beyond this share of the repository, the space is for uploads and compaction. */
+const FULL_SHARE = 0.95
+const NEW_PACKS_INTERVAL_MS = 5000
+/** Packs that were skipped, or whose table is damaged, are tried again after this time. */
+const ALL_PACKS_INTERVAL_MS = 3_600_000
+const WAITING_NOTES = 2048
+
+const syncData = promisify(fdatasync)
+
+export interface PackSealerComponents {
+  readonly blocks: BlockStore
+  readonly repoStat: () => RepoStat
+}
+
+export class PackSealer implements BackgroundWorker {
+  readonly #parts: PackSealerComponents
+  readonly #activity = new Activity('tables')
+  readonly #stopping = new AbortController()
+  #running: Promise<void> | undefined
+
+  constructor(components: PackSealerComponents) {
+    this.#parts = components
+    this.#activity.wait('idle', 'it waits for the check of the store')
+  }
+
+  start(): void {
+    this.#running ??= this.#run(this.#stopping.signal).catch((error: unknown) => this.#activity.fail(error))
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort()
+    await this.#running
+  }
+
+  status(): WorkerStatus {
+    return this.#activity.status()
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { blocks } = this.#parts
+    // The leaves of later packs were noted when they were stored.
+    const firstNew = blocks.newestPack ?? blocks.index.lastPack + 1
+    for (;;) {
+      let next = blocks.newestPack ?? blocks.index.lastPack + 1
+      await this.#sealAll(blocks.packs.sizes.keys(), firstNew, signal)
+      for (let waitedMs = 0; waitedMs < ALL_PACKS_INTERVAL_MS; waitedMs += NEW_PACKS_INTERVAL_MS) {
+        await delay(NEW_PACKS_INTERVAL_MS, undefined, { signal })
+        const packs: number[] = []
+        while (next <= blocks.index.lastPack && next !== blocks.newestPack) packs.push(next++)
+        if (packs.length > 0) await this.#sealAll(packs, firstNew, signal)
+      }
+    }
+  }
+
+  async #sealAll(packs: Iterable<number>, firstNew: number, signal: AbortSignal): Promise<void> {
+    const { blocks } = this.#parts
+    const turn = blocks.pace.turn(signal)
+    const wanted: number[] = []
+    for (const pack of packs) {
+      const isLarge = (blocks.packs.sizes.get(pack) ?? 0) >= LEAST_PACK_BYTES
+      if (isLarge && pack !== blocks.newestPack && blocks.tables.rangeOf(pack) === undefined) wanted.push(pack)
+      if (turn.isOver) await turn.pause()
+    }
+    this.#activity.begin('packs', wanted.length)
+    let skipped = 0
+    for (const pack of wanted) {
+      try {
+        if (!(await sealPack(this.#parts, pack, pack < firstNew, turn))) skipped++
+      } catch (error) {
+        signal.throwIfAborted()
+        skipped++
+        this.#activity.noteError(`cannot append a table to pack ${pack}: ${errorMessage(error)}`)
+      }
+      this.#activity.advance()
+    }
+    this.#activity.finish(skipped === 0 ? '' : `packs skipped for lack of space, or for damage: ${skipped}`)
+  }
+}
+
+/** @param isOld - its leaves may have no notes @returns false if the pack still lacks a table */
+async function sealPack(
+  { blocks, repoStat }: PackSealerComponents,
+  pack: number,
+  isOld: boolean,
+  turn: Turn
+): Promise<boolean> {
+  // The last group of this pack may still be on its way.
+  await blocks.commit()
+  const { losses } = blocks
+  const start = blocks.packs.sizes.get(pack)
+  if (start === undefined) return true
+  // A pack that has lost its end must not grow, because locations beyond that end would count again.
+  if (blocks.index.coveredBytes(pack) !== start) return false
+  const existing = await blocks.tables.read(pack)
+  if (existing !== undefined) {
+    await blocks.commit([tableChange(pack, existing)])
+    return true
+  }
+  const hasRoom = (bytes: number): boolean => {
+    const { repoSizeBytes, storageMaxBytes } = repoStat()
+    const freeBytes = spaceOf(dirname(blocks.packs.path(pack)))?.freeBytes ?? Number.POSITIVE_INFINITY
+    return freeBytes >= FREE_BYTES + bytes && repoSizeBytes + bytes <= storageMaxBytes * FULL_SHARE
+  }
+  if (!hasRoom(0)) return false
+  const records = await listRecords(blocks, pack, turn)
+  const damaged = isOld ? await noteLeaves(blocks, records, turn) : 0
+  const list = new PackList(pack)
+  list.isComplete = records.isComplete
+  for (const entry of records) {
+    list.add({ ...entry, leaf: blocks.leaves.codecOf(entry.key) })
+    if (turn.isOver) await turn.pause()
+  }
+  const record = await blocks.tables.encode(list, start)
+  if (!blocks.packs.sizes.has(pack)) return true
+  if (damaged > 0 || blocks.losses !== losses || blocks.packs.sizes.get(pack) !== start) return false
+  return hasRoom(record.length) && (await append(blocks, pack, start, record))
+}
+
+/** Reports damaged blocks to the store. @returns their number */
+async function noteLeaves(blocks: BlockStore, list: PackList, turn: Turn): Promise<number> {
+  let damaged = 0
+  for await (const [{ key, place }, read] of readListed(blocks, list, turn)) {
+    if (!isSamePlace(blocks.index.place(key), place)) continue
+    const bytes = read ?? blocks.packs.read(place)
+    if (bytes !== undefined) blocks.leaves.note(key, bytes)
+    else {
+      damaged++
+      blocks.forget(key, place)
+    }
+    if (blocks.leaves.waiting >= WAITING_NOTES) await blocks.commit()
+  }
+  return damaged
+}
+
+/** The pack grows in one synchronous step, so that no other work sees a part of the table. */
+async function append(blocks: BlockStore, pack: number, start: number, record: Buffer): Promise<boolean> {
+  const end = start + record.length
+  let file: number
+  try {
+    file = openSync(blocks.packs.path(pack), 'r+')
+  } catch (error) {
+    if (isMissing(error)) return false
+    throw error
+  }
+  try {
+    if (fstatSync(file).size !== start) return false
+    try {
+      for (let at = 0; at < record.length; ) at += writeSync(file, record, at, record.length - at, start + at)
+    } catch (error) {
+      ftruncateSync(file, start)
+      throw error
+    }
+    blocks.packs.setSize(pack, end)
+    const { losses } = blocks
+    await syncData(file)
+    await blocks.commit([
+      tableChange(pack, { start, end }),
+      ...(blocks.losses === losses ? [packChange(pack, end)] : [])
+    ])
+    if (blocks.losses !== losses) blocks.tables.revoke(pack)
+    return true
+  } finally {
+    closeSync(file)
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * The table at the end of a pack, which lists its blocks. `pack-sealer.ts` appends it. With it, a rebuild of the index, a compaction and the scrub need
+ * not search the pack (`docs/decisions/0057-tables-in-packs.md`).
+ *
+ * A table is a record with the key `T`, which is no multihash, so all readers of blocks skip it. Its bytes are, little endian:
+ *
+ * - for each block: length of the multihash (1), multihash, offset (4), length (4), CRC-32 (4), codec of its leaf note or 0 (2)
+ * - whether the list is complete (1), the size of the whole record (4), and an HMAC-SHA256 (32)
+ *
+ * A checksum would not do, because the last block of a pack without a table is a user's content, and can look like a table. The HMAC covers the number of
+ * the pack and the offset of the table too. Its key is the file `tables.key`.
+ */
+
+import { createHmac, randomBytes } from 'node:crypto'
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { replaceFile } from '@quorate/base/disk'
+import type { BlockIndex, Change } from './block-index.ts'
+import { checksumOf } from './checksum.ts'
+import { isReadFailure, type PackFiles } from './pack-files.ts'
+import { encodeHeader, HEADER_BYTES, type Place, TABLE_KEY } from './pack-format.ts'
+
+/** Followed by the number of a pack. The value is the start and the end of its table. It saves reading the pack, and proves nothing. */
+export const TABLE_PREFIX = '/table/'
+const KEY_BYTES = 32
+const MAC_BYTES = 32
+const HEAD_BYTES = HEADER_BYTES + TABLE_KEY.length
+const TAIL_BYTES = 5 + MAC_BYTES
+/** The size of an entry without its multihash. */
+const ENTRY_BYTES = 15
+
+export interface PackEntry {
+  /** The `blockKey`. */
+  readonly key: string
+  readonly place: Place
+  /** The codec of its note in `leaf-notes.ts`. */
+  readonly leaf: number | undefined
+}
+
+/** The blocks of a pack in the order of their bytes, including garbage. They stay encoded, because a pack can have a million. */
+export class PackList {
+  readonly pack: number
+  /** False if a part of the pack is damaged. A location may then point to a block that is not in the list. */
+  isComplete = true
+  /** Whether the list was read from a table. */
+  readonly isTable: boolean
+  #buffer: Buffer
+  #bytes: number
+
+  constructor(pack: number, table?: Buffer) {
+    this.pack = pack
+    this.isTable = table !== undefined
+    this.#buffer = table ?? Buffer.alloc(0)
+    this.#bytes = this.#buffer.length
+  }
+
+  get encoded(): Buffer {
+    return this.#buffer.subarray(0, this.#bytes)
+  }
+
+  add({ key, place, leaf = 0 }: PackEntry): void {
+    const end = this.#bytes + ENTRY_BYTES + key.length
+    if (end > this.#buffer.length) this.#buffer = Buffer.concat([this.encoded], 2 * end)
+    const buffer = this.#buffer
+    let at = buffer.writeUInt8(key.length, this.#bytes)
+    at += buffer.write(key, at, 'latin1')
+    for (const value of [place.offset, place.bytes, place.checksum]) at = buffer.writeUInt32LE(value, at)
+    this.#bytes = buffer.writeUInt16LE(leaf, at)
+  }
+
+  *[Symbol.iterator](): Generator<PackEntry> {
+    const { pack, encoded } = this
+    for (let start = 0; start < encoded.length; start += ENTRY_BYTES + encoded[start]!) {
+      const at = start + 1 + encoded[start]!
+      const [offset, bytes, checksum] = [
+        encoded.readUInt32LE(at),
+        encoded.readUInt32LE(at + 4),
+        encoded.readUInt32LE(at + 8)
+      ]
+      const key = encoded.toString('latin1', start + 1, at)
+      yield { key, place: { pack, offset, bytes, checksum }, leaf: encoded.readUInt16LE(at + 12) || undefined }
+    }
+  }
+}
+
+/** Where the table of a pack is. `end` is the size of the pack. */
+export interface TableRange {
+  readonly start: number
+  readonly end: number
+}
+
+export function tableChange(pack: number, range?: TableRange): Change {
+  const key = TABLE_PREFIX + pack
+  return range ? { type: 'put', key, value: Buffer.from(`${range.start} ${range.end}`) } : { type: 'del', key }
+}
+
+export class PackTables {
+  readonly #keyPath: string
+  readonly #packs: PackFiles
+  readonly #index: BlockIndex
+  #key: Buffer | undefined
+
+  /** @param folder - of the node */
+  constructor(folder: string, packs: PackFiles, index: BlockIndex) {
+    this.#keyPath = join(folder, 'tables.key')
+    this.#packs = packs
+    this.#index = index
+  }
+
+  /** Where the index says that the table is. Undefined if the pack has another size by now. */
+  rangeOf(pack: number): TableRange | undefined {
+    const value = this.#index.get(TABLE_PREFIX + pack)
+    if (value === undefined) return undefined
+    const [start = 0, end = 0] = Buffer.from(value).toString().split(' ').map(Number)
+    return end === this.#packs.sizes.get(pack) ? { start, end } : undefined
+  }
+
+  /** Undefined if the pack has no valid table. */
+  async read(pack: number): Promise<(TableRange & { readonly list: PackList }) | undefined> {
+    const end = this.#packs.sizes.get(pack) ?? 0
+    const key = this.#loadKey()
+    if (key === undefined || end < HEAD_BYTES + TAIL_BYTES) return undefined
+    try {
+      await using file = await open(this.#packs.path(pack), 'r')
+      const read = async (start: number, bytes: number): Promise<Buffer> =>
+        (await file.read(Buffer.alloc(bytes), 0, bytes, start)).buffer
+      const tail = await read(end - TAIL_BYTES, TAIL_BYTES)
+      const start = end - tail.readUInt32LE(1)
+      const bytes = end - start - HEAD_BYTES
+      if (start < 0 || bytes < TAIL_BYTES || (await read(start, 4)).readUInt32LE() !== bytes) return undefined
+      const signed = await read(start + HEAD_BYTES, bytes - MAC_BYTES)
+      if (!macOf(key, pack, start, signed).equals(tail.subarray(-MAC_BYTES))) return undefined
+      const list = new PackList(pack, signed.subarray(0, bytes - TAIL_BYTES))
+      list.isComplete = signed[bytes - TAIL_BYTES] === 1
+      return { start, end, list }
+    } catch (error) {
+      if (isReadFailure(error) || isMissing(error)) return undefined
+      throw error
+    }
+  }
+
+  /** The record to append to a pack of `start` bytes. Only one call at a time. */
+  async encode(list: PackList, start: number): Promise<Buffer> {
+    const key = this.#loadKey() ?? (await this.#makeKey())
+    const { encoded } = list
+    const record = Buffer.alloc(HEAD_BYTES + encoded.length + TAIL_BYTES)
+    const body = record.subarray(HEAD_BYTES)
+    encoded.copy(body)
+    body[encoded.length] = Number(list.isComplete)
+    const macAt = body.writeUInt32LE(record.length, encoded.length + 1)
+    macOf(key, list.pack, start, body.subarray(0, macAt)).copy(body, macAt)
+    record.set(encodeHeader(TABLE_KEY, body.length, checksumOf(body)))
+    return record
+  }
+
+  /** Makes the table of a pack with a damaged block invalid, so that a rebuild of the index does not take that block for intact. */
+  revoke(pack: number): void {
+    const range = this.rangeOf(pack)
+    try {
+      if (range === undefined || this.#packs.sizeOnDisk(pack) !== range.end) return
+      const file = openSync(this.#packs.path(pack), 'r+')
+      try {
+        writeSync(file, Buffer.alloc(MAC_BYTES), 0, MAC_BYTES, range.end - MAC_BYTES)
+      } finally {
+        closeSync(file)
+      }
+    } catch {
+      // The disk is failing. The index knows of the damage, and a scrub follows each rebuild.
+    }
+  }
+
+  #loadKey(): Buffer | undefined {
+    try {
+      this.#key ??= readFileSync(this.#keyPath)
+    } catch (error) {
+      if (!isReadFailure(error) && !isMissing(error)) throw error
+    }
+    return this.#key?.length === KEY_BYTES && this.#key.some((byte) => byte !== 0) ? this.#key : undefined
+  }
+
+  async #makeKey(): Promise<Buffer> {
+    const key = randomBytes(KEY_BYTES)
+    await replaceFile(this.#keyPath, key, { mode: 0o600 })
+    this.#key = key
+    return key
+  }
+}
+
+const macOf = (key: Buffer, pack: number, start: number, signed: Buffer): Buffer =>
+  createHmac('sha256', key).update(`${pack} ${start} `).update(signed).digest()
+
+export const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT'
