@@ -135,6 +135,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Backup.restoreServices': { services: [{ name: 'web', port: 1 }], checks: [] },
     'Ipfs.blocks': { cids: [cidToBytes(cid)] },
     'Ipfs.pinned': { cids: [cid], retry: true },
+    'Ipfs.sizes': { pins: [{ cid, mode: 'recursive' }] },
+    'Ipfs.largest': { limit: 10, after: { cid, mode: 'recursive', bytes: 1 } },
     'Ipfs.pinSizes': { cids: [cid] }
   }
 }

@@ -59,6 +59,7 @@ import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
 import { TransportError } from './transport.ts'
 import { type AddCallOptions, upload } from './upload.ts'
+import { SizeCalls } from './size-calls.ts'
 import { FollowCalls, VersionCalls } from './version-calls.ts'
 
 export interface LocalOptions extends AbortOptions {
@@ -91,12 +92,15 @@ export class QuorateClient {
   readonly names: NameCalls
   /** What `quorate-ctl publish` calls. */
   readonly versions: VersionCalls
+  /** The sizes of pins, and the largest ones. */
+  readonly sizes: SizeCalls
   /** Pins that follow a name. */
   readonly follows: FollowCalls
   readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
+    this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)
     this.follows = new FollowCalls(this.#send)
     this.backup = new BackupCalls(this.#send)

@@ -7,6 +7,7 @@ import { copyText, Dialog, messageOf, tell, tellError } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
 import { followCopies } from './live.ts'
 import { copiesOf, failuresOf } from './pin-pages.ts'
+import { Size, useSizes } from './pin-sizes.tsx'
 import { go, linkTo, route } from './route.ts'
 import { CopyState } from './status.tsx'
 
@@ -116,6 +117,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
 
 function Facts({ pin }: { readonly pin: Pin }) {
   const { replicationFactorMin: min, replicationFactorMax: max } = pin
+  const sizes = useSizes([pin])
   const facts: readonly (readonly [string, string])[] = [
     ['Copies wanted', max === -1 ? 'on every peer' : min === max ? `${max}` : `${min} to ${max}`],
     ['Mode', pin.mode],
@@ -128,6 +130,10 @@ function Facts({ pin }: { readonly pin: Pin }) {
     <>
       <h3>Properties</h3>
       <dl>
+<div>
+<dt>Size</dt>
+<dd><Size sized={sizes.get(pin.cid)} /></dd>
+</div>
         {facts.map(([name, value]) => (
           <div key={name}>
             <dt>{name}</dt>

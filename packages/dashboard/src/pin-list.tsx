@@ -5,7 +5,8 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
 import { formatAgo, formatCount, shortCid } from './format.ts'
 import { followCopies, overview } from './live.ts'
-import { copiesOf, failuresOf, readPins, readStatuses } from './pin-pages.ts'
+import { copiesOf, failuresOf, readPins, readStatuses, sizeGaps } from './pin-pages.ts'
+import { Size, useSizes } from './pin-sizes.tsx'
 import { linkTo, route } from './route.ts'
 import { State } from './status.tsx'
 
@@ -49,6 +50,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       isOld.current = !isAtTop.current
       if (isOld.current) return
       const pages = readPins({ search, filter }, signal)
+      const beganMs = performance.now()
       try {
         const first = await pages.next()
         // The user may have scrolled meanwhile.
@@ -56,6 +58,8 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
         if (signal.aborted || isOld.current) return
         reader.current = pages
         show(first, true)
+        // Every holder reads all of its sizes for this list, so a busy cluster is not asked again at once.
+        if (filter === 'largest') await new Promise((resolve) => setTimeout(resolve, 20 * (performance.now() - beganMs)))
       } catch (failure) {
         if (!signal.aborted) fail(failure)
       }
@@ -90,7 +94,18 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       </div>
     )
   if (state === 'reading') return <p class="empty quiet">Reading the pins…</p>
-  if (rows.length === 0) return <Empty isFiltered={search !== '' || filter !== ''} />
+  const gaps = (filter === 'largest' ? sizeGaps.value : []).map(({ peer, peername, reason }) => (
+    <p key={peer} class="count quiet" role="status">
+      Pins of {peername || peer} may be missing: {reason}
+    </p>
+  ))
+  if (rows.length === 0)
+    return (
+      <>
+        <Empty isFiltered={search !== '' || filter !== ''} />
+        {gaps}
+      </>
+    )
   const { pins } = overview.value
   const isWhole = search === '' && filter === ''
   return (
@@ -102,6 +117,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
           : `${formatCount(rows.length)} ${isWhole ? `of ${formatCount(pins)} ` : ''}pins loaded`}
         {rows.length >= MAX_ROWS && '. Search to find others.'}
       </p>
+      {gaps}
     </>
   )
 }
@@ -144,6 +160,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
   }, [])
 
   const statuses = useStatuses(visible)
+  const sizes = useSizes(visible)
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key]
     const row = (event.target as HTMLElement).closest('[data-row]')
@@ -161,6 +178,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
             <th scope="col">CID</th>
             <th scope="col">Copies</th>
             <th scope="col">Added</th>
+            <th scope="col" class="size">Size</th>
           </tr>
         </thead>
         <Space rows={first} />
@@ -184,6 +202,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
                 <Copies pin={statuses.get(row.cid)} />
               </td>
               <td class="quiet">{formatAgo(row.timestampMs)}</td>
+              <td class="size"><Size sized={sizes.get(row.cid)} /></td>
             </tr>
           ))}
         </tbody>

@@ -1,11 +1,13 @@
 /** Reads the list of pins page by page, in the order of the peer. */
 
+import { signal as signalOf } from '@preact/signals'
 import {
   type GlobalPinInfo,
   type Pin,
   type PinInfoShort,
   PinNotFoundError,
   parseCid,
+  type SizeGap,
   type TrackerStatus
 } from '@quorate/client'
 import { client } from './api.ts'
@@ -18,8 +20,14 @@ export const pinFilters: Readonly<
   pending: { label: 'Pending', statuses: ['pinning', 'pin_queued'] },
   // A copy that has failed is being pinned while the peer tries again.
   failed: { label: 'Failed', statuses: ['pin_error', 'unexpectedly_unpinned', 'pinning'] },
-  removing: { label: 'Removing', statuses: ['unpinning', 'unpin_queued', 'unpin_error'] }
+  removing: { label: 'Removing', statuses: ['unpinning', 'unpin_queued', 'unpin_error'] },
+  largest: { label: 'Largest', statuses: [] }
 }
+
+const LARGEST_PINS = 100
+
+/** Why the list of the largest pins may lack some. */
+export const sizeGaps = signalOf<readonly SizeGap[]>([])
 
 /** Yields the pins that match, a page at a time. `search` is a part of the name, or a CID. */
 export async function* readPins(
@@ -33,6 +41,13 @@ export async function* readPins(
       throw error
     })
     yield found === undefined ? [] : [found.pin]
+    return
+  }
+  if (filter === 'largest') {
+    const { pins, reported, gaps } = await client.sizes.largest(LARGEST_PINS, { signal })
+    sizeGaps.value = gaps
+    const part = search.toLowerCase()
+    yield [...pins, ...reported].map(({ pin }) => pin).filter(({ name }) => name.toLowerCase().includes(part))
     return
   }
   const statuses = pinFilters[filter]?.statuses ?? []
@@ -68,7 +83,7 @@ export const failuresOf = (pin: GlobalPinInfo | undefined): readonly Copy[] =>
   copiesOf(pin).filter(({ status, error }) => error !== '' && status !== 'cluster_error')
 
 /** A request line has a limit. */
-const CIDS_PER_REQUEST = 40
+export const CIDS_PER_REQUEST = 40
 
 /** Reads the copies of some pins. */
 export async function readStatuses(

@@ -1,6 +1,6 @@
 /** The interface of an IPFS node. */
 
-import type { AbortOptions, Startable, WorkerStatus } from '@quorate/base'
+import type { AbortOptions, BackgroundWorker, Startable, WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
@@ -73,6 +73,31 @@ export interface RepoStat {
   readonly storageMaxBytes: number
 }
 
+export interface MeasuredPin extends PinRoot {
+  /** The sum over the distinct blocks of the pin. */
+  readonly bytes: number
+}
+
+export interface LargestQuery {
+  readonly limit: number
+  /** The last pin of the previous answer. */
+  readonly after?: MeasuredPin | undefined
+}
+
+/** The sizes that a node has noted. They may include pins that it does not have any more. */
+export interface PinSizes {
+  /** In bytes; undefined for a pin that is not measured. */
+  get(pins: readonly PinRoot[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
+  /** The largest first. Reads all sizes. `isComplete`: no pin waits to be measured. */
+  largest(
+    query: LargestQuery,
+    options?: AbortOptions
+  ): Promise<{ readonly pins: readonly MeasuredPin[]; readonly isComplete: boolean }>
+}
+
+/** Lists the pins that the owner of a node has made, always in the same order. @param after - the CID that was seen last */
+export type HeldPins = (after: CidString | undefined, signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
+
 /** Knows which pins an IPFS node should have. */
 export interface PinOwner {
   /**
@@ -99,6 +124,7 @@ export interface IpfsConnector extends Startable {
   readonly embedded?: EmbeddedFeatures | undefined
   /** Defined for a Kubo daemon. */
   readonly kubo?: KuboFeatures | undefined
+  readonly sizes?: PinSizes | undefined
   id(options?: AbortOptions): Promise<IpfsId>
   /**
    * Fetches missing blocks until the signal aborts. Resolves at once if the content is already pinned in this mode. A node that others use too keeps a
@@ -178,10 +204,12 @@ export interface EmbeddedFeatures {
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }
 
-/** What only a Kubo daemon needs, because it takes long to list its pins. */
+/** What only a Kubo daemon needs, because it takes long to list its pins, and does not know their sizes. */
 export interface KuboFeatures {
   /** Whether the daemon confirms all these pins, each in exactly its mode. */
   hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean>
+  /** Returns the worker that measures these pins and all later ones, for `sizes`. @param folder - for its results */
+  measurePins?(folder: string, pins: HeldPins): BackgroundWorker
 }
 
 export interface SwarmOptions extends AbortOptions {

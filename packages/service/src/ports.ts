@@ -28,6 +28,7 @@ import type {
   GroupMember,
   Invitation,
   JoinOutcome,
+  LargestPins,
   LogLine,
   LogQuery,
   MultiaddrString,
@@ -52,6 +53,8 @@ import type {
   RestoredPin,
   RestoreQuery,
   ServerReach,
+  SizedPin,
+  SizesQuery,
   StatusCounts,
   StoringCopies,
   TrackerStatus,
@@ -521,6 +524,7 @@ export interface ClusterPeer {
   readonly id: PeerIdString
   readonly version: string
   readonly pins: PinsApi
+  readonly sizes: SizesApi
   readonly trash: TrashApi
   readonly names: OwnNames
   readonly versions: VersionsApi
@@ -603,6 +607,13 @@ export interface PinsApi {
   statusCount(options: { local: boolean }, call?: AbortOptions): Promise<GlobalStatusCount>
   recover(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>
   recoverAll(options: { local: boolean }, call?: AbortOptions): AsyncIterable<GlobalPinInfo>
+}
+
+/** What takes the space (`api/sizes.ts`). A member that only stores throws the {@link ApiError} `forbidden`. */
+export interface SizesApi {
+  /** Yields many at a time, in the order of the pinset or of `cids`. */
+  list(query: SizesQuery, call?: AbortOptions): AsyncIterable<readonly SizedPin[]>
+  largest(limit: number, call?: AbortOptions): Promise<LargestPins>
 }
 
 /** The members (`api/peers.ts`). */

@@ -140,6 +140,7 @@ import type {
   PinSearch,
   VersionInfo
 } from './types.ts'
+import { type SizeRoutes, sizeRoutes } from './size-routes.ts'
 import { type VersionRoutes, versionRoutes } from './version-routes.ts'
 import { type WorkerStatus, workerCodec } from './worker-codec.ts'
 
@@ -169,7 +170,7 @@ function unpinPath(namespace: 'ipfs' | 'ipns' | 'ipld'): UnpinPath {
 }
 
 /** The routes by name. */
-export interface Routes extends NameRoutes, VersionRoutes {
+export interface Routes extends NameRoutes, VersionRoutes, SizeRoutes {
   readonly id: Route<None, None, undefined, ObjectAnswer<PeerInfo>>
   readonly version: Route<None, None, undefined, ObjectAnswer<VersionInfo>>
   readonly health: Route<None, None, undefined, NoAnswer>
@@ -603,6 +604,7 @@ export const routes: Routes = {
   },
   ...nameRoutes,
   ...versionRoutes,
+  ...sizeRoutes,
   mirrors: { ...plain, role: 'read', method: 'GET', path: '/mirrors', answer: streamOf(mirrorCodec) },
   // Like the log, the errors may contain paths and addresses.
   workers: { ...plain, role: 'admin', method: 'GET', path: '/workers', answer: streamOf(workerCodec) },

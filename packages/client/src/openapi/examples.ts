@@ -38,6 +38,8 @@ const pin: Pin = {
   protected: true
 }
 
+const sized = { pin, bytes: 1024, reportedBy: peer }
+
 const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
 
 const versions = {
@@ -182,6 +184,8 @@ export const examples = {
   restorePins: { cid: pin.cid, name: pin.name, content: 'present', hadExpired: false, error: 'it is not in the trash' },
   purgePins: removed,
   search: page,
+  sizes: sized,
+  largestPins: { pins: [sized], reported: [sized], gaps: [{ peer, peername: 'peer1', reason: 'it is down' }] },
   pinMany: answer,
   status,
   statusAll: status,

@@ -134,6 +134,11 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
     meaning: '[Finds pins](#search) by name, metadata and status. Not part of IPFS Cluster’s API.',
     parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after']
   },
+  sizes: {
+    meaning: 'The pins with [their sizes](#sizes). Not part of IPFS Cluster’s API.',
+    parameters: ['cids', 'filter']
+  },
+  largestPins: { meaning: 'The [largest pins](#sizes). Not part of IPFS Cluster’s API.', parameters: ['limit'] },
   status: { meaning: 'The status of the copies of one CID.', parameters: ['local'] },
   pin: { meaning: 'Pins a CID.', parameters: pinParameters },
   pinMany: {

@@ -5,6 +5,7 @@ import { parseOption } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError } from '../io.ts'
 import { layoutPin } from '../layout.ts'
+import { listLargest, listSizes } from './pin-sizes.ts'
 import { listRemoved, selectionFlags } from './pin-trash.ts'
 
 export const pinLs: Command = {
@@ -14,6 +15,8 @@ export const pinLs: Command = {
       default: 'all',
       describe: 'Only pins of these types, separated by commas: all, pin, meta-pin, clusterdag-pin, shard-pin'
     },
+    size: { type: 'boolean', describe: 'Show the size of each pin' },
+    largest: { type: 'string', describe: 'List only so many pins, the largest first, with their sizes' },
     removed: { type: 'boolean', describe: 'List the trash: the pins that "pin restore" can bring back' },
     ...selectionFlags
   },
@@ -21,9 +24,13 @@ export const pinLs: Command = {
   run: async (args, context) => {
     if (args.flag('removed')) {
       if (args.text('filter') !== 'all') throw new CtlError('option --filter cannot be used with --removed')
+      if (args.flag('size') || args.has('largest'))
+        throw new CtlError('options --size and --largest cannot be used with --removed')
       return await listRemoved(args, context)
     }
     if (args.has('since') || args.has('by')) throw new CtlError('options --since and --by need --removed')
+    if (args.has('largest')) return await listLargest(args, context)
+    if (args.flag('size')) return await listSizes(args, context)
     const { client, signal } = context
     const [cid] = args.operands
     if (cid !== undefined) {

@@ -4,11 +4,11 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { AbortOptions, Logger } from '@quorate/base'
+import type { AbortOptions, BackgroundWorker, Logger } from '@quorate/base'
 import { CallGroups, errorMessage } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat } from '../connector.ts'
+import type { HeldPins, IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { parseName } from '../name-key.ts'
@@ -17,6 +17,7 @@ import { authorizationOf } from './auth-secret.ts'
 import { Breaker } from './breaker.ts'
 import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
+import { KuboSizes } from './kubo-sizes.ts'
 import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 import { SharedPins } from './shared-pins.ts'
 import { updatePin } from './update-pin.ts'
@@ -59,6 +60,7 @@ export function createKuboConnector(init: KuboConnectorInit): IpfsConnector {
 
 class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly kubo: KuboFeatures = this
+  readonly sizes: KuboSizes
   readonly #init: KuboConnectorInit
   readonly #logger: Logger
   readonly #rpc: KuboRpc
@@ -94,6 +96,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
     this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
     this.#shared = new SharedPins(this.#rpc, this.#requestTimeoutMs)
+    this.sizes = new KuboSizes({ rpc: this.#rpc, pinLsCid: (cid, options) => this.pinLsCid(cid, options) })
     this.#uploads = new UploadPins({
       store: (blocks, root, signal) => this.#import(blocks, root, signal),
       unpin: (roots) => this.#unpin(roots),
@@ -126,6 +129,15 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   // --- pins -----------------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
+    await this.#pin(cid, options)
+    this.sizes.onPinned({ cid, mode: options.mode })
+  }
+
+  measurePins(folder: string, pins: HeldPins): BackgroundWorker {
+    return this.sizes.worker(folder, pins)
+  }
+
+  async #pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     const root = parseCid(cid)
     const { signal, mode, origins = [] } = options
     const isUploaded = this.#uploads.hasLeaf(cid)
@@ -221,6 +233,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     await this.#unpin([cid], options?.signal).catch((error: unknown) => {
       if (!isNotPinned(error)) throw error
     })
+    await this.sizes.onUnpinned(cid)
   }
 
   async #unpin(cids: readonly CidString[], signal?: AbortSignal): Promise<void> {

@@ -16,6 +16,7 @@ import { Holders, type HoldersInit } from './holders.ts'
 import { guardNames } from './names.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
 import { PinOperations } from './pins.ts'
+import { SizeOperations } from './sizes.ts'
 import { guardFollows, VersionOperations } from './versions.ts'
 import type { Workers } from './workers.ts'
 
@@ -79,6 +80,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     },
     names: guardNames(components.names, refuseFollower),
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
+    sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
     content,
     follows: guardFollows(components.series.follows, refuseFollower),

@@ -50,6 +50,8 @@ export interface FolderLayout {
   readonly libp2p: string
   /** Blocks and pins of the embedded IPFS node. */
   readonly ipfs: string
+  /** The sizes of the pins in a Kubo daemon: one LevelDB, which is only a cache. */
+  readonly sizes: string
 }
 
 export function folderLayout(folder: string): FolderLayout {
@@ -62,7 +64,8 @@ export function folderLayout(folder: string): FolderLayout {
     services: join(folder, 'services.json'),
     tracker: join(folder, 'tracker'),
     libp2p: join(folder, 'libp2p'),
-    ipfs: join(folder, 'ipfs')
+    ipfs: join(folder, 'ipfs'),
+    sizes: join(folder, 'sizes')
   }
 }
 

@@ -56,13 +56,16 @@ import {
 /** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
 const after = count
 
-/** In one call of a backup. */
+/** In one call of a backup, or for sizes. */
 export const MAX_CIDS = 1024
+/** In one answer of `Ipfs.largest`. */
+export const MAX_LARGEST = 4096
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
 const which = z.string()
 const label = z.string()
 const pinMode = z.enum(['recursive', 'direct'])
+const measuredPin = z.object({ cid, mode: pinMode, bytes: count })
 const contentState = z.enum(contentStates)
 const asker = z.string().optional()
 const seriesPin = z.object({ pin: encoded, index: count })
@@ -537,7 +540,21 @@ export const rpcMethods = {
       z.object({ roots: z.array(z.object({ cid, mode: pinMode })).max(512) }),
       z.object({ states: z.array(contentState).max(512) })
     ),
-    /** The sizes of pins that the called peer holds; 0 for unknown ones. */
+    /** The measured sizes of pins that the called peer holds; null for unknown ones (`api/sizes.ts`). */
+    sizes: unary(
+      'Ipfs.sizes',
+      'member',
+      z.object({ pins: z.array(z.object({ cid, mode: pinMode })).max(MAX_CIDS) }),
+      z.object({ bytes: z.array(count.nullable()).max(MAX_CIDS) })
+    ),
+    /** The largest pins that the called peer has measured, the largest first. `after`: the last one of the previous answer. */
+    largest: unary(
+      'Ipfs.largest',
+      'member',
+      z.object({ limit: z.number().int().min(1).max(MAX_LARGEST), after: measuredPin.optional() }),
+      z.object({ pins: z.array(measuredPin).max(MAX_LARGEST), isComplete: z.boolean() })
+    ),
+    /** The sizes that the root blocks of pins claim, for `rebalance`; 0 for unknown ones. */
     pinSizes: unary(
       'Ipfs.pinSizes',
       'member',

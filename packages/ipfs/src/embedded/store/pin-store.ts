@@ -7,6 +7,8 @@
  * The key is `/pin/` and the CID in base32. The value is a letter for the mode and the CID. Two CIDs of the same block are two pins, as in
  * Kubo, because the links of a block depend on the codec.
  *
+ * The size of a pin has a key of its own (`size-table.ts`), which is written and deleted in the same batch.
+ *
  * A pin that has lost a block is incomplete: it has a second key with `/incomplete/`. It counts as absent until it is pinned again, but still protects its blocks.
  */
 
@@ -14,6 +16,7 @@ import type { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { parseCid } from '../../dag/cids.ts'
+import { deleteSize, putSize, sizeId } from '../../sizes/size-table.ts'
 import type { CidString, PinMode } from '../../types.ts'
 import type { Change } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
@@ -24,6 +27,7 @@ const INCOMPLETE = '/incomplete/'
 const INCOMPLETE_END = '/incomplete0'
 const RECURSIVE = 0x72
 const DIRECT = 0x64
+const PAGE_PINS = 256
 
 export interface StoredPin {
   readonly cid: CID
@@ -83,25 +87,36 @@ export class PinStore {
    * Resolves when the pin and all blocks stored before it are durable.
    *
    * @param since - the `mark` of the block store, from before the first check for a block of this pin
+   * @param bytes - the size of the pin. Without it, the pin is measured after the next start
    * @throws {IpfsRequestError} if a block could not be written since then
    */
-  async put(cid: CID, mode: PinMode, since: number): Promise<void> {
+  async put(cid: CID, mode: PinMode, since: number, bytes?: number): Promise<void> {
+    const name = base32.encode(cid.bytes)
     const value = new Uint8Array(1 + cid.bytes.length)
     value[0] = mode === 'recursive' ? RECURSIVE : DIRECT
     value.set(cid.bytes, 1)
-    await this.#commit(cid, { type: 'put', key: keyOf(cid), value }, since)
+    const size = bytes === undefined ? [] : [putSize(sizeId(name, mode), bytes)]
+    await this.#commit(name, [{ type: 'put', key: PREFIX + name, value }, ...size], since)
   }
 
   /** Resolves when the deletion is durable. */
   async delete(cid: CID): Promise<void> {
-    await this.#commit(cid, { type: 'del', key: keyOf(cid) })
+    const name = base32.encode(cid.bytes)
+    const sizes = [deleteSize(sizeId(name, 'recursive')), deleteSize(sizeId(name, 'direct'))]
+    await this.#commit(name, [{ type: 'del', key: PREFIX + name }, ...sizes])
   }
 
-  async #commit(cid: CID, change: Change, since?: number): Promise<void> {
-    if (!this.isIncomplete(cid)) return await this.#blocks.commit([change], since)
-    const name = base32.encode(cid.bytes)
-    await this.#blocks.commit([change, { type: 'del', key: INCOMPLETE + name }], since)
+  async #commit(name: string, changes: readonly Change[], since?: number): Promise<void> {
+    if (!this.#incomplete.has(name)) return await this.#blocks.commit(changes, since)
+    await this.#blocks.commit([...changes, { type: 'del', key: INCOMPLETE + name }], since)
     this.#incomplete.delete(name)
+  }
+
+  /** Lists the IDs of the sizes of all pins, in pages. @param after - one of these IDs */
+  async *sizeIds(after = ''): AsyncGenerator<string[]> {
+    await using iterator = this.#database.iterator({ gt: PREFIX + after.slice(1), lt: PREFIX_END })
+    for (let page = await iterator.nextv(PAGE_PINS); page.length > 0; page = await iterator.nextv(PAGE_PINS))
+      yield page.map(([key, value]) => sizeId(key.slice(PREFIX.length), modeOf(value)))
   }
 
   /** Lists the pins, also the incomplete ones, as of the moment of the call. */

@@ -17,6 +17,7 @@ import type {
   IpfsConnector,
   IpfsPinOptions,
   PinOwner,
+  PinSizes,
   PinProgress,
   PublicReachState,
   PutBlocksOptions,
@@ -85,6 +86,8 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   pinLs: 'pinLs',
   pinLsCid: 'pinLsCid',
   pinLsMany: 'pinLsMany',
+  sizes: 'sizes',
+  largest: 'largest',
   lacks: 'lacks',
   compared: 'compared',
   findNear: 'findNear',
@@ -130,6 +133,10 @@ interface Running {
 
 class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
   readonly embedded: EmbeddedFeatures = this
+  readonly sizes: PinSizes = {
+    get: (pins, options) => this.#ask(functions.sizes, [pins], options) as ReturnType<PinSizes['get']>,
+    largest: (query, options) => this.#ask(functions.largest, [query], options) as ReturnType<PinSizes['largest']>
+  }
   #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #limits: EmbeddedLimits
@@ -458,7 +465,7 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
       return (await this.#ask(functions.workers, [], options, WORKERS_TIMEOUT_MS)) as readonly WorkerStatus[]
     } catch (error) {
       options?.signal?.throwIfAborted()
-      return ['scrub', 'collection', 'index', 'tables', 'announcing'].map((name) => ({
+      return ['scrub', 'collection', 'index', 'tables', 'sizes', 'announcing'].map((name) => ({
         name,
         state: 'unknown',
         detail: errorMessage(error)

@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Logger } from '@quorate/base'
 import { returnMemoryWhenIdle } from '@quorate/base'
-import type { AnnounceStatus, BlockCopies, DiskInit, IpfsBlock, SwarmRoles } from '../../connector.ts'
+import type { AnnounceStatus, BlockCopies, DiskInit, IpfsBlock, LargestQuery, SwarmRoles } from '../../connector.ts'
 import type { CidString, MultiaddrString, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { EmbeddedNode, type NodePinOptions } from '../node.ts'
@@ -85,6 +85,8 @@ const handlers = {
     const modes = await node.pinLsMany((cids as string).split(' '))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
   },
+  sizes: ([pins]) => node.sizes.get(pins as readonly PinRoot[]),
+  largest: ([query], call) => node.sizes.largest(query as LargestQuery, call.signal),
   lacks: ([pins]) => node.lacks(pins as readonly PinRoot[]),
   compared: async ([id, comparison]) => {
     if (question !== undefined && question.id === id) question.answer(comparison as Comparison)

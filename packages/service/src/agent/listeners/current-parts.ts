@@ -35,6 +35,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       version,
       health: forwardTo(() => role().peer.health),
       pins: forwardTo(() => role().peer.pins),
+      sizes: forwardTo(() => role().peer.sizes),
       trash: forwardTo(() => role().peer.trash),
       versions: forwardTo(() => role().peer.versions),
       follows: forwardTo(() => role().peer.follows),

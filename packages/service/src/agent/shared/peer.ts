@@ -46,6 +46,7 @@ import type {
   Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
+import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { SeriesParts } from '../../version-ports.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
@@ -284,6 +285,8 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
           logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')
         )
       }
+      const measuring = holdsPins ? connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id)) : undefined
+      if (measuring !== undefined) parts.use(workers.run(measuring))
       await tracker.start()
       parts.defer(() => tracker.stop())
       await swarm.start(() => exchange.refresh('ping'))

@@ -27,6 +27,7 @@ import { nameRoutes } from './routes/names.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
+import { sizeRoutes } from './routes/sizes.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
 import { versionRoutes } from './routes/versions.ts'
@@ -148,6 +149,7 @@ function register(
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
   versionRoutes(server, parts.peer)
+  sizeRoutes(server, parts.peer)
   ipfsRoutes(server, parts.peer)
   backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)

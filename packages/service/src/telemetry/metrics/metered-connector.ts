@@ -28,6 +28,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
     connector: {
       embedded: connector.embedded,
       kubo: connector.kubo,
+      sizes: connector.sizes,
       start: (options) => connector.start(options),
       stop: () => connector.stop(),
       id: (options) => connector.id(options),

@@ -1,0 +1,25 @@
+/** The methods of `QuorateClient.sizes`. */
+
+import { parseCid } from './api/identifiers.ts'
+import { routes } from './api/routes.ts'
+import type { LargestPins, SizedPin, SizesQuery } from './api/size-routes.ts'
+import type { AbortOptions, Requester } from './requester.ts'
+
+export class SizeCalls {
+  readonly #send: Requester
+
+  constructor(send: Requester) {
+    this.#send = send
+  }
+
+  /** Yields the pins with their sizes. @param options - `cids`: only these, at most 100. Those that are not pinned are left out */
+  list(options: AbortOptions & Partial<SizesQuery> = {}): AsyncGenerator<SizedPin> {
+    const query = { cids: (options.cids ?? []).map((cid) => parseCid(cid)), filter: options.filter }
+    return this.#send.stream(routes.sizes, {}, query, options)
+  }
+
+  /** @param limit - from 1 to 1000 */
+  async largest(limit: number, options: AbortOptions = {}): Promise<LargestPins> {
+    return await this.#send.object(routes.largestPins, {}, { limit }, options)
+  }
+}

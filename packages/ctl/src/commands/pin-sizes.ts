@@ -1,0 +1,37 @@
+/** `pin ls --size` and `pin ls --largest`. */
+
+import { PinNotFoundError, parseCid, parsePinTypeFilter, type SizedPin, sizedPinCodec, sizeLimits } from '@quorate/client'
+import { type Arguments, parseOption } from '../arguments.ts'
+import type { Context } from '../context.ts'
+import { CtlError } from '../io.ts'
+import { layoutBytes, layoutPin, printable } from '../layout.ts'
+
+function layoutSized({ pin, bytes, reportedBy }: SizedPin): string {
+  const size = bytes === undefined ? 'unknown' : layoutBytes(bytes)
+  return `${size.padStart(10)} | ${layoutPin(pin)}${reportedBy === undefined ? '' : ` | Size reported by: ${reportedBy}`}`
+}
+
+export async function listSizes(args: Arguments, { client, signal, print }: Context): Promise<void> {
+  const cids = args.operands.map((cid) => parseOption('CID', cid, parseCid))
+  const filter = cids.length > 0 ? undefined : args.parsed('filter', parsePinTypeFilter)
+  let isFound = false
+  for await (const sized of client.sizes.list({ cids, filter, signal })) {
+    isFound = true
+    await print(sizedPinCodec, sized, layoutSized)
+  }
+  if (cids.length > 0 && !isFound) throw new PinNotFoundError()
+}
+
+export async function listLargest(args: Arguments, { client, signal, print, warn }: Context): Promise<void> {
+  if (args.operands.length > 0) throw new CtlError(`option --largest cannot be used with a CID: ${args.operands[0]}`)
+  if (args.text('filter') !== 'all') throw new CtlError('option --filter cannot be used with --largest')
+  const limit = args.integer('largest')
+  if (limit < 1 || limit > sizeLimits.largest) {
+    const given = JSON.stringify(args.text('largest'))
+    throw new CtlError(`option --largest must be from 1 to ${sizeLimits.largest}, not ${given}`)
+  }
+  const { pins, reported, gaps } = await client.sizes.largest(limit, { signal })
+  for (const sized of [...pins, ...reported]) await print(sizedPinCodec, sized, layoutSized)
+  for (const { peer, peername, reason } of gaps)
+    await warn(printable(`pins of ${peername || peer} may be missing: ${reason}`))
+}

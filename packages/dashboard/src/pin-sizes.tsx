@@ -1,0 +1,54 @@
+/** The sizes of pins, in the list and in the open pin. */
+
+import type { Pin, SizedPin } from '@quorate/client'
+import { useEffect, useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { formatBytes, formatCount } from './format.ts'
+import { followCopies } from './live.ts'
+import { CIDS_PER_REQUEST } from './pin-pages.ts'
+
+/** A holder may measure a pin some time after it has made its copy. */
+const ASK_AGAIN_MS = 5000
+
+/** The sizes of some pins, by CID. A pin is missing until the peer has answered. */
+export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
+  const [sizes, setSizes] = useState<ReadonlyMap<string, SizedPin>>(new Map())
+  const [attempt, setAttempt] = useState(0)
+  const unknown = pins.filter(({ cid, mode }) => sizes.get(cid)?.bytes === undefined || sizes.get(cid)?.pin.mode !== mode)
+  useEffect(() => {
+    if (unknown.length === 0) return
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const stop = followCopies(async (signal) => {
+      clearTimeout(timer)
+      // While the user scrolls, each position is shown only for a moment.
+      await new Promise((resolve) => setTimeout(resolve, 80))
+      const found = new Map(unknown.map((pin): [string, SizedPin] => [pin.cid, { pin, bytes: undefined }]))
+      try {
+        for (let at = 0; at < unknown.length; at += CIDS_PER_REQUEST) {
+          const cids = unknown.slice(at, at + CIDS_PER_REQUEST).map(({ cid }) => cid)
+          for await (const sized of client.sizes.list({ cids, signal })) found.set(sized.pin.cid, sized)
+        }
+      } catch {
+        // These sizes are shown as unknown.
+      }
+      if (signal.aborted) return
+      setSizes((known) => new Map([...known, ...found]))
+      timer = setTimeout(() => setAttempt(attempt + 1), ASK_AGAIN_MS)
+    })
+    return () => {
+      clearTimeout(timer)
+      stop()
+    }
+  }, [unknown.map(({ cid }) => cid).join(), attempt])
+  return sizes
+}
+
+export function Size({ sized }: { readonly sized: SizedPin | undefined }) {
+  if (sized?.bytes === undefined) return <span class="quiet">{sized === undefined ? '…' : 'unknown'}</span>
+  const exact = `${formatCount(sized.bytes)} bytes`
+  return sized.reportedBy === undefined ? (
+    <span title={exact}>{formatBytes(sized.bytes)}</span>
+  ) : (
+    <i title={`${exact}, as reported by ${sized.reportedBy}, which only stores`}>{formatBytes(sized.bytes)}?</i>
+  )
+}

@@ -1,0 +1,101 @@
+/**
+ * The sizes of the pins of the embedded node. `pin-fetcher.ts` counts a size while it walks the DAG, and `pin-store.ts` writes it with the pin. Pins
+ * without one are measured here, in the background.
+ */
+
+import type { LevelDatastore } from 'datastore-level'
+import type { CID } from 'multiformats/cid'
+import type { LargestQuery, PinSizes } from '../../connector.ts'
+import { inlineBytes } from '../../dag/cids.ts'
+import { walkDag } from '../../dag/dag-walk.ts'
+import { isLeafCodec } from '../../dag/links.ts'
+import { MultihashSet, NodeSet } from '../../dag/multihash-set.ts'
+import { pinOfSizeId, SizeTable, sizeIdOf } from '../../sizes/size-table.ts'
+import { SizeWorker } from '../../sizes/size-worker.ts'
+import type { PinRoot } from '../../types.ts'
+import type { BlockStore } from './block-store.ts'
+import type { PinStore, StoredPin } from './pin-store.ts'
+
+const MISSING = new Error('a block is missing')
+
+/** Adds up the bytes of distinct blocks. */
+export class SizeCount {
+  bytes = 0
+  #first: CID | undefined
+  /** Made for the second block, because many pins have only one. */
+  #counted: MultihashSet | undefined
+
+  add(cid: CID, bytes: number): void {
+    if (this.#first === undefined) this.#first = cid
+    else {
+      if (this.#counted === undefined) {
+        this.#counted = new MultihashSet()
+        this.#counted.add(this.#first)
+      }
+      if (!this.#counted.add(cid)) return
+    }
+    this.bytes += bytes
+  }
+}
+
+export interface StoredSizesComponents {
+  readonly database: LevelDatastore
+  readonly blocks: BlockStore
+  readonly pins: PinStore
+  readonly pause: (signal: AbortSignal) => Promise<void>
+}
+
+export class StoredSizes {
+  readonly worker: SizeWorker
+  readonly #parts: StoredSizesComponents
+  readonly #table: SizeTable
+
+  constructor(components: StoredSizesComponents) {
+    const { database, blocks, pins, pause } = components
+    this.#parts = components
+    this.#table = new SizeTable(database)
+    this.worker = new SizeWorker({
+      table: this.#table,
+      pins: (after) => pins.sizeIds(after),
+      measure: (id, signal) => this.#measure(pinOfSizeId(id), signal),
+      save: (changes) => blocks.commit(changes),
+      pause
+    })
+  }
+
+  get(pins: readonly PinRoot[]): ReturnType<PinSizes['get']> {
+    return this.#table.get(pins.map(sizeIdOf))
+  }
+
+  async largest({ limit, after }: LargestQuery, signal: AbortSignal): ReturnType<PinSizes['largest']> {
+    const { isComplete } = this.worker
+    return { pins: await this.#table.largest(limit, after, signal), isComplete }
+  }
+
+  /** Undefined if a block is missing. The pin that repairs it notes the size. */
+  async #measure({ cid: root, mode }: StoredPin, signal: AbortSignal): Promise<number | undefined> {
+    const { blocks, pins, pause } = this.#parts
+    const size = new SizeCount()
+    const read = async (cid: CID): Promise<Uint8Array> => {
+      const bytes = inlineBytes(cid) ?? blocks.get(cid)
+      if (bytes === undefined) throw MISSING
+      return bytes
+    }
+    const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
+      await pause(signal)
+      if (inlineBytes(cid) !== undefined) return await read(cid)
+      const bytes = blocks.sizeOf(cid)
+      if (bytes === undefined) throw MISSING
+      size.add(cid, bytes)
+      return mode === 'direct' || isLeafCodec(cid) ? undefined : await read(cid)
+    }
+    try {
+      if (mode === 'direct' || isLeafCodec(root)) await visit(root)
+      else await walkDag({ root, seen: new NodeSet(), visit, reread: read, concurrency: () => 1, signal })
+    } catch (error) {
+      if (error !== MISSING) throw error
+      return undefined
+    }
+    return pins.get(root) === mode ? size.bytes : undefined
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * The sizes of the pins in a Kubo daemon. Kubo keeps none, and reads every block of a pin to measure it. So each pin is measured once, after it is made,
+ * and the result stays in a LevelDB. That is only a cache: it is not synced, and is made again if it cannot be used.
+ */
+
+import { rm } from 'node:fs/promises'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions, BackgroundWorker } from '@quorate/base'
+import { isDamage } from '@quorate/base/disk'
+import { LevelDatastore } from 'datastore-level'
+import type { HeldPins, IpfsConnector, LargestQuery, PinSizes } from '../connector.ts'
+import { IpfsRequestError } from '../errors.ts'
+import { deleteSize, pinOfSizeId, SizeTable, sizeIdOf } from '../sizes/size-table.ts'
+import { SizeWorker } from '../sizes/size-worker.ts'
+import type { CidString, PinRoot } from '../types.ts'
+import type { KuboRpc } from './rpc.ts'
+
+/** While pins are being made, measuring rests this many times as long as it has worked, up to a limit. */
+const REST_FACTOR = 9
+const MAX_REST_MS = 60_000
+/** Pins count as being made for so long after the last one. */
+const BUSY_MS = 400
+/** Kubo sends nothing until it has read the whole DAG. */
+const MEASURE_TIMEOUT_MS = 24 * 3_600_000
+
+export interface KuboSizesComponents {
+  readonly rpc: KuboRpc
+  readonly pinLsCid: IpfsConnector['pinLsCid']
+}
+
+export class KuboSizes implements PinSizes {
+  readonly #parts: KuboSizesComponents
+  #open: { readonly database: LevelDatastore; readonly table: SizeTable } | undefined
+  #worker: SizeWorker | undefined
+  #pinnedAtMs = Number.NEGATIVE_INFINITY
+  #workedMs = 0
+
+  constructor(components: KuboSizesComponents) {
+    this.#parts = components
+  }
+
+  /** See `KuboFeatures.measurePins`. */
+  worker(folder: string, held: HeldPins): BackgroundWorker {
+    const open = async () => (this.#open ??= await openCache(folder))
+    /** A damaged cache is deleted, and the failure makes the worker try again. */
+    const withCache = async <T>(use: (cache: Awaited<ReturnType<typeof open>>) => Promise<T>): Promise<T> => {
+      try {
+        return await use(await open())
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        await this.#close()
+        await rm(folder, { recursive: true, force: true })
+        worker.searchAgain()
+        throw error
+      }
+    }
+    const worker: SizeWorker = new SizeWorker({
+      table: { get: (ids) => withCache(({ table }) => table.get(ids)) },
+      async *pins(after, signal) {
+        await open()
+        for await (const pins of held(after && pinOfSizeId(after).cid.toString(), signal)) yield pins.map(sizeIdOf)
+      },
+      measure: (id, signal) => this.#measure(id, signal),
+      save: (changes) => withCache(({ database }) => database.db.batch([...changes])),
+      pause: (signal) => this.#rest(signal)
+    })
+    this.#worker = worker
+    return {
+      start: () => worker.start(),
+      status: () => worker.status(),
+      stop: async () => {
+        await worker.stop()
+        await this.#close()
+      }
+    }
+  }
+
+  onPinned(pin: PinRoot): void {
+    this.#pinnedAtMs = performance.now()
+    this.#worker?.add(sizeIdOf(pin))
+  }
+
+  /** Never rejects, because a size without its pin does no harm. */
+  async onUnpinned(cid: CidString): Promise<void> {
+    const changes = (['recursive', 'direct'] as const).map((mode) => deleteSize(sizeIdOf({ cid, mode })))
+    await this.#open?.database.db.batch(changes).catch(() => undefined)
+  }
+
+  async get(pins: readonly PinRoot[]): ReturnType<PinSizes['get']> {
+    return (await this.#open?.table.get(pins.map(sizeIdOf))) ?? pins.map(() => undefined)
+  }
+
+  async largest({ limit, after }: LargestQuery, options?: AbortOptions): ReturnType<PinSizes['largest']> {
+    const isComplete = this.#worker?.isComplete === true
+    return { pins: (await this.#open?.table.largest(limit, after, options?.signal)) ?? [], isComplete }
+  }
+
+  async #close(): Promise<void> {
+    const open = this.#open
+    this.#open = undefined
+    await open?.database.close()
+  }
+
+  async #rest(signal: AbortSignal): Promise<void> {
+    const restMs = Math.min(MAX_REST_MS, REST_FACTOR * this.#workedMs)
+    this.#workedMs = 0
+    if (restMs > 0 && performance.now() - this.#pinnedAtMs < BUSY_MS) await delay(restMs, undefined, { signal })
+  }
+
+  async #measure(id: string, signal: AbortSignal): Promise<number | undefined> {
+    const { cid: root, mode } = pinOfSizeId(id)
+    const cid = root.toString()
+    const beganMs = performance.now()
+    const pinned = await this.#parts.pinLsCid(cid, { signal })
+    if (pinned !== 'recursive' && pinned !== mode) return undefined
+    const call = { args: [cid], signal, timeoutMs: MEASURE_TIMEOUT_MS }
+    const { TotalSize, Size, DagStats } =
+      mode === 'direct'
+        ? await this.#parts.rpc.object('block/stat', { ...call, params: { offline: 'true' } })
+        : await this.#parts.rpc.object('dag/stat', { ...call, params: { offline: 'true', progress: 'false' } })
+    this.#workedMs = performance.now() - beganMs
+    // Kubo omits a total of 0.
+    const bytes = TotalSize ?? Size ?? (Array.isArray(DagStats) ? 0 : undefined)
+    if (Number.isSafeInteger(bytes) && (bytes as number) >= 0) return bytes as number
+    throw new IpfsRequestError(`Kubo answered without a valid size of ${cid}: ${String(bytes).slice(0, 80)}`)
+  }
+}
+
+async function openCache(folder: string): Promise<{ database: LevelDatastore; table: SizeTable }> {
+  const open = async () => {
+    const database = new LevelDatastore(folder)
+    await database.open()
+    return { database, table: new SizeTable(database) }
+  }
+  return await open().catch(async (error: unknown) => {
+    if (!isDamage(error)) throw error
+    await rm(folder, { recursive: true, force: true })
+    return await open()
+  })
+}

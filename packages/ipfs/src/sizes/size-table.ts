@@ -1,0 +1,122 @@
+/**
+ * The sizes of pins, in a LevelDB: the index of the embedded node, or a database of its own beside a Kubo daemon.
+ *
+ * The key is `/size/` and the ID of the size: a letter for the mode, and the CID in base32. A size follows from these two alone. So an entry that
+ * outlives its pin is still true, for example after a release without sizes has used the folder.
+ */
+
+import { crc32 } from 'node:zlib'
+import type { LevelDatastore } from 'datastore-level'
+import { base32 } from 'multiformats/bases/base32'
+import { CID } from 'multiformats/cid'
+import type { MeasuredPin } from '../connector.ts'
+import { parseCid } from '../dag/cids.ts'
+import { IpfsRequestError } from '../errors.ts'
+import type { PinMode, PinRoot } from '../types.ts'
+
+const PREFIX = '/size/'
+const PREFIX_END = '/size0'
+/** The value is this version, the size as a double, and a CRC-32 of both and the key. */
+const VERSION = 1
+const SUM_AT = 9
+const VALUE_BYTES = 13
+const PAGE_ENTRIES = 1024
+/** Searches run one at a time, because each reads the whole table. */
+const MAX_SEARCHES = 16
+
+export type SizeChange =
+  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
+  | { readonly type: 'del'; readonly key: string }
+
+/** @param name - the bytes of the CID in base32 */
+export const sizeId = (name: string, mode: PinMode): string => mode[0] + name
+
+/** The text of a version 1 is base32 already. */
+export const sizeIdOf = ({ cid, mode }: PinRoot): string =>
+  sizeId(cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes), mode)
+
+export const pinOfSizeId = (id: string): { readonly cid: CID; readonly mode: PinMode } => ({
+  cid: CID.decode(base32.decode(id.slice(1))),
+  mode: id.startsWith('r') ? 'recursive' : 'direct'
+})
+
+export function putSize(id: string, bytes: number): SizeChange {
+  const key = PREFIX + id
+  const value = Buffer.allocUnsafe(VALUE_BYTES)
+  value[0] = VERSION
+  value.writeDoubleLE(bytes, 1)
+  value.writeUInt32LE(sumOf(key, value), SUM_AT)
+  return { type: 'put', key, value }
+}
+
+export const deleteSize = (id: string): SizeChange => ({ type: 'del', key: PREFIX + id })
+
+const sumOf = (key: string, value: Uint8Array): number => crc32(value.subarray(0, SUM_AT), crc32(key))
+
+const viewOf = (value: Uint8Array): DataView => new DataView(value.buffer, value.byteOffset, value.length)
+
+/** NaN for another format. */
+const uncheckedSize = (value: Uint8Array): number =>
+  value.length === VALUE_BYTES && value[0] === VERSION ? viewOf(value).getFloat64(1, true) : Number.NaN
+
+/** A damaged entry counts as missing, so the pin is measured again. */
+const isIntact = (key: string, value: Uint8Array): boolean =>
+  uncheckedSize(value) >= 0 && viewOf(value).getUint32(SUM_AT, true) === sumOf(key, value)
+
+export class SizeTable {
+  readonly #database: LevelDatastore['db']
+  #lastSearch: Promise<unknown> = Promise.resolve()
+  #searches = 0
+
+  constructor(database: LevelDatastore) {
+    this.#database = database.db
+  }
+
+  async get(ids: readonly string[]): Promise<(number | undefined)[]> {
+    const keys = ids.map((id) => PREFIX + id)
+    const values = await this.#database.getMany(keys)
+    return values.map((value, at) => (value && isIntact(keys[at]!, value) ? uncheckedSize(value) : undefined))
+  }
+
+  /** See `PinSizes.largest`. Has at most twice `limit` entries in memory. */
+  async largest(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
+    if (this.#searches >= MAX_SEARCHES)
+      throw new IpfsRequestError(`${MAX_SEARCHES} searches for the largest pins are waiting already`)
+    this.#searches++
+    const search = this.#lastSearch.then(() => this.#search(limit, after, signal)).finally(() => this.#searches--)
+    this.#lastSearch = search.then(
+      () => undefined,
+      () => undefined
+    )
+    return await search
+  }
+
+  async #search(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {
+    const maxBytes = after?.bytes ?? Number.POSITIVE_INFINITY
+    const afterKey = after === undefined ? '' : PREFIX + sizeIdOf(after)
+    const found: { key: string; bytes: number }[] = []
+    let tooSmall = -1
+    // The sort is stable, so equal sizes stay in the order of their keys.
+    const trim = (): void => {
+      found.sort((a, b) => b.bytes - a.bytes).splice(limit)
+      tooSmall = found[limit - 1]?.bytes ?? -1
+    }
+    const range = { gt: PREFIX, lt: PREFIX_END, highWaterMarkBytes: 128 * PAGE_ENTRIES }
+    await using iterator = this.#database.iterator(range)
+    for (;;) {
+      signal?.throwIfAborted()
+      const page = await iterator.nextv(PAGE_ENTRIES)
+      if (page.length === 0) break
+      for (const [key, value] of page) {
+        const bytes = uncheckedSize(value)
+        if (bytes <= tooSmall || bytes > maxBytes || (bytes === maxBytes && key <= afterKey)) continue
+        if (isIntact(key, value) && found.push({ key, bytes }) >= 2 * limit) trim()
+      }
+    }
+    trim()
+    return found.map(({ key, bytes }) => {
+      const { cid, mode } = pinOfSizeId(key.slice(PREFIX.length))
+      return { cid: cid.toString(), mode, bytes }
+    })
+  }
+}

@@ -1,0 +1,170 @@
+/** Measures the pins that have no size, in the background: those of earlier releases, and all pins of a Kubo daemon. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { Activity, type BackgroundWorker, type WorkerStatus } from '@quorate/base'
+import { IpfsRequestError } from '../errors.ts'
+import { putSize, type SizeChange, type SizeTable } from './size-table.ts'
+
+/** Pins beyond this are found by a search of all pins. */
+const MAX_QUEUED = 10_000
+/** Sizes are saved together, when there are so many or the first is so old. */
+const SAVE_COUNT = 256
+const SAVE_MS = 1000
+/** New pins wait so long, because their owner usually makes more of them. */
+const GATHER_MS = 500
+const RETRY_MS = 15_000
+/** Pins that could not be measured are tried again after this time. */
+const RETRY_SKIPPED_MS = 3_600_000
+
+export interface SizeWorkerComponents {
+  readonly table: Pick<SizeTable, 'get'>
+  /** Lists the size IDs of all pins, always in the same order. @param after - the last one that was seen */
+  pins(after: string | undefined, signal: AbortSignal): AsyncIterable<readonly string[]>
+  /** Undefined if the node does not have the whole pin. @throws {IpfsRequestError} if only this pin cannot be measured */
+  measure(id: string, signal: AbortSignal): Promise<number | undefined>
+  save(changes: readonly SizeChange[]): Promise<void>
+  /** Called between pieces of work, to let other work go first. */
+  pause(signal: AbortSignal): Promise<void>
+}
+
+export class SizeWorker implements BackgroundWorker {
+  readonly #parts: SizeWorkerComponents
+  readonly #activity = new Activity('sizes')
+  readonly #stopped = new AbortController()
+  readonly #queue = new Set<string>()
+  /** The pins that leave the queue after the next save. */
+  #taken = new Set<string>()
+  /** How far the search for pins without a size is. Undefined if none is needed. */
+  #search: { after?: string | undefined } | undefined = {}
+  #hasOverflowed = false
+  #skipped = 0
+  #retrySkipped: NodeJS.Timeout | undefined
+  #running: Promise<void> | undefined
+  #isStarted = false
+
+  constructor(components: SizeWorkerComponents) {
+    this.#parts = components
+  }
+
+  start(): void {
+    this.#isStarted = true
+    this.#wake(0)
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort()
+    clearTimeout(this.#retrySkipped)
+    await this.#running
+  }
+
+  status(): WorkerStatus {
+    return this.#activity.status()
+  }
+
+  /** Whether every pin has its size. */
+  get isComplete(): boolean {
+    return !this.#hasWork && this.#skipped === 0
+  }
+
+  /** Measures a new pin soon, unless it has a size. */
+  add(id: string): void {
+    // It may have been incomplete when it was taken.
+    this.#taken.delete(id)
+    if (this.#queue.size < MAX_QUEUED) this.#queue.add(id)
+    else this.#hasOverflowed = true
+    this.#wake(GATHER_MS)
+  }
+
+  get #hasWork(): boolean {
+    return this.#search !== undefined || this.#hasOverflowed || this.#queue.size > 0
+  }
+
+  #wake(waitMs: number): void {
+    const { signal } = this.#stopped
+    if (!this.#isStarted || signal.aborted || this.#running !== undefined) return
+    const run = async (): Promise<void> => {
+      let nextMs = GATHER_MS
+      try {
+        await delay(waitMs, undefined, { signal })
+        await this.#work(signal)
+      } catch (error) {
+        if (!signal.aborted) this.#activity.fail(error)
+        nextMs = RETRY_MS
+      }
+      this.#running = undefined
+      if (this.#hasWork) this.#wake(nextMs)
+    }
+    this.#running = run()
+  }
+
+  async #work(signal: AbortSignal): Promise<void> {
+    this.#activity.begin('pins measured')
+    while (this.#hasWork) {
+      if (this.#search === undefined && this.#hasOverflowed) this.searchAgain()
+      await this.#findMissing(signal)
+      await this.#measureQueued(signal)
+    }
+    this.#activity.finish(this.#skipped === 0 ? '' : `pins that could not be measured: ${this.#skipped}`)
+    if (this.#skipped === 0 || signal.aborted) return
+    this.#retrySkipped ??= setTimeout(() => {
+      this.#retrySkipped = undefined
+      this.searchAgain()
+      this.#wake(0)
+    }, RETRY_SKIPPED_MS)
+  }
+
+  /** Makes the next run look at all pins. */
+  searchAgain(): void {
+    this.#search = {}
+    this.#hasOverflowed = false
+    this.#skipped = 0
+  }
+
+  /** Fills the queue. The list is closed before pins are measured, because that can take hours. */
+  async #findMissing(signal: AbortSignal): Promise<void> {
+    const search = this.#search
+    if (search === undefined) return
+    for await (const ids of this.#parts.pins(search.after, signal)) {
+      const sizes = await this.#parts.table.get(ids)
+      for (const [at, id] of ids.entries()) if (sizes[at] === undefined) this.#queue.add(id)
+      search.after = ids.at(-1) ?? search.after
+      if (this.#queue.size >= MAX_QUEUED / 2) return
+      await this.#parts.pause(signal)
+      signal.throwIfAborted()
+    }
+    if (this.#search === search) this.#search = undefined
+  }
+
+  /** A pin stays in the queue until its size is saved, so a failure loses none. */
+  async #measureQueued(signal: AbortSignal): Promise<void> {
+    while (this.#queue.size > 0) {
+      const ids = this.#queue.values().take(SAVE_COUNT).toArray()
+      const known = await this.#parts.table.get(ids)
+      const changes: SizeChange[] = []
+      const endMs = performance.now() + SAVE_MS
+      this.#taken = new Set()
+      for (const [at, id] of ids.entries()) {
+        await this.#parts.pause(signal)
+        signal.throwIfAborted()
+        this.#taken.add(id)
+        const bytes = known[at] === undefined ? await this.#measure(id, signal) : undefined
+        if (bytes !== undefined) changes.push(putSize(id, bytes))
+        if (performance.now() > endMs) break
+      }
+      if (changes.length > 0) await this.#parts.save(changes)
+      for (const id of this.#taken) this.#queue.delete(id)
+      this.#activity.advance(changes.length)
+    }
+  }
+
+  async #measure(id: string, signal: AbortSignal): Promise<number | undefined> {
+    try {
+      return await this.#parts.measure(id, signal)
+    } catch (error) {
+      if (!(error instanceof IpfsRequestError)) throw error
+      this.#skipped++
+      this.#activity.noteError(error)
+      return undefined
+    }
+  }
+}
