@@ -57,9 +57,9 @@ import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
+import { SizeCalls } from './size-calls.ts'
 import { TransportError } from './transport.ts'
 import { type AddCallOptions, upload } from './upload.ts'
-import { SizeCalls } from './size-calls.ts'
 import { FollowCalls, VersionCalls } from './version-calls.ts'
 
 export interface LocalOptions extends AbortOptions {

@@ -130,10 +130,12 @@ function Facts({ pin }: { readonly pin: Pin }) {
     <>
       <h3>Properties</h3>
       <dl>
-<div>
-<dt>Size</dt>
-<dd><Size sized={sizes.get(pin.cid)} /></dd>
-</div>
+        <div>
+          <dt>Size</dt>
+          <dd>
+            <Size sized={sizes.get(pin.cid)} />
+          </dd>
+        </div>
         {facts.map(([name, value]) => (
           <div key={name}>
             <dt>{name}</dt>

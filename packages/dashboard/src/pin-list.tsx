@@ -59,7 +59,8 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
         reader.current = pages
         show(first, true)
         // Every holder reads all of its sizes for this list, so a busy cluster is not asked again at once.
-        if (filter === 'largest') await new Promise((resolve) => setTimeout(resolve, 20 * (performance.now() - beganMs)))
+        if (filter === 'largest')
+          await new Promise((resolve) => setTimeout(resolve, 20 * (performance.now() - beganMs)))
       } catch (failure) {
         if (!signal.aborted) fail(failure)
       }
@@ -178,7 +179,9 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
             <th scope="col">CID</th>
             <th scope="col">Copies</th>
             <th scope="col">Added</th>
-            <th scope="col" class="size">Size</th>
+            <th scope="col" class="size">
+              Size
+            </th>
           </tr>
         </thead>
         <Space rows={first} />
@@ -202,7 +205,9 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
                 <Copies pin={statuses.get(row.cid)} />
               </td>
               <td class="quiet">{formatAgo(row.timestampMs)}</td>
-              <td class="size"><Size sized={sizes.get(row.cid)} /></td>
+              <td class="size">
+                <Size sized={sizes.get(row.cid)} />
+              </td>
             </tr>
           ))}
         </tbody>

@@ -14,7 +14,9 @@ const ASK_AGAIN_MS = 5000
 export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
   const [sizes, setSizes] = useState<ReadonlyMap<string, SizedPin>>(new Map())
   const [attempt, setAttempt] = useState(0)
-  const unknown = pins.filter(({ cid, mode }) => sizes.get(cid)?.bytes === undefined || sizes.get(cid)?.pin.mode !== mode)
+  const unknown = pins.filter(
+    ({ cid, mode }) => sizes.get(cid)?.bytes === undefined || sizes.get(cid)?.pin.mode !== mode
+  )
   useEffect(() => {
     if (unknown.length === 0) return
     let timer: ReturnType<typeof setTimeout> | undefined

@@ -60,7 +60,14 @@ export {
   type StatusQuery,
   type TransferQuery
 } from './route-parameters.ts'
-export { type LargestPins, type SizedPin, type SizeGap, type SizesQuery, sizedPinCodec, sizeLimits } from './size-routes.ts'
+export {
+  type LargestPins,
+  type SizedPin,
+  type SizeGap,
+  type SizesQuery,
+  sizedPinCodec,
+  sizeLimits
+} from './size-routes.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './text-encoding.ts'

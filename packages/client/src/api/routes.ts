@@ -117,6 +117,7 @@ import {
   transferQuery
 } from './route-parameters.ts'
 import { objectOf, plain, streamOf } from './route-shapes.ts'
+import { type SizeRoutes, sizeRoutes } from './size-routes.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from './status-codec.ts'
 import {
   type RemovedPin,
@@ -140,7 +141,6 @@ import type {
   PinSearch,
   VersionInfo
 } from './types.ts'
-import { type SizeRoutes, sizeRoutes } from './size-routes.ts'
 import { type VersionRoutes, versionRoutes } from './version-routes.ts'
 import { type WorkerStatus, workerCodec } from './worker-codec.ts'
 

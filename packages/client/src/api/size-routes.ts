@@ -46,7 +46,9 @@ const sizesQuery: QueryCodec<SizesQuery> = {
   read: (query) => {
     const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
     if (cids.length > sizeLimits.cids)
-      throw new BadRequestError(`parameter cids invalid: it has ${cids.length} CIDs, and ${sizeLimits.cids} are allowed`)
+      throw new BadRequestError(
+        `parameter cids invalid: it has ${cids.length} CIDs, and ${sizeLimits.cids} are allowed`
+      )
     return { cids, filter: allocationsQuery.read(query).filter }
   },
   write: ({ cids, filter }) => {

@@ -1,6 +1,13 @@
 /** `pin ls --size` and `pin ls --largest`. */
 
-import { PinNotFoundError, parseCid, parsePinTypeFilter, type SizedPin, sizedPinCodec, sizeLimits } from '@quorate/client'
+import {
+  PinNotFoundError,
+  parseCid,
+  parsePinTypeFilter,
+  type SizedPin,
+  sizedPinCodec,
+  sizeLimits
+} from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'

@@ -48,6 +48,7 @@ import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts
 import type { Place } from './store/pack-format.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { isComplete } from './store/pin-audit.ts'
+import { StoredSizes } from './store/pin-sizes.ts'
 import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
@@ -83,6 +84,7 @@ export interface NodePinOptions {
 }
 
 export class EmbeddedNode {
+  readonly sizes: StoredSizes
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #owner: NodeOwner
@@ -121,6 +123,7 @@ export class EmbeddedNode {
     })
     this.#served = new ServedBlocks(this.#blocks)
     this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
+    this.sizes = new StoredSizes({ database: this.#database, blocks: this.#blocks, pins: this.#pins })
     this.#garbage = new Garbage(
       {
         blocks: this.#blocks,
@@ -192,6 +195,7 @@ export class EmbeddedNode {
         this.#sealer.start()
       })
       this.#collector.start()
+      void this.#upkeep.settled().then(() => this.sizes.worker.start())
       this.#network = await Network.start(
         { blocks: this.#blocks, served: this.#served, keeper: this.#uploads, logger: this.#logger },
         this.#init
@@ -263,6 +267,7 @@ export class EmbeddedNode {
       this.#collector.status(),
       this.#rebuild.activity.status(),
       this.#sealer.status(),
+      this.sizes.worker.status(),
       this.#announcer?.status() ?? { name: 'announcing', state: 'off', detail },
       ...this.disks().map(diskRow)
     ]
@@ -281,6 +286,7 @@ export class EmbeddedNode {
     this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
     const collected = this.#collector.stop()
     await this.#disks.ended()
+    await this.sizes.worker.stop()
     await this.#upkeep.ended()
     await Promise.all([this.#scrubber.stop(), this.#sealer.stop()])
     await this.#announcer?.stop()
@@ -336,9 +342,9 @@ export class EmbeddedNode {
         (block, fetchSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask),
         { blocks: this.#blocks, pinnedAtMs: options.pinnedAtMs, onWait: (search) => report({ search }) }
       )
-      await this.#fetcher.fetchAll(pin, fetch, signal, report)
+      const bytes = await this.#fetcher.fetchAll(pin, fetch, signal, report)
       signal.throwIfAborted()
-      await this.#pins.put(cid, options.mode, since)
+      await this.#pins.put(cid, options.mode, since, bytes)
     })
     // The search that follows a loss has not seen this pin.
     if (this.#blocks.losses !== losses && !(await isComplete(this.#blocks, pin, this.#stopped.signal))) {

@@ -10,6 +10,7 @@ import { NodeSet } from '../dag/multihash-set.ts'
 import type { ReadBlock } from '../dag/unixfs.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Garbage } from './store/garbage.ts'
+import { SizeCount } from './store/pin-sizes.ts'
 import type { StoredPin } from './store/pin-store.ts'
 
 /** The number of blocks that all pins request at a time. Each has a share, so that many pins do not need more memory than a few. */
@@ -36,13 +37,14 @@ export class PinFetcher {
     this.#components = components
   }
 
-  /** Resolves when the block store has every block. They need not be durable yet. @param fetch - gets a missing block and stores it */
+  /** Resolves to the size of the pin when the block store has every block. They need not be durable yet. @param fetch - gets a missing block and stores it */
   async fetchAll(
     { cid: root, mode }: StoredPin,
     fetch: ReadBlock,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
-  ): Promise<void> {
+  ): Promise<number> {
+    const size = new SizeCount()
     let blocks = 0
     let bytes = 0
     // Progress is not reported for each block, because a message to the other thread costs more than a small block.
@@ -58,7 +60,8 @@ export class PinFetcher {
       assertCodecKnown(cid)
       this.#components.garbage.touch(cid)
       let data: Uint8Array | undefined
-      const isHere = this.#components.blocks.has(cid)
+      const storedBytes = this.#components.blocks.sizeOf(cid)
+      const isHere = storedBytes !== undefined
       const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
       if (isHere && !isLeaf) data = this.#components.blocks.get(cid)
       if (data === undefined && !isLeaf) {
@@ -67,6 +70,7 @@ export class PinFetcher {
         data = await fetch(cid, visitSignal)
         bytes += data.byteLength
       }
+      size.add(cid, data?.byteLength ?? storedBytes!)
       blocks++
       reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
       return data
@@ -81,6 +85,7 @@ export class PinFetcher {
         await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
       }
       if (reporting !== undefined) report()
+      return size.bytes
     } finally {
       this.#fetching--
       clearTimeout(reporting)

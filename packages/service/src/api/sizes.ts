@@ -186,7 +186,10 @@ export class SizeOperations implements SizesApi {
   /** The members that hold pins, this peer first. @throws {ApiError} if this member may not ask them */
   #holders(): Member[] {
     if (this.#storing().has(this.#id))
-      throw new ApiError('forbidden', 'this member only stores, and cannot ask for the sizes of pins. Ask another member')
+      throw new ApiError(
+        'forbidden',
+        'this member only stores, and cannot ask for the sizes of pins. Ask another member'
+      )
     return this.#parts.members
       .list()
       .filter(({ holdsPins, status }) => holdsPins && status !== 'left')

@@ -178,11 +178,12 @@ export class BlockStore {
   }
 
   has(cid: CID): boolean {
-    return this.#has(blockKey(cid))
+    return this.sizeOf(cid) !== undefined
   }
 
-  #has(key: string): boolean {
-    return this.#unwritten(key) !== undefined || (!this.#unreadable.has(key) && this.#find(key) !== undefined)
+  /** The length of a block, without reading it. Undefined if it is missing. */
+  sizeOf(cid: CID, key = blockKey(cid)): number | undefined {
+    return (this.#unwritten(key)?.places.get(key) ?? (this.#unreadable.has(key) ? undefined : this.#find(key)))?.bytes
   }
 
   /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. */
@@ -230,7 +231,7 @@ export class BlockStore {
   async put(cid: CID, bytes: Uint8Array): Promise<boolean> {
     const key = blockKey(cid)
     this.pace.noteUse()
-    if (this.#has(key)) return false
+    if (this.sizeOf(cid, key) !== undefined) return false
     this.#add(key, bytes, cid)
     await this.room()
     return true

@@ -14,6 +14,7 @@ import { pinOfSizeId, SizeTable, sizeIdOf } from '../../sizes/size-table.ts'
 import { SizeWorker } from '../../sizes/size-worker.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
+import type { Turn } from './pace.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
 
 const MISSING = new Error('a block is missing')
@@ -42,16 +43,16 @@ export interface StoredSizesComponents {
   readonly database: LevelDatastore
   readonly blocks: BlockStore
   readonly pins: PinStore
-  readonly pause: (signal: AbortSignal) => Promise<void>
 }
 
 export class StoredSizes {
   readonly worker: SizeWorker
   readonly #parts: StoredSizesComponents
   readonly #table: SizeTable
+  #turn: Turn | undefined
 
   constructor(components: StoredSizesComponents) {
-    const { database, blocks, pins, pause } = components
+    const { database, blocks, pins } = components
     this.#parts = components
     this.#table = new SizeTable(database)
     this.worker = new SizeWorker({
@@ -59,7 +60,7 @@ export class StoredSizes {
       pins: (after) => pins.sizeIds(after),
       measure: (id, signal) => this.#measure(pinOfSizeId(id), signal),
       save: (changes) => blocks.commit(changes),
-      pause
+      pause: (signal) => this.#pause(signal)
     })
   }
 
@@ -72,9 +73,15 @@ export class StoredSizes {
     return { pins: await this.#table.largest(limit, after, signal), isComplete }
   }
 
+  /** @param signal - that of the worker */
+  async #pause(signal: AbortSignal): Promise<void> {
+    this.#turn ??= this.#parts.blocks.pace.turn(signal)
+    if (this.#turn.isOver) await this.#turn.pause()
+  }
+
   /** Undefined if a block is missing. The pin that repairs it notes the size. */
   async #measure({ cid: root, mode }: StoredPin, signal: AbortSignal): Promise<number | undefined> {
-    const { blocks, pins, pause } = this.#parts
+    const { blocks, pins } = this.#parts
     const size = new SizeCount()
     const read = async (cid: CID): Promise<Uint8Array> => {
       const bytes = inlineBytes(cid) ?? blocks.get(cid)
@@ -82,12 +89,12 @@ export class StoredSizes {
       return bytes
     }
     const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
-      await pause(signal)
+      await this.#pause(signal)
       if (inlineBytes(cid) !== undefined) return await read(cid)
       const bytes = blocks.sizeOf(cid)
       if (bytes === undefined) throw MISSING
       size.add(cid, bytes)
-      return mode === 'direct' || isLeafCodec(cid) ? undefined : await read(cid)
+      return mode === 'direct' || blocks.leaves.isLeaf(cid) ? undefined : await read(cid)
     }
     try {
       if (mode === 'direct' || isLeafCodec(root)) await visit(root)

@@ -285,7 +285,9 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
           logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')
         )
       }
-      const measuring = holdsPins ? connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id)) : undefined
+      const measuring = holdsPins
+        ? connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
+        : undefined
       if (measuring !== undefined) parts.use(workers.run(measuring))
       await tracker.start()
       parts.defer(() => tracker.stop())
