@@ -116,6 +116,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     names: {} as ClusterPeer['names'],
     versions: {} as ClusterPeer['versions'],
     follows: {} as ClusterPeer['follows'],
+    sizes: {} as ClusterPeer['sizes'],
     trash: {
       list: () => listOf([removedPin]),
       restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
@@ -210,8 +211,22 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers, backup, trash, names, versions, follows } = flat
-  return { id, version, health, workers, backup, trash, names, versions, follows, pins: flat, content: flat, peers }
+  const { id, version, health, workers, backup, trash, names, versions, follows, sizes } = flat
+  return {
+    id,
+    version,
+    health,
+    workers,
+    backup,
+    trash,
+    names,
+    versions,
+    follows,
+    sizes,
+    pins: flat,
+    content: flat,
+    peers
+  }
 }
 
 const isCallOptions = (argument: unknown): boolean =>
