@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { defaultPinOptions, type Pin, type SizedPin } from '@quorate/client/api'
+import type { Pin, SizedPin } from '@quorate/client/api'
 import type { LargestQuery, MeasuredPin, PinRoot } from '@quorate/ipfs'
 import { RpcRefusedError } from '@quorate/wire'
 import { block, streamOf } from '../../../ipfs/test/blocks.ts'
@@ -18,9 +18,17 @@ interface Holder {
 /** The operations of the peer `self`, which holds nothing. @param allocations - by the name of the pin */
 function cluster(allocations: Record<string, string[]>, holders: Record<string, Holder>, self = 'self') {
   const pins = Object.entries(allocations).map(
-    ([name, peers]) => ({ ...defaultPinOptions, cid: cidOf(name), name, type: 'pin', allocations: peers }) as Pin
+    ([name, peers]) =>
+      ({
+        cid: cidOf(name),
+        name,
+        type: 'pin',
+        mode: 'recursive',
+        metadata: {},
+        allocations: peers
+      }) as Partial<Pin> as Pin
   )
-  const members = Object.entries({ self: { member: { holdsPins: false } }, ...holders }).map(
+  const members = Object.entries<Holder>({ self: { member: { holdsPins: false } }, ...holders }).map(
     ([id, { member }]) => ({ id, peername: id, status: 'alive', holdsPins: true, ...member }) as Member
   )
   const call = async (peer: string, _method: unknown, request: LargestQuery & { pins?: PinRoot[] }) => {
