@@ -98,6 +98,11 @@ export interface PinSizes {
 /** Lists the pins that the owner of a node has made, always in the same order. @param after - the CID that was seen last */
 export type HeldPins = (after: CidString | undefined, signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 
+export interface PinMeasuring extends BackgroundWorker {
+  /** Call this when the owner may have got pins that the node had already. */
+  searchAgain(): void
+}
+
 /** Knows which pins an IPFS node should have. */
 export interface PinOwner {
   /**
@@ -209,7 +214,7 @@ export interface KuboFeatures {
   /** Whether the daemon confirms all these pins, each in exactly its mode. */
   hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean>
   /** Returns the worker that measures these pins and all later ones, for `sizes`. @param folder - for its results */
-  measurePins?(folder: string, pins: HeldPins): BackgroundWorker
+  measurePins?(folder: string, pins: HeldPins): PinMeasuring
 }
 
 export interface SwarmOptions extends AbortOptions {

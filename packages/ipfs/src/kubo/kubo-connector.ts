@@ -4,11 +4,19 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { AbortOptions, BackgroundWorker, Logger } from '@quorate/base'
+import type { AbortOptions, Logger } from '@quorate/base'
 import { CallGroups, errorMessage } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { HeldPins, IpfsBlock, IpfsConnector, IpfsPinOptions, KuboFeatures, RepoStat } from '../connector.ts'
+import type {
+  HeldPins,
+  IpfsBlock,
+  IpfsConnector,
+  IpfsPinOptions,
+  KuboFeatures,
+  PinMeasuring,
+  RepoStat
+} from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { parseName } from '../name-key.ts'
@@ -133,7 +141,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.sizes.onPinned({ cid, mode: options.mode })
   }
 
-  measurePins(folder: string, pins: HeldPins): BackgroundWorker {
+  measurePins(folder: string, pins: HeldPins): PinMeasuring {
     return this.sizes.worker(folder, pins)
   }
 

@@ -5,10 +5,10 @@
 
 import { rm } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, BackgroundWorker } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
-import type { HeldPins, IpfsConnector, LargestQuery, PinSizes } from '../connector.ts'
+import type { HeldPins, IpfsConnector, LargestQuery, PinMeasuring, PinSizes } from '../connector.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { deleteSize, pinOfSizeId, SizeTable, sizeIdOf } from '../sizes/size-table.ts'
 import { SizeWorker } from '../sizes/size-worker.ts'
@@ -40,15 +40,15 @@ export class KuboSizes implements PinSizes {
   }
 
   /** See `KuboFeatures.measurePins`. */
-  worker(folder: string, held: HeldPins): BackgroundWorker {
+  worker(folder: string, held: HeldPins): PinMeasuring {
     const open = async () => (this.#open ??= await openCache(folder))
-    /** A damaged cache is deleted, and the failure makes the worker try again. */
+    /** After a failure the worker tries again, and opens the cache again. A damaged one is deleted first. */
     const withCache = async <T>(use: (cache: Awaited<ReturnType<typeof open>>) => Promise<T>): Promise<T> => {
       try {
         return await use(await open())
       } catch (error) {
-        if (!isDamage(error)) throw error
         await this.#close()
+        if (!isDamage(error)) throw error
         await rm(folder, { recursive: true, force: true })
         worker.searchAgain()
         throw error
@@ -67,6 +67,7 @@ export class KuboSizes implements PinSizes {
     this.#worker = worker
     return {
       start: () => worker.start(),
+      searchAgain: () => worker.searchAgain(),
       status: () => worker.status(),
       stop: async () => {
         await worker.stop()

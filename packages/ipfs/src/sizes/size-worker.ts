@@ -109,15 +109,15 @@ export class SizeWorker implements BackgroundWorker {
     this.#retrySkipped ??= setTimeout(() => {
       this.#retrySkipped = undefined
       this.searchAgain()
-      this.#wake(0)
     }, RETRY_SKIPPED_MS)
   }
 
-  /** Makes the next run look at all pins. */
+  /** Looks for missing sizes among all pins. */
   searchAgain(): void {
     this.#search = {}
     this.#hasOverflowed = false
     this.#skipped = 0
+    this.#wake(0)
   }
 
   /** Fills the queue. The list is closed before pins are measured, because that can take hours. */

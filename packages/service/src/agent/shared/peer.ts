@@ -285,12 +285,13 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
           logger('ipfs').warn({ error: errorMessage(error) }, 'cannot record the cluster of the IPFS node')
         )
       }
-      const measuring = holdsPins
-        ? connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
-        : undefined
-      if (measuring !== undefined) parts.use(workers.run(measuring))
       await tracker.start()
       parts.defer(() => tracker.stop())
+      const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
+      if (measuring) {
+        parts.use(workers.run(measuring))
+        parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.searchAgain()))
+      }
       await swarm.start(() => exchange.refresh('ping'))
       await exchange.start()
       parts.defer(() => exchange.stop())

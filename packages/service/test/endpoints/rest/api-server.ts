@@ -116,7 +116,10 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     names: {} as ClusterPeer['names'],
     versions: {} as ClusterPeer['versions'],
     follows: {} as ClusterPeer['follows'],
-    sizes: {} as ClusterPeer['sizes'],
+    sizes: {
+      list: () => listOf([{ pin: removedPin.pin, bytes: 1 }]),
+      largest: async () => ({ pins: [{ pin: removedPin.pin, bytes: 1 }], reported: [], gaps: [] })
+    },
     trash: {
       list: () => listOf([removedPin]),
       restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
