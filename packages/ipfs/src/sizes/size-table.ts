@@ -16,10 +16,8 @@ import type { PinMode, PinRoot } from '../types.ts'
 
 const PREFIX = '/size/'
 const PREFIX_END = '/size0'
-/** The value is this version, the size as a double, and a CRC-32 of both and the key. */
 const VERSION = 1
-const SUM_AT = 9
-const VALUE_BYTES = 13
+const TEXT = { valueEncoding: 'utf8' } as const
 const PAGE_ENTRIES = 1024
 /** Searches run one at a time, because each reads the whole table. */
 const MAX_SEARCHES = 16
@@ -40,28 +38,21 @@ export const pinOfSizeId = (id: string): { readonly cid: CID; readonly mode: Pin
   mode: id.startsWith('r') ? 'recursive' : 'direct'
 })
 
-export function putSize(id: string, bytes: number): SizeChange {
-  const key = PREFIX + id
-  const value = Buffer.allocUnsafe(VALUE_BYTES)
-  value[0] = VERSION
-  value.writeDoubleLE(bytes, 1)
-  value.writeUInt32LE(sumOf(key, value), SUM_AT)
-  return { type: 'put', key, value }
-}
+export const putSize = (id: string, bytes: number): SizeChange => ({
+  type: 'put',
+  key: PREFIX + id,
+  value: Buffer.from(encode(PREFIX + id, bytes))
+})
 
 export const deleteSize = (id: string): SizeChange => ({ type: 'del', key: PREFIX + id })
 
-const sumOf = (key: string, value: Uint8Array): number => crc32(value.subarray(0, SUM_AT), crc32(key))
+/** The size, the version of the format, and a checksum. It is text, because LevelDB lists strings faster than buffers. */
+const encode = (key: string, bytes: number): string => `${bytes} ${VERSION} ${crc32(`${key} ${bytes}`)}`
 
-const viewOf = (value: Uint8Array): DataView => new DataView(value.buffer, value.byteOffset, value.length)
-
-/** NaN for another format. */
-const uncheckedSize = (value: Uint8Array): number =>
-  value.length === VALUE_BYTES && value[0] === VERSION ? viewOf(value).getFloat64(1, true) : Number.NaN
+const uncheckedSize = (value: string): number => Number.parseInt(value, 10)
 
 /** A damaged entry counts as missing, so the pin is measured again. */
-const isIntact = (key: string, value: Uint8Array): boolean =>
-  uncheckedSize(value) >= 0 && viewOf(value).getUint32(SUM_AT, true) === sumOf(key, value)
+const isIntact = (key: string, value: string): boolean => value === encode(key, uncheckedSize(value))
 
 export class SizeTable {
   readonly #database: LevelDatastore['db']
@@ -74,7 +65,7 @@ export class SizeTable {
 
   async get(ids: readonly string[]): Promise<(number | undefined)[]> {
     const keys = ids.map((id) => PREFIX + id)
-    const values = await this.#database.getMany(keys)
+    const values = await this.#database.getMany<string, string>(keys, TEXT)
     return values.map((value, at) => (value && isIntact(keys[at]!, value) ? uncheckedSize(value) : undefined))
   }
 
@@ -102,7 +93,7 @@ export class SizeTable {
       tooSmall = found[limit - 1]?.bytes ?? -1
     }
     const range = { gt: PREFIX, lt: PREFIX_END, highWaterMarkBytes: 128 * PAGE_ENTRIES }
-    await using iterator = this.#database.iterator(range)
+    await using iterator = this.#database.iterator<string, string>({ ...range, ...TEXT })
     for (;;) {
       signal?.throwIfAborted()
       const page = await iterator.nextv(PAGE_ENTRIES)

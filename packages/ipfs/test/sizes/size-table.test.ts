@@ -23,7 +23,7 @@ it('pages through the sizes from the largest down, with many equal ones, and ski
   })
   const changes = [damaged!, ...pins].map((pin) => putSize(sizeIdOf(pin), pin.bytes))
   assert.ok(changes[0]?.type === 'put')
-  changes[0].value[8] = 0x43
+  changes[0].value[0] = '9'.charCodeAt(0)
   await database.db.batch(changes)
   const table = new SizeTable(database)
 
