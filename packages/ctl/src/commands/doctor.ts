@@ -60,7 +60,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, silentServers),
     ...judge('quorum', quorum, quorumText(facts), undefined),
     ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
-    ...judge('disk', disk, 'no disk is almost full', noCluster ?? failures.disks, unmeasured),
+    ...judge('disk', (known) => [...disk(known), ...failedDisks(known)], 'no disk is almost full', noCluster ?? failures.disks, unmeasured),
     ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, [
       ...silent,
       ...unasked.map(({ name }) => name)
@@ -176,6 +176,14 @@ function disk(facts: Facts): Finding[] {
       )
     ]
   })
+}
+
+function failedDisks(facts: Facts): Finding[] {
+  const advice =
+    'see which, and why: quorate-ctl workers there. Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
+  return facts.alerts
+    .filter(({ name }) => name === 'failed_disks')
+    .map(({ peer, value }) => problem('disk', `${nameOf(facts, peer)}: ${value}`, advice))
 }
 
 const pinAdvice: Readonly<Record<string, string>> = {

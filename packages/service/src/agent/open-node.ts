@@ -22,6 +22,7 @@ import { RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import type { LogFollowers } from '../telemetry/log-followers.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import { LocalAgent } from './node/local-agent.ts'
+import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import { createReloader } from './node/reload.ts'
 import { WideAreaLink } from './node/wide-area-link.ts'
 import type { Hangups } from './process/signals.ts'
@@ -38,11 +39,12 @@ export interface Daemon {
   /** Stops the process in order. */
   readonly stopping: AbortController
   readonly hangups: Hangups
+  readonly disks: ReloadedDisks
 }
 
 export interface OpenNode
   extends AsyncDisposable,
-    Pick<Daemon, 'config' | 'options' | 'version' | 'endpoints' | 'logger'> {
+    Pick<Daemon, 'config' | 'options' | 'version' | 'endpoints' | 'logger' | 'disks'> {
   readonly role: 'server' | 'client'
   readonly network: Network
   readonly peerstore: PeerstoreFile
@@ -151,6 +153,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     version,
     endpoints,
     logger,
+    disks: daemon.disks,
     role,
     network,
     peerstore,

@@ -27,6 +27,7 @@ import { LogFollowers } from '../telemetry/log-followers.ts'
 import { createLogging, logFormat } from '../telemetry/logger.ts'
 import { packageVersion } from '../version.ts'
 import { Endpoints } from './listeners/endpoints.ts'
+import { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { Daemon } from './open-node.ts'
 import { openDevFolder } from './process/dev-folder.ts'
 import { writePidFile } from './process/pid-file.ts'
@@ -101,7 +102,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
     await using systemd = notifySystemd(process.env, () => endpoints.healthProblem(), log)
     const { privateKey } = identity
-    const daemon: Daemon = { config, options, privateKey, version, endpoints, logger, followers, stopping, hangups }
+    const daemon: Daemon = { disks: new ReloadedDisks(), config, options, privateKey, version, endpoints, logger, followers, stopping, hangups }
     let lost: string | undefined
     for (;;) {
       const outcome = await runNode(daemon, lost, systemd?.ready)

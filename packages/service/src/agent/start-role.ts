@@ -4,6 +4,7 @@ import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import type { Pool } from '../members/pool.ts'
 import type { ClusterPeer } from '../ports.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
+import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
 import { type IpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
@@ -14,6 +15,7 @@ import { publicNodes } from './shared/public-nodes.ts'
 /** What this step needs of the open node. */
 export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
+  readonly disks?: ReloadedDisks
   readonly pool: Pick<Pool, 'setWaitingFor'>
   readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
 }
@@ -33,7 +35,8 @@ export async function startRole(
   const { config, network, endpoints, logger } = node
   await using parts = new AsyncDisposableStack()
   // The IPFS node takes the longest, so it starts first and the rest does not wait for it.
-  const ipfsNode = parts.use(await startIpfs(config, logger('ipfs')))
+  const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, logger('ipfs')))
+  parts.use(node.disks?.follow(ipfsNode.connector))
   let ownRecord: RoleParts['ownRecord']
   const names = parts.use(createNames(config, ipfsNode.connector, (id) => ownRecord?.(id)))
   const ipfs = { ...ipfsNode, names, connector: resolvingNames(ipfsNode.connector, names) }

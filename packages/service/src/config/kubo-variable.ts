@@ -37,6 +37,8 @@ export async function readUsedNode(folder: string, env: Environment): Promise<Us
 
 async function hasBlocks(ipfs: string): Promise<boolean> {
   const namesIn = async (name: string) => (await unlessMissing(join(ipfs, name), (path) => readdir(path))) ?? []
+  // The node has had other disks.
+  if ((await namesIn('.')).includes('store.id')) return true
   for (const name of await namesIn('packs')) {
     if ((await unlessMissing(join(ipfs, 'packs', name), (path) => stat(path)))?.size) return true
   }

@@ -1,5 +1,5 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full, pins fail or have too few copies, backups fail, or the cluster has no leader. The
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, pins fail or have too few copies, backups fail, or the cluster has no leader. The
  * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
  * can ask any of them. Read by `health.ts`.
  */
@@ -10,6 +10,7 @@ import type { Alert, PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Members, PeerMonitor } from '../ports.ts'
 import { systemClock, type TrackerClock } from '../tracker/clock.ts'
+import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 
 const CHECK_INTERVAL_MS = 1_000
@@ -24,7 +25,7 @@ const LOST_WRITES =
   'it has acknowledged writes that the other servers have lost, and takes no more changes. See quorate-ctl doctor'
 
 export interface Problem {
-  readonly name: 'ping' | 'ipfs' | 'disk' | 'pin_errors' | 'missing_copies' | 'lost_writes' | 'leader' | 'backup'
+  readonly name: 'ping' | 'ipfs' | 'disk' | 'failed_disks' | 'pin_errors' | 'missing_copies' | 'lost_writes' | 'leader' | 'backup'
   /** The affected peer. */
   readonly peer: PeerIdString
   readonly reason: string
@@ -74,6 +75,11 @@ export function findProblems({
       problems.push({ name: 'ipfs', peer, reason: 'the IPFS node of the peer does not answer' })
     if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
       problems.push({ name: 'disk', peer, reason: `${free} bytes of its IPFS storage are free, of ${free + used}` })
+    const failed = value(FAILED_DISKS_METRIC) ?? 0
+    if (failed > 0) {
+      const reason = `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`
+      problems.push({ name: FAILED_DISKS_METRIC, peer, reason })
+    }
     const errors = value('pin_errors') ?? 0
     const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
     if (errors > 0) problems.push({ name: 'pin_errors', peer, reason: `${failing}: status --filter error` })

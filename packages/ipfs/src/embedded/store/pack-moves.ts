@@ -68,6 +68,7 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   if (!isEqual) await blocks.endPack()
   if (!packs.confirm(disk)) return false
   const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
+  if (holders.length === 2 && isSameFile(known, path)) throw new Error(`${known} and ${path} are the same file`)
   if (isEqual && holders.length === 2) {
     rmSync(path)
     return false
@@ -87,6 +88,11 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
 function versionOf(path: string): string | undefined {
   const found = statSync(path, { bigint: true, throwIfNoEntry: false })
   return found && `${found.ino} ${found.size} ${found.mtimeNs}`
+}
+
+function isSameFile(first: string, second: string): boolean {
+  const [a, b] = [statSync(first, { bigint: true }), statSync(second, { bigint: true })]
+  return a.dev === b.dev && a.ino === b.ino
 }
 
 async function copyDurably(from: string, to: string, pause: Pause): Promise<void> {

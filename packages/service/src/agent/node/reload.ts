@@ -12,6 +12,7 @@ import { readConfig } from '../process/read-config.ts'
 const RELOADED_KEYS: ReadonlySet<string> = new Set([
   'cluster.peer_addresses',
   'cluster.retry_join',
+  'ipfs_connector.disks',
   'services',
   'checks'
 ])
@@ -23,7 +24,7 @@ export interface Reloader {
 }
 
 export function createReloader(
-  { config, options, endpoints, logger, stopping }: Daemon,
+  { config, options, endpoints, logger, stopping, disks }: Daemon,
   network: Network,
   setRetryJoin: (addresses: readonly string[]) => void
 ): Reloader {
@@ -33,7 +34,12 @@ export function createReloader(
     const next = await readConfig(options, signal).catch((error: unknown) => {
       throw new BadRequestError(errorMessage(error), { cause: error })
     })
-    const changed = changedKeys(inUse, next)
+    const changed = changedKeys(disks.in(inUse), next)
+    if (next.ipfsConnector.kind === 'embedded' && changed.includes('ipfs_connector.disks')) {
+      await disks.set(next.ipfsConnector.disks).catch((error: unknown) => {
+        throw new BadRequestError(errorMessage(error), { cause: error })
+      })
+    }
     const { peerAddresses, retryJoin } = next.cluster
     const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
     await network.addressBook.addOperatorAddresses(peerAddresses.filter(isNew))

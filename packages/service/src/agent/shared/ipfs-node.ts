@@ -69,6 +69,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       allowedNetworks: section.allowedNetworks,
       announce: section.announce,
       storageMaxBytes: section.storageMaxBytes,
+      disks: section.disks,
       scrubIntervalMs: section.scrubIntervalMs,
       limits: section,
       logger

@@ -18,6 +18,7 @@ import { createDiskInformer } from '../../monitor/informers/disk.ts'
 import { createPingInformer } from '../../monitor/informers/ping.ts'
 import { createPinqueueInformer } from '../../monitor/informers/pinqueue.ts'
 import { createPinProblemsInformer } from '../../monitor/informers/pins.ts'
+import { createFailedDisksInformer } from '../../monitor/informers/failed-disks.ts'
 import { createPublicReachInformer } from '../../monitor/informers/public-reach.ts'
 import { createServicesInformer } from '../../monitor/informers/services.ts'
 import { createTagsInformer } from '../../monitor/informers/tags.ts'
@@ -315,6 +316,7 @@ function createInformers(
     ...(config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'public'
       ? [createPublicReachInformer(connector, ttlMs)]
       : []),
+    ...(config.ipfsConnector.kind === 'embedded' ? [createFailedDisksInformer(connector, ttlMs)] : []),
     ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
     ...(tags === undefined ? [] : [createTagsInformer(tags)]),
     ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)])

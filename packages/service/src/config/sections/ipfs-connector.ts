@@ -9,6 +9,7 @@ import { peerIdOf } from '../addresses/peer-address.ts'
 import type { Values } from '../field.ts'
 import { address, addresses, boolean, choice, duration, integer, path, size, text, texts } from '../field-types.ts'
 import { orDuration } from './deprecated.ts'
+import { disksField, repeatedFolder } from './disks.ts'
 
 /** The keys that both sections have. */
 const limits = {
@@ -90,6 +91,7 @@ export const embeddedShape = {
     'Maximum size of the repository of the node. It is less if the disk has less space, of which 256 MiB stay free for consensus (a quarter of a disk below 1 GiB). Garbage is collected when 90 % of it is in use, and again after each further 1 %. The metric `freespace`, by which pins are allocated, reports how much of it is free.',
     { key: 'storage_max', fallbackText: '`"10GB"`; `init` writes 80 % of the disk' }
   ),
+  disks: disksField,
   scrubIntervalMs: duration(
     '24h0m0s',
     'The pause between two passes that compare all blocks with their checksums. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
@@ -138,7 +140,8 @@ export function embeddedRules(section: EmbeddedSection): readonly { readonly key
       'bootstrap_multiaddress',
       bootstrapMultiaddress.find((address) => peerIdOf(address) === undefined),
       'must end in /p2p/<peer ID>'
-    )
+    ),
+    ...fault('disks', repeatedFolder(section.disks), 'is in the list twice')
   ]
 }
 

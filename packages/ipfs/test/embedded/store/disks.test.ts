@@ -1,0 +1,167 @@
+/** A real node with several disks. A disk is "unmounted" by putting an empty folder in its place. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
+import { copyFile, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { DiskInit } from '../../../src/connector.ts'
+import { EmbeddedNode } from '../../../src/embedded/node.ts'
+import { packPath } from '../../../src/embedded/store/pack-files.ts'
+import { collect, type Dag, randomDag, streamOf } from '../../blocks.ts'
+import { quiet, temporaryFolder } from '../embedded-node.ts'
+
+const never = new AbortController().signal
+
+describe('an embedded node with several disks', { timeout: 120_000 }, () => {
+  let root: string
+  let ipfs: EmbeddedNode
+  let dags: Dag[]
+
+  const disk = (name: string, more: Partial<DiskInit> = {}): DiskInit => ({
+    folder: join(root, name),
+    capacityBytes: 0,
+    ...more
+  })
+  const start = async (...disks: DiskInit[]) => {
+    const listenMultiaddrs = ['/ip4/127.0.0.1/tcp/0']
+    const init = { folder: join(root, 'node'), network: 'private', listenMultiaddrs, storageMaxBytes: 0, disks } as const
+    ipfs = new EmbeddedNode(init, quiet, {
+      missingPins: async () => {
+        const pins = dags.map(({ root: cid }) => ({ cid, mode: 'recursive' }) as const)
+        const lacks = await ipfs.lacks(pins)
+        return pins.filter((_pin, at) => lacks[at])
+      },
+      onPinsLost: () => undefined,
+      onStuck: assert.ifError
+    })
+    await ipfs.start()
+  }
+  const pin = (dag: Dag) => ipfs.pin(dag.root, { mode: 'recursive' }, never, () => undefined)
+  const add = async (): Promise<Dag> => {
+    const dag = randomDag(3)
+    await ipfs.putBlocks(streamOf(dag.blocks), 1, never)
+    await pin(dag)
+    ipfs.release(1)
+    dags.push(dag)
+    return dag
+  }
+  const until = async (condition: () => boolean | Promise<boolean>) => {
+    for (const endMs = performance.now() + 60_000; !(await condition()); await delay(20))
+      assert.ok(performance.now() < endMs, `waited in vain: ${JSON.stringify(ipfs.disks())}`)
+  }
+  const isReadable = async () => {
+    for (const { cid, bytes } of dags.flatMap(({ blocks }) => blocks)) {
+      const found = await ipfs.getBlock(cid, true, never).catch(() => undefined)
+      if (found === undefined || Buffer.compare(found, bytes) !== 0) return false
+    }
+    return true
+  }
+  const packsIn = (name: string) => readdirSync(join(root, name)).filter((file) => file.endsWith('.pack'))
+  const states = () => ipfs.disks().map(({ state }) => state)
+  const gc = () => collect(ipfs.repoGc(never))
+  const unmount = (name: string) => {
+    renameSync(join(root, name), join(root, `${name}.away`))
+    mkdirSync(join(root, name))
+  }
+  /** Fails if anything was written into the mount point. */
+  const mount = (name: string) => {
+    rmdirSync(join(root, name))
+    renameSync(join(root, `${name}.away`), join(root, name))
+  }
+
+  beforeEach(async () => {
+    root = await temporaryFolder()
+    dags = []
+    for (const name of ['a', 'b']) {
+      await mkdir(join(root, name))
+      await writeFile(join(root, name, 'quorate-disk'), '')
+    }
+  })
+
+  afterEach(async () => {
+    await ipfs.stop()
+    await rm(root, { recursive: true, force: true })
+  })
+
+  it('uses no folder without its marker, of another node, or under a second name', async () => {
+    await mkdir(join(root, 'empty'))
+    await writeFile(join(root, 'b', 'quorate-disk'), 'another node')
+    await symlink(join(root, 'a'), join(root, 'link'))
+    await start(disk('empty'), disk('b'), disk('absent'))
+    await assert.rejects(add(), { code: 'no-space' })
+    await ipfs.setDisks([disk('a')])
+    await add()
+    await ipfs.setDisks([disk('a'), disk('empty'), disk('b'), disk('link')])
+    const details = ipfs.disks().map(({ detail }) => detail)
+    assert.match(details.join('\n'), /^\nit is not mounted.*\nit belongs to another.*\nit is the same folder/)
+    assert.deepEqual([readdirSync(join(root, 'empty')), packsIn('b'), packsIn('node/packs')], [[], [], []])
+    assert.equal(await readFile(join(root, 'b', 'quorate-disk'), 'utf8'), 'another node')
+    assert.ok(await isReadable())
+  })
+
+  it('drains its own folder and then a disk, which it refuses to forget before', async () => {
+    await start()
+    await add()
+    await ipfs.setDisks([disk('node/packs', { drain: true }), disk('a')])
+    await until(() => states()[0] === 'drained')
+    await add()
+    await assert.rejects(ipfs.setDisks([disk('b')]), /still has content/)
+    await ipfs.setDisks([disk('a', { drain: true }), disk('b', { capacityBytes: 1 })])
+    await until(() => /no room/.test(ipfs.disks()[0]!.detail))
+    await ipfs.setDisks([disk('a', { drain: true }), disk('b')])
+    await until(() => states()[0] === 'drained')
+    await ipfs.stop()
+    await start(disk('b'))
+    assert.deepEqual([packsIn('node/packs'), packsIn('a'), await isReadable()], [[], [], true])
+  })
+
+  it('keeps the blocks below those of a missing disk, and uses the disk when it is back', async () => {
+    await start(disk('b'))
+    const dag = randomDag(3)
+    await ipfs.putBlocks(streamOf(dag.blocks.filter(({ cid }) => cid !== dag.root)), 1, never)
+    await ipfs.setDisks([disk('a'), disk('b', { capacityBytes: 1 })])
+    await ipfs.putBlocks(streamOf(dag.blocks), 2, never)
+    await pin(dag)
+    dags.push(dag)
+    for (const upload of [1, 2]) ipfs.release(upload)
+    await ipfs.setDisks([disk('a'), disk('b')])
+    unmount('a')
+    await add()
+    await until(async () => (await ipfs.pinLsCid(dag.root)) === undefined)
+    await assert.rejects(gc(), /the disk .* may have parts of pins/)
+    await ipfs.stop()
+    await start(disk('a'), disk('b'))
+    assert.deepEqual(states(), ['missing', 'active'])
+    await assert.rejects(gc(), /the disk .* may have parts of pins/)
+    mount('a')
+    await until(isReadable)
+    assert.deepEqual([await gc(), await isReadable()], [[], true])
+  })
+
+  for (const isCopy of [true, false]) {
+    it(`loses nothing if two disks have ${isCopy ? 'equal' : 'different'} packs with one number`, async () => {
+      await start(disk('a'))
+      await add()
+      await ipfs.stop()
+      await start(disk('a'))
+      await add()
+      await ipfs.stop()
+      await (isCopy ? copyFile : rename)(packPath(join(root, 'a'), isCopy ? 1 : 2), packPath(join(root, 'b'), 1))
+      await start(disk('b'), disk('a'))
+      assert.deepEqual(await gc(), [])
+      assert.ok(await isReadable())
+      assert.equal(new Set([...packsIn('a'), ...packsIn('b')]).size, packsIn('a').length + packsIn('b').length)
+    })
+  }
+
+  it('knows the size of more packs than it looks at during the start', async () => {
+    await start(disk('a'))
+    await ipfs.stop()
+    for (let pack = 1; pack <= 300; pack++) await writeFile(packPath(join(root, 'a'), pack * 7), 'x')
+    await start(disk('a'))
+    await until(() => ipfs.repoStat().repoSizeBytes >= 300)
+    assert.equal(ipfs.disks()[0]!.packs, 300)
+  })
+})

@@ -1,0 +1,39 @@
+/** The key `ipfs_connector.embedded.disks`: the folders in which the embedded IPFS node stores content. Read by `ipfs-connector.ts`. */
+
+import { resolve } from 'node:path'
+import type { DiskInit } from '@quorate/ipfs'
+import * as z from 'zod'
+import type { Field } from '../field.ts'
+import { parseSize } from '../field-types.ts'
+
+const MAX_DISKS = 200
+
+const diskSchema = z
+  .strictObject({
+    folder: z.string().regex(/^[^\0]+$/),
+    capacity: z.union([z.string(), z.number()]).optional(),
+    drain: z.boolean().default(false)
+  })
+  .transform(({ folder, capacity, drain }, context): DiskInit => {
+    const capacityBytes = capacity === undefined ? 0 : parseSize(capacity)
+    if (capacityBytes !== undefined) return { folder, capacityBytes, drain }
+    context.addIssue({ code: 'custom', message: `the capacity ${JSON.stringify(capacity)} is not a size` })
+    return z.NEVER
+  })
+
+export const disksField: Field<readonly DiskInit[]> = {
+  kind: 'field',
+  schema: z.array(diskSchema).max(MAX_DISKS).readonly(),
+  fromText: (text) => text,
+  fallback: [],
+  allowed: `a list of up to ${MAX_DISKS} objects such as {"folder": "/mnt/a", "capacity": "4TB", "drain": false}, in which only "folder" is required`,
+  meaning:
+    'The [disks](../operate/disks.md) for the content. Their capacities replace `storage_max`. `[]`: the content is in `ipfs/packs/`. `quorate-ctl reload` applies a change.',
+  isAbsent: () => false,
+  finish: (disks, context) => disks.map((disk) => ({ ...disk, folder: resolve(context.folder, disk.folder) })),
+  options: { omit: true, fileOnly: true }
+}
+
+/** A folder that is in the list twice. */
+export const repeatedFolder = (disks: readonly DiskInit[]): string | undefined =>
+  disks.find(({ folder }, at) => disks.findIndex((other) => other.folder === folder) !== at)?.folder
