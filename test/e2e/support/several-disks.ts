@@ -62,7 +62,8 @@ async function untilPinned(): Promise<void> {
 const untilOutput = (command: string, pattern: RegExp): Promise<unknown> =>
   until(`${command} shows ${pattern}`, async () => pattern.test((await peer.ctl(...command.split(' '))).stdout))
 
-const hasAlert = async (): Promise<boolean> => (await other.client.alerts()).some(({ name }) => name === 'failed_disks')
+const hasAlert = async (): Promise<boolean> =>
+  (await other.client.healthAlerts()).some(({ name }) => name === 'failed_disks')
 
 try {
   for (const folder of [a, b, c]) await mountNew(folder)

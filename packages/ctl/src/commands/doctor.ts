@@ -60,7 +60,13 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, silentServers),
     ...judge('quorum', quorum, quorumText(facts), undefined),
     ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
-    ...judge('disk', (known) => [...disk(known), ...failedDisks(known)], 'no disk is almost full', noCluster ?? failures.disks, unmeasured),
+    ...judge(
+      'disk',
+      (known) => [...disk(known), ...failedDisks(known)],
+      'no disk is almost full',
+      noCluster ?? failures.disks,
+      unmeasured
+    ),
     ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, [
       ...silent,
       ...unasked.map(({ name }) => name)

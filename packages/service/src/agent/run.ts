@@ -102,7 +102,18 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     await using endpoints = new Endpoints({ config, id: identity.peerId.toString(), version, logger })
     await using systemd = notifySystemd(process.env, () => endpoints.healthProblem(), log)
     const { privateKey } = identity
-    const daemon: Daemon = { disks: new ReloadedDisks(), config, options, privateKey, version, endpoints, logger, followers, stopping, hangups }
+    const daemon: Daemon = {
+      disks: new ReloadedDisks(),
+      config,
+      options,
+      privateKey,
+      version,
+      endpoints,
+      logger,
+      followers,
+      stopping,
+      hangups
+    }
     let lost: string | undefined
     for (;;) {
       const outcome = await runNode(daemon, lost, systemd?.ready)

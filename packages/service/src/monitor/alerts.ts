@@ -25,7 +25,16 @@ const LOST_WRITES =
   'it has acknowledged writes that the other servers have lost, and takes no more changes. See quorate-ctl doctor'
 
 export interface Problem {
-  readonly name: 'ping' | 'ipfs' | 'disk' | 'failed_disks' | 'pin_errors' | 'missing_copies' | 'lost_writes' | 'leader' | 'backup'
+  readonly name:
+    | 'ping'
+    | 'ipfs'
+    | 'disk'
+    | 'failed_disks'
+    | 'pin_errors'
+    | 'missing_copies'
+    | 'lost_writes'
+    | 'leader'
+    | 'backup'
   /** The affected peer. */
   readonly peer: PeerIdString
   readonly reason: string

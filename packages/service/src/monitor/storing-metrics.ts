@@ -5,7 +5,14 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { formatPing, parsePing } from './informers/ping.ts'
 import type { MeasuredMetric } from './metric-store.ts'
 
-const NUMBERS: ReadonlySet<string> = new Set(['freespace', 'reposize', 'copysize', 'pinqueue', 'pin_errors', 'failed_disks'])
+const NUMBERS: ReadonlySet<string> = new Set([
+  'freespace',
+  'reposize',
+  'copysize',
+  'pinqueue',
+  'pin_errors',
+  'failed_disks'
+])
 const MAX_TAG_LENGTH = 256
 const MAX_ADDRESSES = 16
 const MAX_WEIGHT = 2 ** 52

@@ -26,7 +26,13 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   })
   const start = async (...disks: DiskInit[]) => {
     const listenMultiaddrs = ['/ip4/127.0.0.1/tcp/0']
-    const init = { folder: join(root, 'node'), network: 'private', listenMultiaddrs, storageMaxBytes: 0, disks } as const
+    const init = {
+      folder: join(root, 'node'),
+      network: 'private',
+      listenMultiaddrs,
+      storageMaxBytes: 0,
+      disks
+    } as const
     ipfs = new EmbeddedNode(init, quiet, {
       missingPins: async () => {
         const pins = dags.map(({ root: cid }) => ({ cid, mode: 'recursive' }) as const)

@@ -13,6 +13,8 @@ export const createFailedDisksInformer = ({ embedded }: IpfsConnector, ttlMs: nu
     // Another alert reports a node that does not answer.
     const disks = (await embedded?.disks?.(options).catch(() => [])) ?? []
     const value = String(disks.filter(({ detail }) => detail !== '').length)
-    return disks.length === 0 ? [] : [{ name: FAILED_DISKS_METRIC, value, weight: 0, partitionable: false, valid: true }]
+    return disks.length === 0
+      ? []
+      : [{ name: FAILED_DISKS_METRIC, value, weight: 0, partitionable: false, valid: true }]
   }
 })
