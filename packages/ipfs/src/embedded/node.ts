@@ -61,6 +61,8 @@ const RESTORE_TIMEOUT_MS = 30_000
 const RESTORE_ALONE_TIMEOUT_MS = 1000
 /** How long the start waits for the check of the store. The check of a large store continues in the background. */
 const CHECK_AT_START_MS = 3000
+/** The check of more packs, 640 GiB, cannot end in that time, so the start does not wait for it. */
+const CHECK_AT_START_PACKS = 10_000
 /** How long a garbage collection waits for that check, before it says why it cannot run. */
 const CHECK_BEFORE_COLLECTION_MS = 60_000
 
@@ -206,6 +208,7 @@ export class EmbeddedNode {
       throw error
     }
     this.#startAnnouncing()
+    if (this.#blocks.packs.sizes.size > CHECK_AT_START_PACKS) return
     await this.#upkeepSettled(CHECK_AT_START_MS, this.#stopped.signal)
   }
 
