@@ -47,6 +47,7 @@ import type {
   Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
+import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { SeriesParts } from '../../version-ports.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
@@ -287,6 +288,11 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       }
       await tracker.start()
       parts.defer(() => tracker.stop())
+      const measuring = holdsPins && connector.kubo?.measurePins?.(folders.sizes, heldPins(sources.ownPins, id))
+      if (measuring) {
+        parts.use(workers.run(measuring))
+        parts.defer(pins.follow(({ type }) => type === 'restored' && measuring.searchAgain()))
+      }
       await swarm.start(() => exchange.refresh('ping'))
       await exchange.start()
       parts.defer(() => exchange.stop())
