@@ -2,6 +2,7 @@
  * `npm run bench` runs all benchmarks one after the other, so that they do not affect each other. `docs/benchmarks.md` explains them.
  *
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
+ *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -26,6 +27,7 @@ import { runGrowthBench } from './peers/growth.ts'
 import { runSnapshotBench, shortSnapshot } from './peers/snapshot.ts'
 import { runCommitsBench, shortCommits } from './raft/commits.ts'
 import { runReadsBench, shortReads } from './raft/reads.ts'
+import { runStoreBench, storeNames } from './store/run.ts'
 
 const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>> = {
   commits: (short) => runCommitsBench(short ? shortCommits : {}),
@@ -59,18 +61,30 @@ const { values } = parseArgs({
     tree: text,
     file: text,
     files: text,
-    'cid-version': text
+    'cid-version': text,
+    blocks: text,
+    'kubo-blocks': text,
+    'part-blocks': text,
+    packs: text
   }
 })
 
 function numberOf(
-  flag: 'runs' | 'files' | 'cid-version',
+  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs',
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {
   const value = values[flag]
   if (value === undefined) return undefined
   return form.test(value) ? Number(value) : refuse(`--${flag} must be ${wanted}, not ${value}`)
+}
+
+/** An empty value is an empty list. */
+function numbersOf(flag: 'blocks' | 'kubo-blocks'): number[] | undefined {
+  const value = values[flag]
+  if (value === undefined) return undefined
+  if (!/^(?:[1-9]\d*(?:,[1-9]\d*)*)?$/.test(value)) refuse(`--${flag} must be whole numbers with commas, not ${value}`)
+  return value === '' ? [] : value.split(',').map(Number)
 }
 
 function pathOf(flag: 'tree' | 'file'): string | undefined {
@@ -91,15 +105,24 @@ const init = {
   tree: pathOf('tree'),
   file: pathOf('file'),
   files: numberOf('files'),
-  cidVersion: numberOf('cid-version', /^[01]$/, '0 or 1')
+  cidVersion: numberOf('cid-version', /^[01]$/, '0 or 1'),
+  blocks: numbersOf('blocks'),
+  kuboBlocks: numbersOf('kubo-blocks'),
+  partBlocks: numberOf('part-blocks'),
+  packs: numberOf('packs')
 }
-const known = [...coldNames, ...Object.keys(benchmarks), ...measureNames]
-const names = values.only?.split(',').flatMap((name) => (name === 'cold' ? coldNames : name)) ?? known
+const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...measureNames]
+const groups = new Map<string, readonly string[]>([
+  ['cold', coldNames],
+  ['store', storeNames]
+])
+const names = values.only?.split(',').flatMap((name) => groups.get(name) ?? name) ?? known
 const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, ${known.join(', ')}`)
+if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, store, ${known.join(', ')}`)
 buildPrograms()
 await runColdBench(names, init)
 for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)
+await runStoreBench(names, init)
 // These share their peers.
 const measured = measureNames.filter((name) => names.includes(name))
 if (measured.length > 0) await runClusterBench(measured, init)

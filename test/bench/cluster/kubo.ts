@@ -1,4 +1,4 @@
-/** Kubo daemons on loopback, each with a folder of its own, that talk to nothing outside this machine. Used by `quorate.ts` and `ipfs-cluster.ts`. */
+/** Kubo daemons on loopback, each with a folder of its own, that talk to nothing outside this machine. Used by `quorate.ts`, `ipfs-cluster.ts` and `../store/nodes.ts`. */
 
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,6 +13,8 @@ export interface KuboNode {
   /** The URL of its gateway. */
   readonly gateway: string
   readonly address: string
+  /** For its command line. */
+  readonly env: NodeJS.ProcessEnv
   /** Starts it, and connects it with `others`, which run. */
   start(others: readonly KuboNode[]): Promise<void>
 }
@@ -22,7 +24,7 @@ export function initKubos(programs: Programs): Promise<readonly KuboNode[]> {
   return Promise.all([1, 2, 3].map((number) => initKubo(programs, join(programs.folder, `kubo${number}`))))
 }
 
-async function initKubo(programs: Programs, path: string): Promise<KuboNode> {
+export async function initKubo(programs: Programs, path: string): Promise<KuboNode> {
   const env = { IPFS_PATH: path, IPFS_TELEMETRY: 'off', DO_NOT_TRACK: '1' }
   await programs.must('ipfs', ['init', '--profile=test'], env)
   const [swarmPort, apiPort, gatewayPort] = await Promise.all([1, 2, 3].map(freePort))
@@ -38,6 +40,7 @@ async function initKubo(programs: Programs, path: string): Promise<KuboNode> {
   await writeFile(file, JSON.stringify(config))
   return {
     api,
+    env,
     gateway: `http://127.0.0.1:${gatewayPort}`,
     address: `${swarm}/p2p/${config.Identity.PeerID}`,
     start: async (others) => {

@@ -140,6 +140,14 @@ export async function read(url: string): Promise<IncomingMessage> {
   return response
 }
 
+/** The answer to a POST request without a body, however long it takes. */
+export async function post(url: string): Promise<string> {
+  const [response] = (await once(request(url, { method: 'POST', agent }).end(), 'response')) as [IncomingMessage]
+  const answer = await text(response)
+  if (response.statusCode !== 200) throw new Error(`${url} answered ${response.statusCode}: ${answer}`)
+  return answer
+}
+
 /** Whether a peer has its own copies of all CIDs, at most 50, because IPFS Cluster accepts only 4 KB of request headers. */
 export async function arePinned(api: string, cids: readonly string[]): Promise<boolean> {
   const answer = await text(await read(`${api}/pins?local=true&cids=${cids.join()}`))

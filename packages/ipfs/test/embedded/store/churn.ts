@@ -7,6 +7,7 @@
 
 import { setImmediate as turn } from 'node:timers/promises'
 import type { IpfsBlock } from '../../../src/connector.ts'
+import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import { EmbeddedNode, type NodeOwner } from '../../../src/embedded/node.ts'
 import { collect, node, streamOf } from '../../blocks.ts'
 import { quiet } from '../embedded-node.ts'
@@ -93,10 +94,11 @@ export async function churn(
 export async function startNode(
   folder: string,
   storageMaxBytes = 0,
-  owner: Partial<NodeOwner> = {}
+  owner: Partial<NodeOwner> = {},
+  init: Partial<EmbeddedNodeInit> = {}
 ): Promise<EmbeddedNode> {
   const ipfs = new EmbeddedNode(
-    { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes },
+    { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes, ...init },
     quiet,
     {
       missingPins: async () => [],

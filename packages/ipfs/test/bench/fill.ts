@@ -1,0 +1,73 @@
+/**
+ * Fills a store for the benchmarks in `test/bench/store/`, and prints the roots of the pins.
+ *
+ *   fill.ts store <folder of a node> <small files> <large files>
+ *   fill.ts packs <folder of a node> <packs>          one block in each pack, and no pins
+ *   fill.ts car <file> <small files>                  the same content as `store`, for Kubo
+ */
+
+import { mkdirSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { LevelDatastore } from 'datastore-level'
+import { BlockStore, openIndex, PinStore } from '../../src/embedded/store/index.ts'
+import { archive, section } from '../blocks.ts'
+import { BulkWriter } from './bulk-writer.ts'
+import { cidOf, type FileBlock, fileOf, isGarbage, leafOf, SHAPES, type Shape } from './numbered-files.ts'
+
+/** @param fill - resolves to the roots to pin */
+async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<readonly FileBlock[]>): Promise<void> {
+  mkdirSync(folder, { recursive: true })
+  const database = new LevelDatastore(join(folder, 'index'), { compression: false })
+  await openIndex(database, folder, console)
+  const blocks = new BlockStore({ folder, database })
+  blocks.open()
+  const writer = new BulkWriter(blocks)
+  const roots = await fill(writer)
+  const pins = new PinStore({ database, blocks })
+  await Promise.all(roots.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark, root.dagBytes)))
+  await writer.finish(database)
+  await blocks.close()
+  await database.close()
+  for (const root of roots) console.log(cidOf(root).toString())
+}
+
+async function addFiles(writer: BulkWriter, shape: Shape, count: number): Promise<FileBlock[]> {
+  const roots: FileBlock[] = []
+  for (let number = 0; number < count; number++) {
+    const file = fileOf(shape, number)
+    for (const block of file) writer.add(block)
+    if (writer.isPackFull) await writer.endPack({ withTable: true })
+    if (!isGarbage(number)) roots.push(file.at(-1)!)
+  }
+  return roots
+}
+
+async function addPacks(writer: BulkWriter, count: number): Promise<[]> {
+  for (let pack = 1; pack <= count; pack++) {
+    writer.add(leafOf(SHAPES.small, pack, 0))
+    await writer.endPack({ withTable: false })
+  }
+  return []
+}
+
+function* carOf(count: number): Generator<Buffer> {
+  const numbers = Array.from({ length: count }, (_, number) => number)
+  const rootOf = (number: number): string => cidOf(fileOf(SHAPES.small, number).at(-1)!).toString()
+  yield archive(numbers.filter((number) => !isGarbage(number)).map(rootOf), [])
+  for (const number of numbers)
+    yield Buffer.concat(
+      fileOf(SHAPES.small, number).map(({ key, bytes }) => section(Buffer.from(key, 'latin1'), bytes))
+    )
+}
+
+const [kind, path, count, largeCount] = process.argv.slice(2)
+if (path === undefined) throw new Error('usage: fill.ts store|packs|car <path> <count>…')
+if (kind === 'car') await writeFile(path, carOf(Number(count)))
+else if (kind === 'packs') await fillStore(path, (writer) => addPacks(writer, Number(count)))
+else {
+  await fillStore(path, async (writer) => [
+    ...(await addFiles(writer, SHAPES.small, Number(count))),
+    ...(await addFiles(writer, SHAPES.large, Number(largeCount)))
+  ])
+}

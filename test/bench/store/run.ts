@@ -1,0 +1,83 @@
+/** The benchmarks of the block store. All stores are filled first and at once. The measurements then run one after the other. Called by `../run.ts`. */
+
+import { execFileSync } from 'node:child_process'
+import { tmpdir } from 'node:os'
+import { printMachine } from '../support/machine.ts'
+import { measureBackground } from './background.ts'
+import { FILE_BLOCKS, type FilledNode, fillKubo, fillPeer } from './nodes.ts'
+import { secondsSince } from './probes.ts'
+import { drawSizes, measureLostIndex, measureManyPacks, measureSize, type SizeFigures } from './sizes.ts'
+
+export const storeNames = ['store-sizes', 'store-background', 'store-packs', 'store-index']
+
+export interface StoreInit {
+  readonly short: boolean
+  /** The sizes of `store-sizes`. The other parts use `partBlocks`. */
+  readonly blocks: readonly number[] | undefined
+  readonly kuboBlocks: readonly number[] | undefined
+  readonly partBlocks: number | undefined
+  readonly packs: number | undefined
+}
+
+/** Resolves to its measurement when its store is filled. */
+type Part = Promise<() => Promise<void>>
+
+const filesOf = (blocks: number): number => Math.max(2, Math.round(blocks / FILE_BLOCKS))
+
+export async function runStoreBench(names: readonly string[], init: StoreInit): Promise<void> {
+  if (!storeNames.some((name) => names.includes(name))) return
+  const { short } = init
+  const {
+    blocks = short ? [60_000] : [100_000, 1_000_000, 10_000_000],
+    kuboBlocks = short ? [2_000] : [100_000, 1_000_000],
+    partBlocks = short ? 20_000 : 200_000,
+    packs = short ? 1_000 : 1_000_000
+  } = init
+  console.log('store: one peer, with leaves of 128 bytes')
+  await printMachine(tmpdir())
+  const startMs = performance.now()
+  await using nodes = new AsyncDisposableStack()
+  const parts: Part[] = []
+  const plan = <Node extends FilledNode>(
+    filling: Promise<Node | undefined>,
+    measure: (node: Node) => Promise<void>
+  ): void => {
+    const part = async (): Part => {
+      const own = nodes.use(new AsyncDisposableStack())
+      const node = own.use(await filling)
+      return async () => {
+        if (node !== undefined) await measure(node)
+        await own.disposeAsync()
+        // No measurement waits for the writes of the one before.
+        execFileSync('sync')
+      }
+    }
+    parts.push(part())
+  }
+  const sizes: SizeFigures[] = []
+  const addSize = async (node: FilledNode): Promise<void> => {
+    sizes.push(await measureSize(node))
+  }
+  const files = filesOf(partBlocks)
+  if (names.includes('store-background')) {
+    plan(fillPeer({ files, largeFiles: short ? 64 : 512 }), async (peer) =>
+      console.table(await measureBackground(peer, short ? 2_000 : 15_000))
+    )
+  }
+  if (names.includes('store-index'))
+    plan(fillPeer({ files }), async (peer) => console.table([await measureLostIndex(peer)]))
+  if (names.includes('store-packs'))
+    plan(fillPeer({ packs }), async (peer) => console.table([await measureManyPacks(peer, packs)]))
+  if (names.includes('store-sizes')) {
+    for (const count of kuboBlocks) plan(fillKubo(filesOf(count)), addSize)
+    for (const count of blocks) plan(fillPeer({ files: filesOf(count) }), addSize)
+  }
+  // If one fails, the others must still be removed.
+  await Promise.allSettled(parts)
+  const measurements = await Promise.all(parts)
+  execFileSync('sync')
+  console.log(`  filled in ${secondsSince(startMs)} s`)
+  for (const measure of measurements) await measure()
+  if (sizes.length > 0) drawSizes(sizes)
+  console.log(`  ${secondsSince(startMs)} s in all`)
+}
