@@ -10,6 +10,8 @@ export interface PinProgress {
   readonly bytes: number
   /** The providers that a public embedded node has found, and what became of each, in words. */
   readonly search?: string
+  /** The embedded node is rebuilding its index, and waits whether it finds a block on its disk. */
+  readonly isWaiting?: boolean
 }
 
 export interface IpfsPinOptions extends AbortOptions {
@@ -190,6 +192,8 @@ export interface EmbeddedFeatures {
     cids: readonly CID[],
     options?: AbortOptions
   ): AsyncIterable<{ at: number; bytes: Uint8Array }>
+  /** Whether the current run of the node has lost its index. It then lacks pins whose content it finds again. */
+  hasLostIndex?(options?: AbortOptions): Promise<boolean>
   /** `pinLsCid` for many roots. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
   /** Those of the roots whose first block this node or one of its sources has. */

@@ -263,6 +263,10 @@ export class EmbeddedNode {
     return state !== undefined && this.#announcer === undefined ? 'silent' : state
   }
 
+  get hasLostIndex(): boolean {
+    return this.#rebuild.hasLostIndex
+  }
+
   workers(): WorkerStatus[] {
     const detail = this.#init.network === 'private' ? 'the network is private' : 'announce is none'
     return [
@@ -343,7 +347,7 @@ export class EmbeddedNode {
       )
       const fetch = this.#rebuild.before(
         (block, fetchSignal) => this.#fetch(block, fetchSignal, isRepair, supply.ask),
-        { blocks: this.#blocks, pinnedAtMs: options.pinnedAtMs, onWait: (search) => report({ search }) }
+        { blocks: this.#blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )
       const bytes = await this.#fetcher.fetchAll(pin, fetch, signal, report)
       signal.throwIfAborted()

@@ -60,6 +60,7 @@ export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdSt
  * Returns the new entry of a CID after the pinset was compared with the IPFS node. The list of the node's pins may be outdated, so it is not
  * used while an operation is pending: the operation itself detects that nothing is left to do.
  * @param placeholder creates a pin for an unpin whose original pin is no longer known
+ * @param hasLostIndex the node lacks its pins, but probably not their content
  */
 export function decideOnCompare(
   entry: Entry,
@@ -67,14 +68,15 @@ export function decideOnCompare(
   ipfs: IpfsPinState,
   peerId: PeerIdString,
   nowMs: number,
-  placeholder: () => Pin
+  placeholder: () => Pin,
+  hasLostIndex = false
 ): Entry {
   const { operation, held } = entry
   if (pin !== undefined && concerns(pin, peerId)) {
     if (operation?.kind === 'pin') return entry
     if (operation === undefined && ipfs === 'unknown') return entry
     if (operation === undefined && covers(ipfs, pin)) return held ? entry : { operation: undefined, held: true }
-    if (operation === undefined && held && ipfs === 'absent') {
+    if (operation === undefined && held && ipfs === 'absent' && !hasLostIndex) {
       // As an error, so that the status, the alerts and `doctor` show the loss until it is repaired.
       return { operation: { ...queuedOperation('pin', pin, nowMs), phase: 'error', error: LOST }, held }
     }

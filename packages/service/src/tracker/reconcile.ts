@@ -20,6 +20,8 @@ export interface ReconcileComponents {
   readonly pinset: PinRecordReader
   readonly listings: Listings
   readonly store: OperationStore
+  /** The node has lost its index since the last comparison, so a pin that it lacks is no loss of content. */
+  readonly hasLostIndex?: boolean
   readonly now: () => number
   /** Called for each change, before any other write. */
   readonly onUpdate: (update: Update) => void
@@ -60,7 +62,7 @@ async function settle(
       if (before === undefined) continue
       const placeholder = (): Pin => placeholderPin(id)
       const decide = (pin: Pin | undefined): Entry =>
-        decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, now(), placeholder)
+        decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, now(), placeholder, components.hasLostIndex)
       if (decide(listed) === before) continue
       // The listed pin may be outdated, so the decision is repeated with the current one.
       const after = decide(await pinset.get(listed?.cid ?? placeholder().cid))

@@ -69,6 +69,8 @@ interface Run {
   bytes: number
   /** What the IPFS node says about the providers. */
   search?: string
+  /** See `PinProgress`. */
+  isWaiting?: boolean | undefined
   ended: EndReason | undefined
   /** The IPFS node was left as it is, because it keeps removed content. */
   kept?: Kept | undefined
@@ -435,6 +437,7 @@ export class Runner {
 
   #progressed(run: Run, progress: PinProgress): void {
     if (progress.search !== undefined) run.search = progress.search
+    run.isWaiting = progress.isWaiting
     if (progress.blocks <= run.blocks && progress.bytes <= run.bytes) return
     run.blocks = Math.max(run.blocks, progress.blocks)
     run.bytes = Math.max(run.bytes, progress.bytes)
@@ -476,11 +479,13 @@ export class Runner {
       const outcome = { error: this.#reason(run, failure), stalled: run.ended !== undefined && run.blocks === 0 }
       const { operation } = entry
       const lacksParts = operation.kind === 'pin' && run.ended !== undefined && awaitsParts(operation.pin, this.#now())
-      const after = lacksParts
-        ? postponedOperation({ ...operation, phase: 'queued' }, '', this.#config, this.#now())
-        : failure instanceof CopyNeededError
-          ? postponedOperation(operation, outcome.error, this.#config, this.#now())
-          : failedOperation(operation, outcome, this.#config, this.#now(), this.#components.random())
+      // Neither is a failure.
+      const after =
+        lacksParts || (run.ended !== undefined && run.isWaiting === true)
+          ? postponedOperation({ ...operation, phase: 'queued' }, '', this.#config, this.#now())
+          : failure instanceof CopyNeededError
+            ? postponedOperation(operation, outcome.error, this.#config, this.#now())
+            : failedOperation(operation, outcome, this.#config, this.#now(), this.#components.random())
       // Callers who wait are told as soon as it is written.
       run.ended ??= 'failed'
       await store.write([{ id: run.id, before: entry, after: { operation: after, held: entry.held } }])

@@ -150,6 +150,8 @@ class DurableTracker implements LocalPinTracker {
   #isCompared = false
   /** Whether a change was lost since the last comparison began. */
   #lostChanges = false
+  /** The run of the IPFS node in which a comparison last succeeded. */
+  #reconciledRun: unknown
   #cancelCompare: (() => void) | undefined
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
@@ -575,17 +577,21 @@ class DurableTracker implements LocalPinTracker {
     const run = connector.embedded?.run()
     this.#lostChanges = false
     try {
+      const hasLostIndex =
+        run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
       const queued = await reconcile(
         {
           peerId,
           pinset,
           listings: this.#listings,
           store,
+          hasLostIndex,
           now: () => this.#clock.now(),
           onUpdate: (update) => runner.changed(update)
         },
         signal
       )
+      this.#reconciledRun = run
       if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
         this.#components.onProblemsChanged?.()

@@ -550,6 +550,32 @@ describe('a restarted tracker', () => {
     assert.equal(peer.reported.at(-1), 0)
   })
 
+  it('reports no failure while the IPFS node rebuilds its index, but a later loss', async (t) => {
+    const peer = await Peer.start(t)
+    const cid = peer.pin(1)
+    await peer.settle()
+    const lose = async (): Promise<void> => {
+      peer.ipfs.pins.delete(cid)
+      peer.ipfs.hangs.add(cid)
+      peer.tracker.compare()
+      await peer.settle()
+    }
+    peer.ipfs.currentRun = {}
+    peer.ipfs.embed({ hasLostIndex: async () => true })
+    await lose()
+    peer.ipfs.pending(cid)!.options.onProgress?.({ blocks: 0, bytes: 0, isWaiting: true })
+    await peer.clock.advance(config.pinTimeoutMs + 1)
+    await peer.settle()
+    assert.equal((await peer.tracker.status(cid)).error, '')
+    assert.ok(peer.reported.every((count) => count === 0))
+    peer.ipfs.hangs.delete(cid)
+    await peer.clock.advance(MINUTE)
+    await peer.settle()
+    assert.equal((await peer.tracker.status(cid)).status, 'pinned')
+    await lose()
+    assert.match((await peer.tracker.status(cid)).error, /has lost this pin/)
+  })
+
   it('pins again within a minute what an IPFS node has lost that was restarted with an empty repository', async (t) => {
     const peer = await Peer.start(t)
     const cids = [peer.pin(1), peer.pin(2)]

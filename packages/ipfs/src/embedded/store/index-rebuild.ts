@@ -17,12 +17,14 @@ const POLL_MS = 100
 interface WaitingPin {
   readonly blocks: BlockStore
   readonly pinnedAtMs: number | undefined
-  /** Gets the reason in words. */
-  readonly onWait: (reason: string) => void
+  /** Called with true when the pin waits for a block, and with false when it fetches one after all. */
+  readonly onWait: (isWaiting: boolean) => void
 }
 
 export class IndexRebuild {
   readonly activity = new Activity('index')
+  /** Whether this run of the node has rebuilt a lost index, or is doing so. Its pins are missing then, but their content is not. */
+  hasLostIndex = false
   /** Since when the packs may have blocks that the index lacks. Milliseconds since the Unix epoch. */
   #sinceMs: number | undefined
 
@@ -33,7 +35,8 @@ export class IndexRebuild {
    */
   async open(blocks: BlockStore, database: LevelDatastore): Promise<boolean> {
     const isLost = blocks.packs.sizes.size > 0 && (await database.db.keys({ limit: 1 }).all()).length === 0
-    if (isLost || blocks.index.get(REBUILD_KEY) !== undefined) this.begin()
+    this.hasLostIndex = isLost || blocks.index.get(REBUILD_KEY) !== undefined
+    if (this.hasLostIndex) this.begin()
     return isLost
   }
 
@@ -49,13 +52,15 @@ export class IndexRebuild {
   before(fetch: ReadBlock, { blocks, pinnedAtMs = 0, onWait }: WaitingPin): ReadBlock {
     const mayFind = (): boolean => this.#sinceMs !== undefined && pinnedAtMs < this.#sinceMs
     const find = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
-      onWait('the IPFS node is rebuilding its index, and may find the content on its disk')
+      onWait(true)
       for (;;) {
         const bytes = blocks.get(cid)
         if (bytes !== undefined) return bytes
-        if (!mayFind()) return await fetch(cid, signal)
+        if (!mayFind()) break
         await delay(POLL_MS, undefined, { signal })
       }
+      onWait(false)
+      return await fetch(cid, signal)
     }
     return (cid, signal) => (mayFind() ? find : fetch)(cid, signal)
   }

@@ -99,6 +99,7 @@ async function compare(
 
   const isAltered = scan.difference !== 0
   if ((isAltered && scan.hasSum) || (isEmpty && count > 0)) {
+    rebuild.hasLostIndex = true
     rebuild.begin()
     await listener.onIndexDamaged?.()
     await index.scan(async (page) => {

@@ -82,6 +82,7 @@ const modeLetters: { readonly [letter: string]: PinMode | undefined } = { r: 're
 const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   id: 'id',
   pin: 'pin',
+  hasLostIndex: 'hasLostIndex',
   unpin: 'unpin',
   pinLs: 'pinLs',
   pinLsCid: 'pinLsCid',
@@ -458,6 +459,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     this.setDisks(disks).catch((error: unknown) =>
       this.#logger.error({ error: errorMessage(error) }, 'cannot change the disks')
     )
+  }
+
+  async hasLostIndex(options?: AbortOptions): Promise<boolean> {
+    return (await this.#ask(functions.hasLostIndex, [], options)) as boolean
   }
 
   async workers(options?: AbortOptions): Promise<readonly WorkerStatus[]> {

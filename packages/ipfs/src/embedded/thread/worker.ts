@@ -78,6 +78,7 @@ const node = new EmbeddedNode(init, logger, {
 const handlers = {
   id: async () => node.id(),
   pin: ([cid, options], call) => node.pin(cid as CidString, options as NodePinOptions, call.signal, call.progress),
+  hasLostIndex: async () => node.hasLostIndex,
   unpin: ([cid]) => node.unpin(cid as CidString),
   pinLs: () => node.pinLs(),
   pinLsCid: ([cid]) => node.pinLsCid(cid as CidString),
