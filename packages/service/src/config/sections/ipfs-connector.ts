@@ -94,7 +94,7 @@ export const embeddedShape = {
   disks: disksField,
   scrubIntervalMs: duration(
     '24h0m0s',
-    'The pause between two passes that compare all blocks with their checksums. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
+    'How often a pass begins that compares all blocks with their checksums. Its rate follows from this, between 8 and 128 MiB a second. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
     { zero: true }
   ),
   ...limits
