@@ -23,7 +23,7 @@ const MAX_DISKS = 200
 const WATCH_INTERVAL_MS = 2000
 /** A disk that does not answer for this time counts as missing. A sleeping one needs about ten seconds. */
 const ANSWER_MS = 60_000
-/** How long a start or a change of the list waits for a disk. */
+/** How long a start or a change of the list waits for disks of which none answers. */
 const FIRST_ANSWER_MS = 15_000
 const DRAIN_AGAIN_MS = 60_000
 /** More packs than a missing disk can have. */
@@ -50,6 +50,8 @@ export class Disks {
   /** Why a disk could not be drained, and when. */
   readonly #drainFailures = new WeakMap<Disk, { readonly text: string; readonly atMs: number }>()
   readonly #logged = new WeakMap<Disk, string | undefined>()
+  /** The number of names that were read from the disks. */
+  #namesRead = 0
   #timer: NodeJS.Timeout | undefined
   #draining: Promise<void> | undefined
 
@@ -101,9 +103,17 @@ export class Disks {
     })
     if (list.length === 0) return
     const done = new AbortController()
-    const limit = delay(FIRST_ANSWER_MS, undefined, { signal: AbortSignal.any([this.#signal, done.signal]) })
+    const limit = this.#untilStalled(AbortSignal.any([this.#signal, done.signal]))
     await Promise.race([Promise.all(packs.listed.map((disk) => this.#look(disk))), limit]).finally(() => done.abort())
     this.#drainSoon()
+  }
+
+  /** A slow disk with many packs must not count as missing, because its content would be fetched again. */
+  async #untilStalled(signal: AbortSignal): Promise<void> {
+    for (let before = -1; before !== this.#namesRead; ) {
+      before = this.#namesRead
+      await delay(FIRST_ANSWER_MS, undefined, { signal })
+    }
   }
 
   /**
@@ -214,6 +224,7 @@ export class Disks {
     const { dev: device, ino: inode } = await stat(disk.folder, { bigint: true })
     const numbers: number[] = []
     for await (const { name } of await opendir(disk.folder, { bufferSize: 1024 })) {
+      this.#namesRead++
       const pack = packNumber(name)
       if (pack !== undefined) numbers.push(pack)
     }
