@@ -22,7 +22,7 @@ export interface Call {
 export interface KillPoints {
   /** Whether the work makes this call. */
   isOfWork(call: Call): boolean
-  /** The count begins with the first call of the work for which this is true. */
+  /** The count begins with a call of the work for which this is true, and waits for another after each deleted file. */
   isFirst(call: Call): boolean
   /** Called before that call. */
   onFirst(): void
@@ -65,6 +65,7 @@ export function killAt(points: KillPoints): void {
     const end = (): void => {
       reach(`after ${call.name}`)
       if (isOwn) running--
+      if (call.name === 'rmSync') hasBegun = false
     }
     if (isOwn) running++
     reach(`before ${call.name}`)
