@@ -30,7 +30,7 @@ import { Scratch } from './scratch.ts'
 import { SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
 
-/** The memory for about 1.6 million marks. The visited nodes get half as much, and the nodes that wait to be read an eighth. */
+/** The memory for about 1.4 million marks. The visited nodes get half as much, and the nodes that wait to be read an eighth. */
 const MARK_BYTES = 32 * 1024 * 1024
 const MAX_PASSES = 4096
 

@@ -15,8 +15,10 @@ import type { Scratch, ScratchFile } from './scratch.ts'
 
 const WORDS = 4
 const SLOT_BYTES = WORDS * 4
-/** With one unused slot, a page is a page of the file system. */
+/** With one unused slot, a page on disk is a page of the file system. */
 const PAGE_SLOTS = 255
+/** Smaller pages are quicker to search, but the first of them is full sooner. */
+const MEMORY_PAGE_SLOTS = [7, 127]
 const GROWTH = 4
 /** The first level is this many times smaller than the second, so that a small set needs little memory. */
 const SMALL_LEVEL = 32
@@ -35,7 +37,10 @@ export function fingerprintOf(salt: string, text: string): Uint32Array {
   return fingerprint
 }
 
+const pageBytesOf = (slots: number): number => (slots + 1) * SLOT_BYTES
+
 interface Level {
+  readonly pageSlots: number
   readonly counts: Uint8Array
   readonly checksums: Uint32Array
   readonly slots: Uint32Array | ScratchFile
@@ -43,19 +48,13 @@ interface Level {
 
 export class SpillingSet {
   readonly #scratch: Scratch
-  readonly #pageSlots: number
-  readonly #memoryPages: number
+  readonly #memoryBytes: number
   readonly #levels: Level[] = []
 
   /** @param memoryBytes - the size of the larger level in memory */
   constructor(scratch: Scratch, memoryBytes: number) {
     this.#scratch = scratch
-    this.#pageSlots = Math.max(1, Math.min(PAGE_SLOTS, Math.floor(memoryBytes / SLOT_BYTES) - 1))
-    this.#memoryPages = Math.ceil(memoryBytes / this.#pageBytes)
-  }
-
-  get #pageBytes(): number {
-    return (this.#pageSlots + 1) * SLOT_BYTES
+    this.#memoryBytes = memoryBytes
   }
 
   /** @throws if the disk fails */
@@ -71,7 +70,7 @@ export class SpillingSet {
     if (level === undefined) return 'no-room'
     const { counts, checksums, slots } = level
     const page = element[0]! % counts.length
-    const offset = page * this.#pageBytes + counts[page]! * SLOT_BYTES
+    const offset = page * pageBytesOf(level.pageSlots) + counts[page]! * SLOT_BYTES
     if (slots instanceof Uint32Array) slots.set(element, offset / 4)
     else {
       const bytes = new Uint8Array(element.buffer, element.byteOffset, SLOT_BYTES)
@@ -96,7 +95,7 @@ export class SpillingSet {
       const page = first % level.counts.length
       const count = level.counts[page]!
       if (count === 0) return level
-      const offset = page * this.#pageBytes
+      const offset = page * pageBytesOf(level.pageSlots)
       let words: Uint32Array = pageRead
       let start = 0
       if (level.slots instanceof Uint32Array) {
@@ -108,18 +107,20 @@ export class SpillingSet {
         if (words[at + 1] === element[1] && words[at + 2] === element[2] && words[at + 3] === element[3])
           return 'present'
       }
-      if (count < this.#pageSlots) return level
+      if (count < level.pageSlots) return level
     }
     return undefined
   }
 
   #addLevel(): Level | undefined {
     const depth = this.#levels.length
-    const pages = depth === 0 ? Math.ceil(this.#memoryPages / SMALL_LEVEL) : this.#memoryPages * GROWTH ** (depth - 1)
-    const bytes = pages * this.#pageBytes
-    const slots = depth < 2 ? this.#scratch.allocate(bytes) : this.#scratch.create(bytes)
+    const wanted = this.#memoryBytes * (depth === 0 ? 1 / SMALL_LEVEL : GROWTH ** (depth - 1))
+    const pageSlots = Math.min(MEMORY_PAGE_SLOTS[depth] ?? PAGE_SLOTS, Math.ceil(wanted / SLOT_BYTES))
+    const pages = Math.ceil(wanted / pageBytesOf(pageSlots))
+    const bytes = pages * pageBytesOf(pageSlots)
+    const slots = depth < MEMORY_PAGE_SLOTS.length ? this.#scratch.allocate(bytes) : this.#scratch.create(bytes)
     if (slots === undefined) return undefined
-    this.#levels.push({ counts: new Uint8Array(pages), checksums: new Uint32Array(pages), slots })
+    this.#levels.push({ pageSlots, counts: new Uint8Array(pages), checksums: new Uint32Array(pages), slots })
     return this.#levels.at(-1)
   }
 }
