@@ -136,16 +136,17 @@ export class Garbage {
   }
 
   async *#pass(range: Range, salt: string, signal: AbortSignal): AsyncGenerator<CID> {
-    const { blocks, restore } = this.#components
+    const { blocks, restore, missingPins } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
     this.#marks = marks
     try {
+      const missing = await missingPins(signal)
       const visited = new SpillingSet(scratch, markBytes / 2)
       const pending = new SpillingStack(scratch, markBytes / 8)
       const mayNote = (): boolean => scratch.hasRoom(0)
-      await this.#mark(new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal), signal)
+      await this.#mark(new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal), missing)
       const isNeeded = (multihash: Uint8Array): boolean =>
         !marks.isUnmarked(multihashKey(multihash)) || this.#isHeld(multihash)
       for await (const multihash of blocks.sweep(isNeeded, signal)) {
@@ -162,9 +163,8 @@ export class Garbage {
     return false
   }
 
-  async #mark(marker: Marker, signal: AbortSignal): Promise<void> {
-    const { pins, missingPins } = this.#components
-    const missing = await missingPins(signal)
+  async #mark(marker: Marker, missing: readonly StoredPin[]): Promise<void> {
+    const { pins } = this.#components
     const wanted = new NodeSet()
     for (const { cid } of missing) wanted.add(cid)
     const unfinished = [...this.#pinning.values(), ...missing]

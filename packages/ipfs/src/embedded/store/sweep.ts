@@ -50,9 +50,10 @@ export async function* sweep(
   const firstNew = store.index.lastPack + 1
   await store.commit()
   const neededBytes = new Map<number, number>()
-  const turn = store.pace.turn(signal)
   let deleted = 0
   for await (const page of store.index.places(signal)) {
+    // The wait for a page is not work that calls for a pause.
+    const turn = store.pace.turn(signal)
     for (const [key, place] of page) {
       if (turn.isOver) await turn.pause()
       const multihash = Buffer.from(key, 'latin1')
