@@ -148,7 +148,7 @@ export class BlockStore {
   open(): void {
     this.index.open()
     this.packs.open()
-    this.index.lastPack = Math.max(this.index.lastPack, this.packs.table.last)
+    this.index.lastPack = Math.max(this.index.lastPack, this.packs.catalog.last)
     if (this.index.get(LOSS_KEY) !== undefined) this.#losses++
   }
 

@@ -6,6 +6,7 @@
  * the bytes that the sweep has counted in the index. Only if they do not, because the pack is damaged, is the whole index read.
  */
 
+import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { spaceOf, withRoom } from '@quorate/base/disk'
 import type { Turn } from './pace.ts'
@@ -19,8 +20,10 @@ import type { SweptStore } from './sweep.ts'
 const GARBAGE_SHARE = 0.2
 /** A pack is at most this share of the repository, because compaction needs free space for one. */
 export const COPY_SHARE = 0.05
-/** On a full disk, compaction copies about this much at a time. */
+/** Compaction copies about this much at a time on a full disk, and while uploads may have to wait for the same write. */
 const STEP_BYTES = 256 * 1024
+/** Changing the index for a block takes about as long as writing this much. */
+const ENTRY_COST_BYTES = 8 * 1024
 
 const recordBytes = ({ key, place }: PackEntry): number => HEADER_BYTES + key.length + place.bytes
 
@@ -51,6 +54,8 @@ export async function compactPacks(
     if (!isRemovable(store, pack)) continue
     try {
       if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
+      // The system frees a file when its last descriptor is closed. That takes long, and this way happens in the thread pool.
+      await using _file = await open(store.packs.path(pack)).catch(() => undefined)
       if (isRemovable(store, pack)) store.removePack(pack)
     } catch (error) {
       // The disk may be able to read the pack later.
@@ -76,8 +81,14 @@ async function moveBlocks(
   const folder = dirname(store.packs.path(pack))
   if ((spaceOf(folder)?.freeBytes ?? Number.POSITIVE_INFINITY) <= 2 * (bytes + STEP_BYTES))
     return await moveInSteps(store, needed, folder, turn)
+  let unwrittenBytes = 0
   for (const entry of needed) {
     move(store, entry)
+    unwrittenBytes += entry.place.bytes + ENTRY_COST_BYTES
+    if (unwrittenBytes >= STEP_BYTES && turn.isBusy) {
+      await store.commit(mark)
+      unwrittenBytes = 0
+    }
     await store.room()
     if (turn.isOver) await turn.pause()
   }

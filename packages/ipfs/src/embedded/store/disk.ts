@@ -26,7 +26,7 @@ export class Disk {
   absence: string | undefined
   /** The text of the marker, and the device and inode of the folder, from when the disk was taken into use. */
   identity = { marker: '', device: 0n, inode: 0n }
-  /** The number of its packs, and the sum of their known sizes. `pack-table.ts` keeps them. */
+  /** The number of its packs, and the sum of their known sizes. `pack-catalog.ts` keeps them. */
   packs = 0
   bytes = 0
   /** What `bytes` would be if the file system were filled as far as it may be. */

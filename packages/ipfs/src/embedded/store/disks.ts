@@ -18,7 +18,7 @@ import { Disk, MARKER } from './disk.ts'
 import { packNumber } from './pack-files.ts'
 import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
 
-/** `pack-table.ts` has one byte for the disk of a pack. */
+/** `pack-catalog.ts` has one byte for the disk of a pack. */
 const MAX_DISKS = 200
 const WATCH_INTERVAL_MS = 2000
 /** A disk that does not answer for this time counts as missing. A sleeping one needs about ten seconds. */
@@ -67,8 +67,8 @@ export class Disks {
     const { index, packs } = this.#parts.blocks
     await this.set(list)
     // An index that is new or old does not know which numbers the packs on a missing disk have.
-    if (this.#missing !== undefined && index.get(packChange(packs.table.last).key) === undefined)
-      index.lastPack = Math.max(index.lastPack, packs.table.last + NUMBER_GAP)
+    if (this.#missing !== undefined && index.get(packChange(packs.catalog.last).key) === undefined)
+      index.lastPack = Math.max(index.lastPack, packs.catalog.last + NUMBER_GAP)
     this.#timer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS).unref()
   }
 
@@ -272,10 +272,10 @@ export class Disks {
     const pause = this.#pause()
     let failure: string | undefined
     await blocks.endPack().catch(() => undefined)
-    for (const pack of packs.table.keys(disk)) {
+    for (const pack of packs.catalog.keys(disk)) {
       if (disk.role !== 'drain' || this.#signal.aborted || !isChecked()) return
       const to = packs.bestDisk()
-      if (to === undefined || to.roomBytes < (packs.table.size(pack) ?? 0)) {
+      if (to === undefined || to.roomBytes < (packs.catalog.size(pack) ?? 0)) {
         failure = 'the other disks have no room for its content'
         break
       }

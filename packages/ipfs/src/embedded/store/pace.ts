@@ -22,6 +22,8 @@ const BUSY_MS = 250
  */
 export interface Turn {
   readonly isOver: boolean
+  /** Whether the store has users, and none of them waits for the background work. */
+  readonly isBusy: boolean
   /** Lets other work run, and begins the next turn. @throws the reason of the signal */
   pause(): Promise<void>
 }
@@ -35,7 +37,7 @@ export class Pace {
     this.#usedAtMs = performance.now()
   }
 
-  /** An upload waits for the background work, which therefore runs as if the store had no users. */
+  /** A user waits for the background work, which therefore runs as if the store had no users. */
   hurry(): void {
     this.#hurriedAtMs = performance.now()
   }
@@ -45,6 +47,9 @@ export class Pace {
     let beganMs = performance.now()
     const isBusy = (nowMs: number): boolean => nowMs - this.#usedAtMs < BUSY_MS && nowMs - this.#hurriedAtMs >= BUSY_MS
     return {
+      get isBusy() {
+        return isBusy(performance.now())
+      },
       get isOver() {
         const nowMs = performance.now()
         return nowMs - beganMs >= (isBusy(nowMs) ? BUSY_TURN_MS : IDLE_TURN_MS)

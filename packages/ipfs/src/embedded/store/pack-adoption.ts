@@ -47,6 +47,8 @@ export async function adoptPack(
     return true
   }
   const rest = async (): Promise<void> => {
+    // Reads may be waiting for these blocks.
+    store.pace.hurry()
     if (blocks.length + changes.length >= BATCH_CHANGES) await flush()
     if (turn.isOver) await turn.pause()
   }

@@ -10,14 +10,14 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
 import { Disk } from './disk.ts'
+import { PackCatalog } from './pack-catalog.ts'
 import { type Place, readBlock } from './pack-format.ts'
-import { PackTable } from './pack-table.ts'
 
 const OPEN_PACKS = 64
 const NAME = /^(\d{8,})\.pack$/
 /** The sizes of this many packs of a disk are looked up at once, so that the size of a small repository is always known. */
 const MEASURED_AT_ONCE = 256
-const TURN_MS = 10
+const TURN_MS = 2
 /** On a small listed disk a pack is at most this share of it, so that the disks fill evenly. */
 const PACK_SHARE = 0.05
 
@@ -43,7 +43,7 @@ export class PackFiles {
   readonly builtIn: Disk
   /** The disks of the configuration. Without any, `builtIn` gets the new packs. */
   listed: readonly Disk[] = []
-  readonly table = new PackTable()
+  readonly catalog = new PackCatalog()
   /** The size of each pack, as this node has written or last seen it. */
   readonly sizes: PackSizes
   readonly #onDiskLost: (() => void) | undefined
@@ -60,17 +60,17 @@ export class PackFiles {
     this.folder = folder
     this.builtIn = new Disk(folder, true)
     this.#onDiskLost = onDiskLost
-    const { table } = this
-    const get = (pack: number): number | undefined => table.size(pack) ?? this.#measure(pack)
+    const { catalog } = this
+    const get = (pack: number): number | undefined => catalog.size(pack) ?? this.#measure(pack)
     this.sizes = {
       get size() {
-        return table.count
+        return catalog.count
       },
       get,
-      has: (pack) => table.disk(pack) !== undefined,
-      keys: () => table.keys(),
+      has: (pack) => catalog.disk(pack) !== undefined,
+      keys: () => catalog.keys(),
       *[Symbol.iterator]() {
-        for (const pack of table.keys()) {
+        for (const pack of catalog.keys()) {
           const bytes = get(pack)
           if (bytes !== undefined) yield [pack, bytes]
         }
@@ -97,15 +97,15 @@ export class PackFiles {
 
   /** Notes a pack that was found on a disk, or that has moved there. */
   add(pack: number, disk: Disk): void {
-    const bytes = this.table.size(pack)
+    const bytes = this.catalog.size(pack)
     this.#close(pack)
-    this.table.set(pack, disk, bytes)
+    this.catalog.set(pack, disk, bytes)
     if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
   }
 
   /** Looks up the sizes that are not known yet, in short turns. */
   async measure(signal: AbortSignal): Promise<void> {
-    if (this.table.unknownCount === 0) return
+    if (this.catalog.unknownCount === 0) return
     let turnBeganMs = performance.now()
     for (const _entry of this.sizes) {
       if (performance.now() - turnBeganMs < TURN_MS) continue
@@ -116,18 +116,18 @@ export class PackFiles {
   }
 
   #measure(pack: number): number | undefined {
-    if (this.table.disk(pack) !== undefined) this.setSize(pack, this.sizeOnDisk(pack))
-    return this.table.size(pack)
+    if (this.catalog.disk(pack) !== undefined) this.setSize(pack, this.sizeOnDisk(pack))
+    return this.catalog.size(pack)
   }
 
   /** The sum of the sizes that are known. */
   get bytes(): number {
-    return this.table.bytes
+    return this.catalog.bytes
   }
 
   /** It changes when the pack moves to another disk. */
   path(pack: number): string {
-    return packPath(this.table.disk(pack)?.folder ?? this.folder, pack)
+    return packPath(this.catalog.disk(pack)?.folder ?? this.folder, pack)
   }
 
   /** Undefined if the file is missing. */
@@ -142,11 +142,11 @@ export class PackFiles {
 
   /** Ignores a pack that is gone. @param bytes - undefined: the pack is gone */
   setSize(pack: number, bytes: number | undefined): void {
-    const disk = this.table.disk(pack)
+    const disk = this.catalog.disk(pack)
     // The descriptor may belong to a file that was deleted or replaced.
-    if (bytes === undefined || bytes < (this.table.size(pack) ?? 0)) this.#close(pack)
-    if (bytes === undefined) this.table.delete(pack)
-    else if (disk !== undefined) this.table.set(pack, disk, bytes)
+    if (bytes === undefined || bytes < (this.catalog.size(pack) ?? 0)) this.#close(pack)
+    if (bytes === undefined) this.catalog.delete(pack)
+    else if (disk !== undefined) this.catalog.set(pack, disk, bytes)
   }
 
   /** Whether the pack exists and is long enough for this block. */
@@ -156,7 +156,7 @@ export class PackFiles {
 
   /** Adds the folder to a location, unless it is `this.folder`. */
   withFolder(place: Place | undefined): PlaceOnDisk | undefined {
-    const disk = place && this.table.disk(place.pack)
+    const disk = place && this.catalog.disk(place.pack)
     return place === undefined || disk === undefined || disk.isBuiltIn ? place : { ...place, folder: disk.folder }
   }
 
@@ -183,7 +183,7 @@ export class PackFiles {
   /** Whether an error means that the pack is missing, alone or with its disk. */
   #isMissing(pack: number, error: unknown): boolean {
     const { code } = error as NodeJS.ErrnoException
-    const disk = this.table.disk(pack)
+    const disk = this.catalog.disk(pack)
     // A lack of descriptors says nothing about the disk.
     if (code === 'EMFILE' || code === 'ENFILE') return false
     if (disk !== undefined && !this.confirm(disk)) return true
@@ -209,7 +209,7 @@ export class PackFiles {
   }
 
   #mayChange(pack: number): boolean {
-    const disk = this.table.disk(pack)
+    const disk = this.catalog.disk(pack)
     const isPresent = disk !== undefined && this.confirm(disk)
     this.assertDeleting()
     return isPresent
@@ -248,7 +248,7 @@ export class PackFiles {
     disk.absence = reason
     if (disk.packs === 0) return
     this.stopDeleting()
-    for (const pack of this.table.keys(disk)) this.setSize(pack, undefined)
+    for (const pack of this.catalog.keys(disk)) this.setSize(pack, undefined)
     this.#onDiskLost?.()
   }
 
@@ -262,10 +262,10 @@ export class PackFiles {
 
   /** Whether this many more bytes should go to the pack that is being written, and not to a new one. */
   accepts(pack: number, bytes: number): boolean {
-    const disk = this.table.disk(pack)
+    const disk = this.catalog.disk(pack)
     if (disk?.isWritable !== true) return false
     if (this.listed.length === 0) return true
-    if ((this.table.size(pack) ?? 0) >= disk.limitBytes * PACK_SHARE) return false
+    if ((this.catalog.size(pack) ?? 0) >= disk.limitBytes * PACK_SHARE) return false
     return disk.roomBytes >= bytes || this.bestDisk() === disk
   }
 
@@ -281,7 +281,7 @@ export class PackFiles {
     if (disk === undefined)
       throw new IpfsRequestError('cannot store blocks: each disk is missing or is being drained', 'no-space')
     const made = make(packPath(disk.folder, pack))
-    this.table.set(pack, disk, 0)
+    this.catalog.set(pack, disk, 0)
     return made
   }
 

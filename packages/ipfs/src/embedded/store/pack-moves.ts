@@ -21,13 +21,13 @@ type Pause = () => Promise<void>
  * @returns whether the pack has moved
  */
 export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: Pause): Promise<boolean> {
-  const from = packs.table.disk(pack)
+  const from = packs.catalog.disk(pack)
   if (from === undefined || from === to || !packs.confirm(from) || !packs.confirm(to)) return false
   const original = packs.path(pack)
   const target = packPath(to.folder, pack)
   const before = versionOf(original)
   const isUnchanged = (): boolean =>
-    packs.confirm(from) && packs.confirm(to) && packs.table.disk(pack) === from && versionOf(original) === before
+    packs.confirm(from) && packs.confirm(to) && packs.catalog.disk(pack) === from && versionOf(original) === before
   let copy: string | undefined = join(to.folder, UNFINISHED_COPY)
   try {
     await copyDurably(original, copy, pause)
@@ -59,7 +59,7 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
 export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Disk, pause: Pause): Promise<boolean> {
   const { packs, index } = blocks
   const path = packPath(disk.folder, pack)
-  const other = packs.table.disk(pack)
+  const other = packs.catalog.disk(pack)
   if (other === disk || !packs.confirm(disk) || versionOf(path) === undefined) return false
   const known = packs.path(pack)
   const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, path, pause))

@@ -74,7 +74,7 @@ async function compare(
   const { rebuild } = listener
   const turn = store.pace.turn(signal)
   // Later packs have no entries in the view that is scanned.
-  const { last, count } = packs.table
+  const { last, count } = packs.catalog
   let isEmpty = true
   let lost = 0
   rebuild.activity.begin('entries checked')

@@ -18,6 +18,7 @@ import { temporaryFolder } from '../embedded-node.ts'
 import { randomOf, startNode } from './churn.ts'
 import type { Work } from './churn-until-killed.ts'
 import { OLD_FOLDER, oldPins, oldRoots } from './old-folder.ts'
+import { stopAfter } from './test-store.ts'
 
 type Disks = NonNullable<EmbeddedNodeInit['disks']>
 
@@ -83,7 +84,7 @@ async function round(t: TestContext, work: Work, moment: string, count: number):
   const pinned = await runUntilKilled(t, [work, moment, count, SEED + count, folder, JSON.stringify(disks)])
   const withNode = async (check: (ipfs: EmbeddedNode) => Promise<void>): Promise<void> => {
     const ipfs = await startNode(folder, 0, {}, { disks })
-    await check(ipfs).finally(() => ipfs.stop())
+    await stopAfter(ipfs, check(ipfs))
   }
 
   await withNode(async (ipfs) => {

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { Scrubber, scrubRate } from '../../../src/embedded/store/scrubber.ts'
 import { randomBlock } from '../../blocks.ts'
 import { quiet } from '../embedded-node.ts'
-import { TestStore, until } from './test-store.ts'
+import { stopAfter, TestStore, until } from './test-store.ts'
 
 const DAY_MS = 86_400_000
 const MIB = 1024 * 1024
@@ -21,7 +21,10 @@ it('counts the interval across restarts, and continues an interrupted pass', { t
   const scrubber = () => new Scrubber({ blocks, logger: quiet, intervalMs: DAY_MS })
   const first = scrubber()
   first.start()
-  await until(() => first.status().detail.startsWith('next pass at')).finally(() => first.stop())
+  await stopAfter(
+    first,
+    until(() => first.status().detail.startsWith('next pass at'))
+  )
   assert.equal(first.status().progress, undefined)
 
   const tomorrowMs = Date.now() + DAY_MS
@@ -32,9 +35,15 @@ it('counts the interval across restarts, and continues an interrupted pass', { t
     if (read.push(pack) === 2) throw new Error('interrupted')
   })
   second.start()
-  await until(() => second.status().state === 'failing').finally(() => second.stop())
+  await stopAfter(
+    second,
+    until(() => second.status().state === 'failing')
+  )
   third.start()
-  await until(() => /^the last pass took \d+ s; next pass/.test(third.status().detail)).finally(() => third.stop())
+  await stopAfter(
+    third,
+    until(() => /^the last pass took \d+ s; next pass/.test(third.status().detail))
+  )
   assert.deepEqual(read, [1, 2, 2, 3])
 })
 
@@ -47,6 +56,9 @@ it('finds a damaged block, also if its header is damaged too', { timeout: 60_000
   await test.flip(1, both)
   const scrubber = new Scrubber({ blocks: test.blocks, logger: quiet, intervalMs: 50 })
   scrubber.start()
-  await until(() => scrubber.status().finishedAtMs !== undefined).finally(() => scrubber.stop())
+  await stopAfter(
+    scrubber,
+    until(() => scrubber.status().finishedAtMs !== undefined)
+  )
   assert.deepEqual([body, both, intact].map(test.has), [false, false, true])
 })

@@ -42,7 +42,10 @@ export class TestStore {
       repoStat: () => ({ repoSizeBytes: 0, storageMaxBytes: 1e12 })
     })
     sealer.start()
-    await until(() => sealer.status().finishedAtMs !== undefined).finally(() => sealer.stop())
+    await stopAfter(
+      sealer,
+      until(() => sealer.status().finishedAtMs !== undefined)
+    )
   }
 
   /** Changes the byte at this distance from the start of a block. Its header begins at -43. */
@@ -75,5 +78,13 @@ export class TestStore {
   async #close(): Promise<void> {
     await this.blocks.close()
     await this.database.close()
+  }
+}
+
+export async function stopAfter(running: { stop(): Promise<void> }, work: Promise<unknown>): Promise<void> {
+  try {
+    await work
+  } finally {
+    await running.stop()
   }
 }

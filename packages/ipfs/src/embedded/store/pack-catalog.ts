@@ -11,8 +11,8 @@ interface Page {
   readonly sizes: Uint32Array
 }
 
-export class PackTable {
-  /** The highest number that was in the table. */
+export class PackCatalog {
+  /** The highest number that was in the catalog. */
   last = 0
   count = 0
   /** The number of packs whose size is not known. */
@@ -54,7 +54,7 @@ export class PackTable {
     this.#pageOf(pack)!.disks[pack % PAGE_PACKS] = 0
   }
 
-  /** In ascending order. The table may change meanwhile. @param disk - only the packs of this disk */
+  /** In ascending order. The catalog may change meanwhile. @param disk - only the packs of this disk */
   *keys(disk?: Disk): Generator<number, undefined> {
     for (const [number, { disks }] of [...this.#pages].sort(([a], [b]) => a - b)) {
       for (let at = 0; at < PAGE_PACKS; at++) {
