@@ -23,7 +23,9 @@ export const COPY_SHARE = 0.05
 /** Compaction copies about this much at a time on a full disk, and while uploads may have to wait for the same write. */
 const STEP_BYTES = 256 * 1024
 /** Changing the index for a block takes about as long as writing this much. */
-const ENTRY_COST_BYTES = 8 * 1024
+const ENTRY_COST_BYTES = 16 * 1024
+/** While the store has users, the space of a pack is freed in parts of this size. */
+const FREED_BYTES = 2 * 1024 * 1024
 
 const recordBytes = ({ key, place }: PackEntry): number => HEADER_BYTES + key.length + place.bytes
 
@@ -54,13 +56,24 @@ export async function compactPacks(
     if (!isRemovable(store, pack)) continue
     try {
       if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
-      // The system frees a file when its last descriptor is closed. That takes long, and this way happens in the thread pool.
-      await using _file = await open(store.packs.path(pack)).catch(() => undefined)
-      if (isRemovable(store, pack)) store.removePack(pack)
+      await removePack(store, pack, turn)
     } catch (error) {
       // The disk may be able to read the pack later.
       if (!isReadFailure(error)) throw error
     }
+  }
+}
+
+/** The system frees a file when its last descriptor is closed, and delays other syncs meanwhile. So this frees it in the thread pool, and in parts. */
+async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<void> {
+  await using file = await open(store.packs.path(pack), 'r+').catch(() => undefined)
+  if (!isRemovable(store, pack)) return
+  store.removePack(pack)
+  // A file with another name, such as a hard link in a backup, stays whole.
+  const { size = 0, nlink } = (await file?.stat()) ?? {}
+  for (let left = size - FREED_BYTES; nlink === 0 && left > 0 && turn.isBusy; left -= FREED_BYTES) {
+    await file?.truncate(left)
+    await turn.pause()
   }
 }
 
