@@ -264,9 +264,9 @@ describe('the table of methods', () => {
     ])
   })
 
-  it('keeps consensus to the servers', () => {
+  it('keeps consensus and the work of the leader to the servers', () => {
     for (const { name, trust } of methodsByName.values()) {
-      assert.equal(trust === 'server', name.startsWith('Consensus.'), name)
+      assert.equal(trust === 'server', name.startsWith('Consensus.') || name === 'Names.announcements', name)
     }
   })
 })

@@ -9,6 +9,7 @@ import { defaultPinOptions, type GlobalPinInfo, type PeerInfo, type Pin, type Ra
 import type { RestApiSection } from '../../../src/config/sections/api.ts'
 import { createRestApi } from '../../../src/endpoints/rest/rest-api.ts'
 import type { HttpListener } from '../../../src/http/http-listener.ts'
+import type { OwnNames } from '../../../src/name-ports.ts'
 import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, PeersApi, PinsApi } from '../../../src/ports.ts'
 
 export const cidV0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
@@ -310,7 +311,7 @@ export class ApiServer implements AsyncDisposable {
     const warnings: string[] = []
     const warn = (_fields: object | string, message?: string): void => void warnings.push(message ?? '')
     const logger: Logger = { debug: nothing, info: nothing, warn, error }
-    const parts = { peer: fakePeer(overrides, calls), tokens, events, logger, notReady }
+    const parts = { peer: fakePeer(overrides, calls), tokens, ownNames: {} as OwnNames, events, logger, notReady }
     const api = createRestApi(parts, { ...section, ...config }, maxConnections)
     await api.start()
     return new ApiServer(api, calls, errors, warnings)
