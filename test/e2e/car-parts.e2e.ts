@@ -82,7 +82,7 @@ for (const hasKubo of [false, true])
   })
 
 it('takes the parts of a DAG at different peers, and is pinning beyond pin_timeout', async (t) => {
-  const peers = await bootstrapCluster(2, { env: { CLUSTER_EMBEDDED_PINTIMEOUT: '1s' } })
+  const peers = await bootstrapCluster(2, { env: { CLUSTER_EMBEDDED_PINTIMEOUT: '2s' } })
   t.after(() => cleanUp(peers))
   const [a, b] = peers as [Daemon, Daemon]
   const [first, last] = [randomBlock(), randomBlock()]
@@ -93,12 +93,17 @@ it('takes the parts of a DAG at different peers, and is pinning beyond pin_timeo
     return (await collect(to.client.add([{ path: 'part.car', content: archive([root.cid], blocks) }], options))).at(-1)!
   }
   assert.equal((await add(a, middle, first)).shortfall?.copies, 0)
+  const statuses = new Set<string>()
   const timestamps = new Set<number>()
-  await until('a third attempt or pause has begun', async () => {
+  // An attempt shows when it began, and a pause shows the earlier time of the pin. In a pause, no attempt can time out during the last upload.
+  await until('the pin pauses after a second attempt', async () => {
     const { status, timestampMs } = (await a.client.status(root.cid)).peerMap[a.id]!
-    assert.notEqual(status, 'pin_error')
-    return status === 'pinning' && timestamps.add(timestampMs).size >= 3
+    statuses.add(status)
+    if (status !== 'pinning') return false
+    const hasGoneBack = timestampMs < Math.max(...timestamps)
+    return timestamps.add(timestampMs).size >= 3 && hasGoneBack
   })
+  assert.ok(!statuses.has('pin_error'))
   assert.equal((await add(b, root, last)).shortfall, undefined)
   assert.deepEqual(await namesOfPins(b), [root.cid])
   assert.deepEqual((await b.client.allocation(root.cid)).pin.metadata, {})

@@ -12,6 +12,7 @@
 
 import { ByteReader, ByteWriter } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
+import { PARTS_UNTIL } from '../state/part-markers.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
 
 export interface TrackerConfig {
@@ -130,13 +131,17 @@ export function laneOf(operation: Operation, config: TrackerConfig): Lane {
   return priority ? 'fresh-priority' : 'fresh'
 }
 
-/** True if a running attempt at `a` also completes `b`. */
+/**
+ * True if a running attempt at `a` also completes `b`. The last part of a DAG needs a new attempt, because the running one has waited for the parts, and
+ * may time out before it asks for their blocks again.
+ */
 export function sameWork(a: Operation, b: Operation): boolean {
   return (
     a.kind === b.kind &&
     (a.kind === 'unpin' ||
       (a.pin.mode === b.pin.mode &&
         a.pin.pinUpdate === b.pin.pinUpdate &&
+        PARTS_UNTIL in a.pin.metadata === PARTS_UNTIL in b.pin.metadata &&
         a.pin.origins.length === b.pin.origins.length &&
         a.pin.origins.every((origin, position) => origin === b.pin.origins[position])))
   )

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { Pin, TrackerStatus } from '@quorate/client/api'
 import { openLevelStore } from '../../src/state/level-store.ts'
+import { PARTS_UNTIL } from '../../src/state/part-markers.ts'
 import { cidFromBytes } from '../../src/state/pin-codec.ts'
 import type { TrackerConfig } from '../../src/tracker/operation.ts'
 import { createTracker, type LocalPinTracker } from '../../src/tracker/tracker.ts'
@@ -275,6 +276,17 @@ describe('the tracker', () => {
     await peer.settle()
     assert.deepEqual(await peer.all(), {})
     assert.equal(await peer.statusOf(cid), 'unpinned')
+  })
+
+  it('begins a new attempt when the last part of a DAG has arrived', async (t) => {
+    const peer = await Peer.start(t)
+    peer.ipfs.hangs.add(testCid(1))
+    const cid = peer.pin(1, { metadata: { [PARTS_UNTIL]: '2999-01-01T00:00:00Z' } })
+    await peer.settle()
+    peer.ipfs.hangs.delete(cid)
+    peer.change(cid, { metadata: {} })
+    await peer.settle()
+    assert.equal(await peer.statusOf(cid), 'pinned')
   })
 
   it('continues an attempt when only the name of the pin changes', async (t) => {
