@@ -98,13 +98,14 @@ export class Disks {
       const disk = known.find((each) => resolve(each.folder) === folder) ?? new Disk(folder, false)
       disk.role = drain === true ? 'drain' : 'write'
       disk.capacityBytes = capacityBytes || Number.POSITIVE_INFINITY
-      this.#drainFailures.delete(disk)
       return disk
     })
     if (list.length === 0) return
     const done = new AbortController()
     const limit = this.#untilStalled(AbortSignal.any([this.#signal, done.signal]))
     await Promise.race([Promise.all(packs.listed.map((disk) => this.#look(disk))), limit]).finally(() => done.abort())
+    // After the wait, because a drain that began during it may not have had the new disks.
+    for (const disk of packs.listed) this.#drainFailures.delete(disk)
     this.#drainSoon()
   }
 
