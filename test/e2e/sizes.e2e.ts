@@ -27,6 +27,9 @@ it('shows the same sizes through each peer, whichever node has measured them', {
   peers.push(server, client)
   await server.start().ready()
   await client.start(['--bootstrap', server.address]).ready()
+  // An earlier pin would go to the other peer, and stay there when it is made again.
+  for (const name of ['tag:group', 'freespace'])
+    await until(`the server has ${name} of both`, async () => (await server.client.metrics(name)).length === 2)
 
   const add = async (holder: Daemon, name: string, chunk: Buffer): Promise<string> => {
     const options = { name, replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [holder.id] }

@@ -44,11 +44,12 @@ async function packBytes(...folders: string[]): Promise<number> {
   return bytes
 }
 
-async function addFile(): Promise<void> {
+async function addFile(): Promise<string> {
   const content = randomBytes(FILE_BYTES)
   let root = ''
   for await (const { cid } of other.client.add([{ path: 'file', content }])) root = cid ?? root
   files.set(root, content)
+  return root
 }
 
 async function assertReadable(at: Daemon): Promise<void> {
@@ -71,8 +72,8 @@ try {
   await other.start().ready()
   await peer.start(['--bootstrap', other.address]).ready()
   note('filling the disks')
-  while (files.size < FIRST_FILES) await addFile()
-  await untilPinned()
+  // One at a time, because blocks that arrive together go to one pack, however many they are.
+  while (files.size < FIRST_FILES) await untilStatus(peers, await addFile(), 'pinned')
   for (const folder of [a, b, c]) assert.ok((await packBytes(folder)) > 0, `${folder} has no content`)
 
   note('removing a disk under load')
