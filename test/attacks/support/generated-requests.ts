@@ -102,8 +102,8 @@ export const words = {
   json: ['', '{', 'null', '[]', '"x"', '{"peer_id":null}', '{"peer_id":7}', '{"peer_id":"x"}', '['.repeat(50_000)]
 } as const
 
-/** The log has no end, `join` waits for addresses that do not exist, and `leave` stops the peer. */
-const { log: _log, join: _join, leave: _leave, ...others } = routes
+/** The log has no end, `join` waits for addresses that do not exist, `publishVersion` waits for content that does not, and `leave` stops the peer. */
+const { log: _log, join: _join, leave: _leave, publishVersion: _publish, ...others } = routes
 const table = Object.values(others)
 
 /** @param number - from 0 on. Together with the seed, it determines the request. */
