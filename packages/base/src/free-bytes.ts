@@ -6,7 +6,7 @@
 /** Smaller buffers may be parts of Node's shared pool. */
 const MIN_BYTES = 32 * 1024
 
-/** The bytes are empty afterwards, so nobody else may have them, and no write may be using them. Does nothing to a small buffer, or to a part of one. */
+/** Empties the buffer. The caller must be its only user, and all writes of it must have ended. Ignores a small buffer, and a view of a part of one. */
 export function freeBytes({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= MIN_BYTES && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
 }

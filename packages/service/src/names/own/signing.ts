@@ -41,8 +41,8 @@ function checkDuration(what: string, ms: number, minMs: number): number {
 }
 
 /**
- * The name with a new value. Its sequence number is at least the time in milliseconds. So it also exceeds those that were published after a backup, or
- * by another cluster, even if nobody can be asked for them.
+ * The name with a new value. Its sequence number is at least the time in milliseconds. So it exceeds the numbers that were published after a backup, or
+ * by another Quorate cluster, also when the network is unreachable.
  */
 export async function withValue(
   name: StoredName,
