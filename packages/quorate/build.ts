@@ -43,6 +43,9 @@ const lazy: Plugin = {
 const nativeCipher: Plugin = {
   name: 'native-cipher',
   setup({ onResolve }) {
+    onResolve({ filter: /^@noble\/hashes\/scrypt\.js$/ }, ({ importer }) =>
+      /age-encryption.dist.recipients\.js$/.test(importer) ? { path: join(own, 'native-cipher.ts') } : undefined
+    )
     onResolve({ filter: /^@noble\/ciphers\/chacha\.js$/ }, ({ importer }) =>
       /age-encryption.dist.stream\.js$/.test(importer) ? { path: join(own, 'native-cipher.ts') } : undefined
     )

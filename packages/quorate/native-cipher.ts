@@ -1,9 +1,9 @@
 /**
- * ChaCha20-Poly1305 from `node:crypto`, with the interface of `@noble/ciphers`. `build.ts` gives it to `age-encryption`, which has no option for
- * the cipher (`docs/decisions/0055-native-cipher-for-age.md`).
+ * ChaCha20-Poly1305 and scrypt from `node:crypto`, with the interfaces of `@noble`. `build.ts` gives them to `age-encryption`, which has no option for
+ * them (`docs/decisions/0055-native-cipher-for-age.md`).
  */
 
-import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, scryptSync } from 'node:crypto'
 import { freeBytes } from '@quorate/base'
 
 const TAG_BYTES = 16
@@ -36,4 +36,13 @@ export function chacha20poly1305(keyBytes: Uint8Array, nonce: Uint8Array): Ciphe
       return plain
     }
   }
+}
+
+/** @param options - the caller limits the work factor, and with it the memory */
+export function scrypt(
+  password: string,
+  salt: Uint8Array,
+  { N, r, p, dkLen }: Readonly<Record<'N' | 'r' | 'p' | 'dkLen', number>>
+): Uint8Array {
+  return scryptSync(password, salt, dkLen, { N, r, p, maxmem: 128 * r * (N + p + 2) })
 }

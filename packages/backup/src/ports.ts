@@ -20,8 +20,12 @@ export interface Target extends AsyncDisposable {
   readonly isEncrypted?: boolean
   /** The file appears whole or not at all, and survives a loss of power when this resolves. The caller may then overwrite the memory of the parts. */
   put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void>
-  /** Undefined if there is no such file. The caller may change the bytes. An error with the code `damaged` means that the file exists, but has no valid content. */
-  get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined>
+  /**
+   * Undefined if there is no such file. The caller may change the bytes. An error with the code `damaged` means that the file exists, but has no valid content.
+   *
+   * @param room - memory that the result may use
+   */
+  get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined>
   /** All files below a folder, such as `locks`, or `''` for the whole target, in any order. It has every file whose `put` has resolved. */
   list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
   /** Resolves also if there is no such file. */
@@ -63,6 +67,8 @@ export interface RestorePinsOptions {
   readonly allowIncomplete?: boolean
   /** Called for each pin that is restored with a limitation, such as fewer copies than it asks for. */
   readonly onNote?: (note: string) => void
+  /** May be called with the bytes of a block that the destination needs no more. */
+  readonly onUnused?: (bytes: Uint8Array) => void
 }
 
 export interface RestoreDestination {

@@ -24,6 +24,8 @@ export interface PinsetStream extends PinsetHead {
   close(): Promise<void>
 }
 
+type BlockOptions = AbortOptions & { readonly onUnused?: ((chunk: Uint8Array) => void) | undefined }
+
 function cidsPayload(cids: readonly Uint8Array[]): Payload {
   const again = () => encodeFrames(cids.map((cid) => ({ cid, bytes: undefined })))
   return { contentType: blockFramesType, stream: again(), again }
@@ -69,7 +71,7 @@ export class BackupCalls {
    */
   async *blocks(
     cids: readonly Uint8Array[],
-    { onUnused, ...options }: AbortOptions & { readonly onUnused?: (chunk: Uint8Array) => void } = {}
+    { onUnused, ...options }: BlockOptions = {}
   ): AsyncGenerator<readonly BlockFrame[]> {
     const exchange = await this.#send.exchange(routes.backupBlocks, {}, {}, options, cidsPayload(cids))
     try {
@@ -95,18 +97,19 @@ export class BackupCalls {
    * Stores blocks, pins with new allocations, and resolves when the pins have their copies. Nothing is pinned if `blocks` throws.
    *
    * @param lines - pins as `pinset` has yielded them, at most `backupLimits.pins`
+   * @param options - `onUnused` may get the content of a block, and other parts of the request, when their memory is not needed any more
    * @returns the outcome for each line
    */
   async restore(
     lines: readonly string[],
     blocks: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
-    { allowIncomplete = false, ...options }: AbortOptions & Partial<RestoreQuery> = {}
+    { allowIncomplete = false, onUnused, ...options }: BlockOptions & Partial<RestoreQuery> = {}
   ): Promise<readonly RestoredPin[]> {
     async function* body(): AsyncGenerator<Uint8Array> {
       yield* encodeFrames(lines.map(textFrame))
-      yield* encodeFrames(blocks)
+      yield* encodeFrames(blocks, onUnused)
     }
-    const payload = { contentType: blockFramesType, stream: body() }
+    const payload = { contentType: blockFramesType, stream: body(), onSent: onUnused }
     const exchange = await this.#send.exchange(routes.backupRestore, {}, { allowIncomplete }, options, payload)
     const answers: RestoredPin[] = []
     for await (const answer of readStreamAnswer(exchange, routes.backupRestore.answer.codec)) answers.push(answer)

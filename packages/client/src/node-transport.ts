@@ -63,11 +63,15 @@ function drained(outgoing: ClientRequest): Promise<void> {
 }
 
 /** Sends the body. Resolves when all data is sent or the request has ended. The source is closed in both cases. */
-async function send(outgoing: ClientRequest, body: AsyncIterable<BodyPart>): Promise<void> {
+async function send(
+  outgoing: ClientRequest,
+  body: AsyncIterable<BodyPart>,
+  onSent: TransportRequest['onSent']
+): Promise<void> {
   for await (const part of body) {
     for await (const chunk of chunksOf(part)) {
       if (outgoing.destroyed) return
-      if (!outgoing.write(chunk)) await drained(outgoing)
+      if (!outgoing.write(chunk, onSent && ((error) => error ?? onSent(chunk)))) await drained(outgoing)
       if (outgoing.destroyed) return
     }
   }
@@ -135,10 +139,13 @@ export function createDefaultTransport(): Transport {
         if (signal.aborted) onAbort()
         if (request.body === undefined) outgoing.end()
         else {
-          send(outgoing, request.body).catch((error: unknown) => {
-            failure.first ??= error instanceof Error ? error : new Error(String(error))
-            outgoing.destroy(failure.first)
-          })
+          // Only a socket of Node is known to have finished with the bytes when it calls back.
+          send(outgoing, request.body, endpoint.connect === undefined ? request.onSent : undefined).catch(
+            (error: unknown) => {
+              failure.first ??= error instanceof Error ? error : new Error(String(error))
+              outgoing.destroy(failure.first)
+            }
+          )
         }
       })
       return {

@@ -6,7 +6,7 @@ import { encodeLine } from './api/ndjson.ts'
 import { pinOptionNames, pinRequestCodec } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import type { PinOptions } from './api/types.ts'
-import type { BodyPart } from './transport.ts'
+import type { BodyPart, TransportRequest } from './transport.ts'
 
 /** One pin of `QuorateClient.pinMany`. Options that are missing have their default. An item without any leaves a pin that exists as it is. */
 export interface PinManyItem extends Partial<Omit<PinOptions, 'pinUpdate'>> {
@@ -18,6 +18,7 @@ export interface Payload {
   readonly stream: AsyncIterable<BodyPart>
   /** Makes the stream again. Uploads cannot. */
   readonly again?: () => AsyncIterable<BodyPart>
+  readonly onSent?: TransportRequest['onSent']
 }
 
 export function jsonPayload<T>(codec: Codec<T>, body: T): Payload {

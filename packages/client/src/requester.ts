@@ -106,7 +106,7 @@ export class Requester {
         log?.(`${route.method} ${endpoint.origin}${target}`)
         try {
           const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
-          const response = await transport(body === undefined ? request : { ...request, body })
+          const response = await transport(body === undefined ? request : { ...request, body, onSent: payload?.onSent })
           log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
           if (response.status < 200 || response.status > 299) throw await readErrorAnswer(response)
           return { response, close: deadline.close }

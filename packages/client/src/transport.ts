@@ -15,6 +15,8 @@ export interface TransportRequest {
   readonly headers: Readonly<Record<string, string>>
   /** Iterated at most once. Closed early if the request ends first. */
   readonly body?: AsyncIterable<BodyPart>
+  /** Gets a part of the body when the transport needs its memory no more. A transport need not call it. */
+  readonly onSent?: ((part: Uint8Array) => void) | undefined
   readonly signal: AbortSignal
 }
 

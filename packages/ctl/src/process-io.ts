@@ -4,7 +4,6 @@
 
 import { constants } from 'node:os'
 import { expandLeadingFlags } from './global-options.ts'
-import { main } from './index.ts'
 import { BrokenPipeError, type Io } from './io.ts'
 
 /** Resolves when the stream has accepted the text, so that unread output does not fill the memory. */
@@ -57,7 +56,9 @@ export async function runProcess(): Promise<void> {
   }
   try {
     const words = process.argv.slice(2)
-    const run = isBackup(words) ? (await import('./backup/in-thread.ts')).runInThread : main
+    const run = isBackup(words)
+      ? (await import('./backup/in-thread.ts')).runInThread
+      : (await import('./index.ts')).main
     process.exitCode = await run(words, io)
   } finally {
     process.off('SIGINT', onSignal)

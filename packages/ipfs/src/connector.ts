@@ -35,7 +35,7 @@ export interface IpfsBlock {
   readonly packedCid?: string
   /** True if this process computed the CID from these bytes. They are not hashed again. */
   readonly isHashed?: boolean
-  /** True if the connector may move the bytes to another thread. They are empty in this one afterwards. */
+  /** True if the connector may move the bytes to another thread, or free them. They are empty afterwards. */
   readonly isTransferable?: boolean
 }
 

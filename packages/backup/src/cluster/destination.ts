@@ -29,8 +29,9 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       }
       return answers
     },
-    async restore(lines, blocks, signal, { allowIncomplete = false, onNote } = {}) {
-      const pins = await calls.once(() => client.backup.restore(lines, framesOf(blocks), { signal, allowIncomplete }))
+    async restore(lines, blocks, signal, { allowIncomplete = false, onNote, onUnused } = {}) {
+      const options = { signal, allowIncomplete, onUnused }
+      const pins = await calls.once(() => client.backup.restore(lines, framesOf(blocks), options))
       return pins.map(({ outcome, note }) => {
         if (outcome === 'refused') return { refused: note }
         if (note !== '') onNote?.(note)

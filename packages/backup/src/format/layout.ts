@@ -32,8 +32,8 @@ export const damaged = (target: Target, path: string, reason: string): BackupErr
   new BackupError(`${path} in ${target.name} is damaged: ${reason}`, 'damaged')
 
 /** @throws {BackupError} `damaged` if the file does not exist */
-export async function readFile(target: Target, path: string, signal: AbortSignal): Promise<Buffer> {
-  const bytes = await target.get(path, signal)
+export async function readFile(target: Target, path: string, signal: AbortSignal, room?: Buffer): Promise<Buffer> {
+  const bytes = await target.get(path, signal, room)
   if (bytes === undefined) throw new BackupError(`${path} is missing in ${target.name}`, 'damaged')
   return asBuffer(bytes)
 }

@@ -110,7 +110,11 @@ export class BatchSender implements AsyncDisposable {
       pins.map(({ line }) => line),
       blocks,
       this.#signal,
-      { allowIncomplete, onNote: (note) => this.notes.set(note, (this.notes.get(note) ?? 0) + 1) }
+      {
+        allowIncomplete,
+        onUnused: (bytes) => this.#parts.reader.giveBack(bytes),
+        onNote: (note) => this.notes.set(note, (this.notes.get(note) ?? 0) + 1)
+      }
     )
     for (const [at, pin] of pins.entries()) this.#count(pin, outcomes[at]!, allowIncomplete)
     this.#parts.onProgress()

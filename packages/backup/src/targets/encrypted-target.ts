@@ -55,8 +55,8 @@ export class EncryptedTarget implements Target {
   }
 
   /** @throws {TargetError} with the code `damaged` if the file does not decrypt. The key is known to be right */
-  async get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal)
+  async get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
+    const bytes = await this.#inner.get(path + ENCRYPTED_SUFFIX, signal, room)
     if (bytes === undefined) return undefined
     try {
       // A chunk is shorter than its encrypted form, so it overwrites only bytes that were read.

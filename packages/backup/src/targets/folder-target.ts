@@ -89,9 +89,9 @@ export class FolderTarget implements Target {
     })
   }
 
-  get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
     return this.#attempt(`read ${path} from`, signal, () =>
-      readFile(join(this.name, ...splitPath(path))).catch((error) => this.#unlessMissing(error))
+      readInto(join(this.name, ...splitPath(path)), room).catch((error) => this.#unlessMissing(error))
     )
   }
 
@@ -168,6 +168,17 @@ export class FolderTarget implements Target {
     this.#folders.set(folder, made)
     return made
   }
+}
+
+async function readInto(path: string, room: Buffer | undefined): Promise<Buffer> {
+  if (room === undefined) return await readFile(path)
+  await using file = await open(path)
+  for (let length = 0; length < room.length; ) {
+    const { bytesRead } = await file.read(room, length, room.length - length, length)
+    if (bytesRead === 0) return room.subarray(0, length)
+    length += bytesRead
+  }
+  return await file.readFile()
 }
 
 async function writeSynced(path: string, parts: readonly Uint8Array[]): Promise<void> {

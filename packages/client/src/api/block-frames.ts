@@ -35,9 +35,15 @@ function checkLengths(cidBytes: number, contentBytes: number): void {
     throw new DecodeError('a frame', `it has ${contentBytes} bytes, at most ${frameLimits.contentBytes} are allowed`)
 }
 
-/** Yields the bytes of the frames. Large content is a part of its own, and the same object as in its frame. @throws {DecodeError} beyond `frameLimits` */
+/**
+ * Yields the bytes of the frames. Large content is a part of its own, and the same object as in its frame.
+ *
+ * @param onCopied - gets all other content, after it was copied
+ * @throws {DecodeError} beyond `frameLimits`
+ */
 export async function* encodeFrames(
-  frames: Iterable<BlockFrame> | AsyncIterable<BlockFrame>
+  frames: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
+  onCopied?: (bytes: Uint8Array) => void
 ): AsyncGenerator<Uint8Array> {
   let buffer = new Uint8Array(0)
   let view = new DataView(buffer.buffer)
@@ -63,62 +69,89 @@ export async function* encodeFrames(
     } else if (bytes !== undefined) {
       buffer.set(bytes, end)
       end += bytes.length
+      onCopied?.(bytes)
     }
   }
   if (end > start) yield buffer.subarray(start, end)
 }
 
-/**
- * Yields the frames that end in each chunk. Content that lies within one chunk shares its memory, and other content has its own.
- *
- * @param onUnused - gets each chunk in which no frame ends, after it was copied
- * @throws {DecodeError} if a frame exceeds `frameLimits`, or the source ends within one
- */
+/** Reads the frames of one body. Content that lies within one chunk shares its memory, and other content has its own. */
+export class FrameDecoder {
+  readonly #onUnused: ((chunk: Uint8Array) => void) | undefined
+  readonly #allocate: (bytes: number) => Uint8Array
+  /** The field that is being read. */
+  #step: 'head' | 'cid' | 'content' = 'head'
+  #wanted = HEAD_BYTES
+  /** The beginning of a field that continues in the next chunk. */
+  #partial: Uint8Array | undefined
+  #filled = 0
+  #cid: Uint8Array = NO_CID
+  /** -1 if the frame has none. */
+  #contentBytes = 0
+
+  /**
+   * @param onUnused - gets each chunk whose memory no frame shares, after it was copied
+   * @param allocate - makes the memory of a field that spans chunks. It need not be cleared
+   */
+  constructor(onUnused?: (chunk: Uint8Array) => void, allocate = (bytes: number): Uint8Array => new Uint8Array(bytes)) {
+    this.#onUnused = onUnused
+    this.#allocate = allocate
+  }
+
+  /** Returns the frames that end in this chunk. @throws {DecodeError} if a frame exceeds `frameLimits` */
+  push(chunk: Uint8Array): BlockFrame[] {
+    const frames: BlockFrame[] = []
+    for (let at = 0; at < chunk.length || this.#wanted === 0; ) {
+      let field = chunk.subarray(at, at + this.#wanted - this.#filled)
+      at += field.length
+      if (field.length < this.#wanted) {
+        this.#partial ??= this.#allocate(this.#wanted)
+        this.#partial.set(field, this.#filled)
+        this.#filled += field.length
+        if (this.#filled < this.#wanted) break
+        field = this.#partial
+        this.#partial = undefined
+        this.#filled = 0
+      }
+      const frame = this.#take(field)
+      if (frame !== undefined) frames.push(frame)
+    }
+    if (!frames.some(({ bytes }) => bytes?.buffer === chunk.buffer)) this.#onUnused?.(chunk)
+    return frames
+  }
+
+  /** @throws {DecodeError} in the middle of a frame */
+  end(): void {
+    if (this.#step !== 'head' || this.#filled > 0) throw new DecodeError('a frame', 'the body ends in the middle of it')
+  }
+
+  #take(field: Uint8Array): BlockFrame | undefined {
+    if (this.#step === 'head') {
+      this.#wanted = field[0]! * 256 + field[1]!
+      this.#contentBytes = field[2]! * 2 ** 24 + (field[3]! << 16) + (field[4]! << 8) + field[5]! - 1
+      checkLengths(this.#wanted, this.#contentBytes)
+      this.#step = 'cid'
+      return undefined
+    }
+    const isCid = this.#step === 'cid'
+    // A copy, because a CID may be kept much longer than its chunk.
+    if (isCid) this.#cid = new Uint8Array(field)
+    const hasMore = isCid && this.#contentBytes >= 0
+    this.#wanted = hasMore ? this.#contentBytes : HEAD_BYTES
+    this.#step = hasMore ? 'content' : 'head'
+    return hasMore ? undefined : { cid: this.#cid, bytes: isCid ? undefined : field }
+  }
+}
+
+/** Yields the frames that end in each chunk. See `FrameDecoder`. */
 export async function* decodeFrames(
   source: AsyncIterable<Uint8Array>,
   onUnused?: (chunk: Uint8Array) => void
 ): AsyncGenerator<readonly BlockFrame[]> {
-  /** The field that is being read: the head, the CID or the content. */
-  let step: 'head' | 'cid' | 'content' = 'head'
-  let wanted = HEAD_BYTES
-  /** The beginning of a field that continues in the next chunk. */
-  let partial: Uint8Array | undefined
-  let filled = 0
-  let cid: Uint8Array = NO_CID
-  /** -1 if the frame has none. */
-  let contentBytes = 0
+  const decoder = new FrameDecoder(onUnused)
   for await (const chunk of source) {
-    const frames: BlockFrame[] = []
-    for (let at = 0; at < chunk.length || wanted === 0; ) {
-      let field = chunk.subarray(at, at + wanted - filled)
-      at += field.length
-      if (field.length < wanted) {
-        partial ??= new Uint8Array(wanted)
-        partial.set(field, filled)
-        filled += field.length
-        if (filled < wanted) break
-        field = partial
-        partial = undefined
-        filled = 0
-      }
-      if (step === 'head') {
-        wanted = field[0]! * 256 + field[1]!
-        contentBytes = field[2]! * 2 ** 24 + (field[3]! << 16) + (field[4]! << 8) + field[5]! - 1
-        checkLengths(wanted, contentBytes)
-        step = 'cid'
-      } else if (step === 'cid' && contentBytes >= 0) {
-        // A copy, because a CID may be kept much longer than its chunk.
-        cid = new Uint8Array(field)
-        wanted = contentBytes
-        step = 'content'
-      } else {
-        frames.push(step === 'cid' ? { cid: new Uint8Array(field), bytes: undefined } : { cid, bytes: field })
-        wanted = HEAD_BYTES
-        step = 'head'
-      }
-    }
+    const frames = decoder.push(chunk)
     if (frames.length > 0) yield frames
-    else onUnused?.(chunk)
   }
-  if (step !== 'head' || filled > 0) throw new DecodeError('a frame', 'the body ends in the middle of it')
+  decoder.end()
 }

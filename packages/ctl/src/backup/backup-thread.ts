@@ -2,8 +2,9 @@
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { BrokenPipeError } from '../io.ts'
-import { main } from '../main.ts'
 import type { FromThread, ThreadData, ToThread } from './in-thread.ts'
+
+const { enableCompileCache, flushCompileCache } = process.getBuiltinModule('node:module')
 
 if (parentPort === null) throw new Error('this file is the entry of a worker thread')
 const port = parentPort
@@ -27,6 +28,9 @@ port.on('message', (message: ToThread) => {
   else written?.reject(new (message.isBrokenPipe ? BrokenPipeError : Error)(message.failure))
 })
 
+// Each thread has its own compile cache.
+enableCompileCache()
+const { main } = await import('../main.ts')
 const code = await main(words, {
   ...terminal,
   writeOut: (text) => write('writeOut', text),
@@ -35,4 +39,5 @@ const code = await main(words, {
   env: process.env,
   signal: cancelled.signal
 })
+flushCompileCache()
 port.postMessage({ type: 'exit', code } satisfies FromThread)

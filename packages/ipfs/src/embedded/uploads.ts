@@ -3,6 +3,7 @@
  * from trusted nodes (`exchange/pushed-blocks.ts`).
  */
 
+import { freeBytes } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { BlockCopies, IpfsBlock } from '../connector.ts'
 import { inlineBytes, MAX_BLOCK_BYTES, matchesCid, parseCid, unpackCid } from '../dag/cids.ts'
@@ -18,7 +19,7 @@ const CONCURRENT_PUTS = 16
 export interface UploadsComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
-  /** Stores a verified block within the size limit. Resolves to false if it already existed. */
+  /** Stores a copy of a verified block within the size limit. Resolves to false if it already existed. */
   readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
   readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
   /** Some blocks may have become garbage. */
@@ -82,7 +83,8 @@ export class Uploads implements BlockKeeper {
     const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
     await this.keep(cid, block.bytes, hold, block.isHashed)
-    pusher.add(cid, block.bytes)
+    const isQueued = pusher.add(cid, block.bytes)
+    if (!isQueued && block.isTransferable === true) freeBytes(block.bytes)
   }
 
   async keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {

@@ -11,6 +11,8 @@ export interface Request {
   readonly agent: http.Agent
   readonly silenceMs: number
   readonly maxAnswerBytes: number
+  /** Memory for the answer, if it fits. */
+  readonly room?: Buffer | undefined
   readonly signal: AbortSignal
 }
 
@@ -25,7 +27,7 @@ const LARGE_BODY_BYTES = 64 * 1024
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_WAIT_MS = 1000
 
-export async function exchange({ url, body, silenceMs, maxAnswerBytes, ...init }: Request): Promise<Answer> {
+export async function exchange({ url, body, silenceMs, maxAnswerBytes, room, ...init }: Request): Promise<Answer> {
   const waits = body !== undefined && body.length > LARGE_BODY_BYTES
   const headers = {
     ...init.headers,
@@ -43,7 +45,7 @@ export async function exchange({ url, body, silenceMs, maxAnswerBytes, ...init }
       request.on('timeout', () => reject(new Error(`it was silent for ${silenceMs / 1000} s`)))
       request.on('response', (response) => {
         clearTimeout(timer)
-        readAnswer(response, maxAnswerBytes).then(resolve, reject)
+        readAnswer(response, maxAnswerBytes, room).then(resolve, reject)
       })
       if (!waits) send()
     })
@@ -56,12 +58,13 @@ export async function exchange({ url, body, silenceMs, maxAnswerBytes, ...init }
   }
 }
 
-async function readAnswer(response: IncomingMessage, maxBytes: number): Promise<Answer> {
+async function readAnswer(response: IncomingMessage, maxBytes: number, room?: Buffer): Promise<Answer> {
   const tooLarge = (): Error => new RangeError(`its answer is larger than ${maxBytes} bytes`)
   const announced = Number(response.headers['content-length'] ?? 0)
   if (announced > maxBytes) throw tooLarge()
   // With one buffer for a known length, each chunk is garbage at once.
-  const whole = announced > 0 ? Buffer.allocUnsafeSlow(announced) : undefined
+  let whole: Buffer | undefined
+  if (announced > 0) whole = room !== undefined && announced <= room.length ? room : Buffer.allocUnsafeSlow(announced)
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of response as AsyncIterable<Buffer>) {

@@ -28,6 +28,7 @@ interface Call {
   readonly doing: string
   readonly body?: Uint8Array
   readonly maxAnswerBytes?: number
+  readonly room?: Buffer | undefined
 }
 
 const percentEncode = (text: string): string =>
@@ -65,8 +66,8 @@ export class S3Target implements Target {
       throw this.#error(doing, { code: 'failed', reason: 'the answer has no ETag, so it is not that of an S3 server' })
   }
 
-  async get(path: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const call = { rest: this.#keyOf(path), doing: `read ${path} from`, maxAnswerBytes: MAX_FILE_BYTES }
+  async get(path: string, signal: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
+    const call = { rest: this.#keyOf(path), doing: `read ${path} from`, maxAnswerBytes: MAX_FILE_BYTES, room }
     const { status, body } = await this.#call({ method: 'GET', ...call }, signal)
     return status === 404 ? undefined : body
   }
@@ -153,7 +154,7 @@ export class S3Target implements Target {
 
   async #attempt(call: Call, signal: AbortSignal): Promise<Answer> {
     signal.throwIfAborted()
-    const { method, body, doing, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
+    const { method, body, doing, room, maxAnswerBytes = MAX_DOCUMENT_BYTES } = call
     const { credentials } = this.#settings
     const region = this.#region
     const url = new URL(this.#settings.bucketUrl(region) + call.rest)
@@ -170,7 +171,17 @@ export class S3Target implements Target {
     const { silenceMs = 30_000 } = this.#options
     let answer: Answer
     try {
-      answer = await exchange({ method, url, headers, body, agent: this.#agent, silenceMs, maxAnswerBytes, signal })
+      answer = await exchange({
+        method,
+        url,
+        headers,
+        body,
+        agent: this.#agent,
+        silenceMs,
+        maxAnswerBytes,
+        room,
+        signal
+      })
     } catch (error) {
       signal.throwIfAborted()
       throw this.#error(doing, explainError(error, url))

@@ -75,16 +75,19 @@ export class BlockPusher {
     this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
   }
 
-  /** Queues a block that is stored on this node. */
-  add(cid: CID, bytes: Uint8Array): void {
+  /** Queues a block that is stored on this node. @returns whether a queue refers to these bytes */
+  add(cid: CID, bytes: Uint8Array): boolean {
+    let isQueued = false
     for (const target of this.#targets) {
       if (target.isGivenUp) continue
       const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
       if (isHeld) this.#hold(target, bytes.length)
+      isQueued ||= isHeld
       target.queue.push({ cid, bytes: isHeld ? bytes : undefined })
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
+    return isQueued
   }
 
   /** Slows the upload down to the speed of `count` nodes, so that their blocks need not be read from disk. */

@@ -220,7 +220,9 @@ export class Exchange {
 
   /** Must be called when a block was stored on this node. Ends all requests for it. */
   stored(cid: CID, bytes: Uint8Array | undefined): void {
-    if (this.#wants.size > 0 && bytes !== undefined) this.#settle(blockKey(cid), bytes)
+    // A copy, because an upload frees its blocks.
+    if (this.#wants.size > 0 && bytes !== undefined && this.#wants.has(blockKey(cid)))
+      this.#settle(blockKey(cid), new Uint8Array(bytes))
     if (this.#isBitswapUsed) this.#broker?.announce?.(cid).catch(() => undefined)
   }
 

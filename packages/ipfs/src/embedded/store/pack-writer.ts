@@ -1,10 +1,14 @@
 /** Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`. */
 
-import { closeSync, fdatasync, ftruncateSync, openSync, writeSync } from 'node:fs'
+import { closeSync, fdatasync, ftruncateSync, openSync, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
 import type { PackBuffer } from './pack-buffer.ts'
 
 const syncData = promisify(fdatasync)
+const writeParts = promisify(writev)
+
+/** A smaller group is written in less time than a round trip to the thread pool takes. */
+const LARGE_BYTES = 1024 * 1024
 
 export class PackWriter {
   readonly number: number
@@ -31,7 +35,8 @@ export class PackWriter {
   async append(group: PackBuffer): Promise<number> {
     const start = this.#bytes
     try {
-      this.#write(group.parts(), start)
+      const written = group.bytes < LARGE_BYTES ? 0 : (await writeParts(this.#file, group.parts(), start)).bytesWritten
+      this.#write(group.parts(written), start + written)
       await syncData(this.#file)
     } catch (error) {
       this.#abandon()

@@ -10,6 +10,7 @@ import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 
 const FIRST_PAUSE_MS = 10
+const PAUSE_GROWTH = 1.25
 const LONGEST_PAUSE_MS = 200
 /** If a peer completes no copy for this time, it is asked how far it is with one of them. */
 const IDLE_MS = 1000
@@ -113,7 +114,7 @@ export class ManyCopies {
       if (confirmed !== undefined && confirmed > 0) [progressAtMs, failures] = [performance.now(), 0]
       if (confirmed !== undefined && performance.now() - progressAtMs < IDLE_MS) {
         await delay(pauseMs, undefined, { signal })
-        pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+        pauseMs = Math.min(PAUSE_GROWTH * pauseMs, LONGEST_PAUSE_MS)
         continue
       }
       // The content may be large, the peer may be down, or its release may not know the call for many pins.

@@ -14,7 +14,7 @@ import {
   type RestoreQuery
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { packCid } from '@quorate/ipfs/dag'
+import { cidText, packCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { holderIds, holdersOf } from '../../pins/upload/copies.ts'
@@ -163,7 +163,7 @@ async function* noted(blocks: RestoreRequest['blocks'], dag: UploadedDag): Async
   for await (const { cid, bytes } of blocks) {
     dag.add(cid, bytes)
     // Small blocks share their memory with others, and the connector copies these.
-    yield { cid: cid.toString(), packedCid: packCid(cid), bytes, isTransferable: true }
+    yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isTransferable: true }
   }
 }
 

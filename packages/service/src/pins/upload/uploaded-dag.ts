@@ -6,16 +6,66 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { inlineBytes, isLeafCodec, MultihashSet, mayHaveLinks, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
+import {
+  blockKey,
+  inlineBytes,
+  isLeafCodec,
+  linksOf,
+  MultihashSet,
+  mayHaveLinks,
+  NodeSet,
+  parseCid,
+  walkDag
+} from '@quorate/ipfs/dag'
 import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
+
+/** They take about 15 MB. */
+const MAX_NODES = 100_000
+const MAX_KEY_LENGTH = 80
+
+const keyOf = (cid: CID): string => `${cid.code} ${blockKey(cid)}`
+
+/** Counts the links whose nodes have not arrived. If there are none, no DAG of the upload needs a walk. */
+class OpenLinks {
+  /** Whether a node has arrived, or is only linked to. */
+  readonly #nodes = new Map<string, boolean>()
+  #open = 0
+
+  /** @returns false if the count is wrong from now on */
+  add(cid: CID, bytes: Uint8Array): boolean {
+    const key = keyOf(cid)
+    const hasArrived = this.#nodes.get(key)
+    if (hasArrived === true) return true
+    if (hasArrived === false) this.#open--
+    this.#nodes.set(key, true)
+    try {
+      for (const link of linksOf(cid, bytes).map(keyOf)) {
+        if (this.#nodes.has(link)) continue
+        if (link.length > MAX_KEY_LENGTH) return false
+        this.#nodes.set(link, false)
+        this.#open++
+      }
+    } catch {
+      // The walk tells why, if a pin needs the block.
+      return false
+    }
+    return this.#nodes.size <= MAX_NODES && key.length <= MAX_KEY_LENGTH
+  }
+
+  provesComplete(root: CID): boolean {
+    return this.#open === 0 && this.#nodes.get(keyOf(root)) === true
+  }
+}
 
 export class UploadedDag {
   readonly #blocks = new MultihashSet()
   /** Nodes without links, such as the parts of a file. They need not be read again. */
   readonly #leaves = new NodeSet()
+  #links: OpenLinks | undefined = new OpenLinks()
 
   add(cid: CID, bytes: Uint8Array): void {
+    if (this.#links?.add(cid, bytes) === false) this.#links = undefined
     this.#blocks.add(cid)
     if (!isLeafCodec(cid) && !mayHaveLinks(cid, bytes)) this.#leaves.add(cid)
   }
@@ -37,6 +87,7 @@ export class UploadedDag {
     const lacks = (cid: CID): boolean => inlineBytes(cid) === undefined && !this.#blocks.has(cid)
     const isLeaf = (cid: CID): boolean => isLeafCodec(cid) || this.#leaves.has(cid)
     if (mode === 'direct' || isLeaf(root)) return lacks(root) ? root : undefined
+    if (this.#links?.provesComplete(root) === true) return undefined
     const read = async (cid: CID, readSignal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal: readSignal }))
     let missing: CID | undefined

@@ -11,9 +11,9 @@ import {
   blockFramesType,
   cidFromBytes,
   DecodeError,
-  decodeFrames,
   encodeFrames,
   encodeLine,
+  FrameDecoder,
   pinsetHeadCodec,
   routes,
   textFrame
@@ -21,6 +21,7 @@ import {
 import { markOnlyUse, returnPiece } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { checkStillAdmitted, type Sender, whileAdmitted } from '../../../http/authenticate.ts'
+import { chunkGroups } from '../../../http/chunk-groups.ts'
 import { codeOf } from '../../../http/error-response.ts'
 import type { BackupApi, ClusterPeer } from '../../../ports.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
@@ -113,8 +114,12 @@ async function* readFrames(request: IncomingMessage, sender: Sender | undefined)
   if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
     throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
   try {
-    const chunks = whileAdmitted(sender, threadTurns.pace(request.iterator({ destroyOnReturn: false })))
-    for await (const frames of decodeFrames(chunks, freeBytes)) yield* frames
+    const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
+    for await (const chunks of threadTurns.pace(chunkGroups(request))) {
+      checkStillAdmitted(sender)
+      for (const chunk of chunks) for (const frame of decoder.push(chunk)) yield frame
+    }
+    decoder.end()
   } catch (error) {
     throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
   }
