@@ -9,6 +9,8 @@ import { TargetError } from './target-error.ts'
 
 /** The cipher runs in this thread. Other work gets a turn after each slice. */
 const SLICE_BYTES = 512 * 1024
+/** The library copies the slice in which the header ends. */
+const HEAD_BYTES = 1024
 
 function streamOf(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
   const slices = parts
@@ -62,7 +64,9 @@ export class EncryptedTarget implements Target {
       // A chunk is shorter than its encrypted form, so it overwrites only bytes that were read.
       const plain = bytes
       let length = 0
-      for await (const chunk of await this.#decrypter.decrypt(streamOf([bytes]))) {
+      for await (const chunk of await this.#decrypter.decrypt(
+        streamOf([bytes.subarray(0, HEAD_BYTES), bytes.subarray(HEAD_BYTES)])
+      )) {
         plain.set(chunk, length)
         length += chunk.length
         freeBytes(chunk)
