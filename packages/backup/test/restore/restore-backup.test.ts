@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { DAG_PB } from '@quorate/ipfs/dag'
+import { DAG_PB, matchesCid } from '@quorate/ipfs/dag'
 import { base36 } from 'multiformats/bases/base36'
 import type { CID } from 'multiformats/cid'
 import { type CreateOptions, createBackup } from '../../src/create/create-backup.ts'
+import type { Block, RestoreDestination } from '../../src/ports.ts'
 import { type RestoreOptions, restoreBackup } from '../../src/restore/restore-backup.ts'
 import { MemoryDestination } from '../support/memory-destination.ts'
 import { MemorySource } from '../support/memory-source.ts'
@@ -55,6 +56,30 @@ describe('restoreBackup', () => {
     assert.ok(Math.max(...destination.requests) < 204_000)
     const reads = target.log.filter((line) => line.startsWith('get blocks/')).length
     assert.ok(reads < 1.4 * target.paths('blocks').length, `${reads} reads of ${target.paths('blocks').length} files`)
+  })
+
+  it('uses the memory of a file again only when all of its blocks were given back', async () => {
+    for (let n = 0; n < 30; n++) file(`file ${n}`)
+    await backUp({ carBytes: 3000 })
+    const buffers = new Set<ArrayBufferLike>()
+    const slow: RestoreDestination = {
+      has: (lines) => destination.has(lines),
+      restoreExtra: async () => [],
+      async restore(lines, blocks, _signal, options) {
+        const kept: Block[] = []
+        let count = 0
+        for await (const block of blocks) {
+          buffers.add(block.bytes.buffer)
+          if (count++ % 50 === 0) kept.push(block)
+          // The second call must not count for another block.
+          else for (const _ of [1, 2]) options?.onUnused?.(block.bytes)
+        }
+        assert.ok(kept.length > 1 && kept.every(({ cid, bytes }) => matchesCid(cid, bytes)))
+        return lines.map(() => 'restored')
+      }
+    }
+    assert.equal((await restoreBackup({ target, destination: slow }, {}, signal)).restored, 30)
+    assert.ok(buffers.size < target.paths('blocks').length / 2, `${buffers.size} buffers`)
   })
 
   it('sends the blocks that versions of a large DAG share once', async () => {

@@ -28,10 +28,10 @@ export class MemoryTarget implements Target {
     this.files.set(path, { bytes: Buffer.concat(parts), modifiedMs: Date.now() })
   }
 
-  async get(path: string): Promise<Uint8Array | undefined> {
+  async get(path: string, _signal?: AbortSignal, room?: Buffer): Promise<Uint8Array | undefined> {
     await this.#begin('get', path)
     const bytes = this.files.get(path)?.bytes
-    return bytes && Buffer.from(bytes)
+    return bytes && (room === undefined ? Buffer.from(bytes) : room.subarray(0, bytes.copy(room)))
   }
 
   async *list(folder: string): AsyncIterable<TargetEntry> {

@@ -40,6 +40,19 @@ export function targetSuite(open: (t: TestContext) => Promise<Target>): void {
     assert.deepEqual(await pathsOf(target), ['a/empty', 'ab'])
   })
 
+  it('reads a file whole, whether or not it fits the memory that is offered', async (t) => {
+    await using target = await open(t)
+    const bytes = randomBytes(100_000)
+    await target.put('a', [bytes], signal)
+    for (const length of [0, 99_999, 100_000, 100_001, 200_000]) {
+      const room = Buffer.alloc(length)
+      const read = (await target.get('a', signal, room))!
+      assert.ok(bytes.equals(read))
+      if (length === 200_000) assert.ok(read.buffer === room.buffer)
+    }
+    assert.equal(await target.get('none', signal, Buffer.alloc(10)), undefined)
+  })
+
   it('writes nothing outside, and nothing after an abort', async (t) => {
     await using target = await open(t)
     for (const path of ['../a', '/a', 'a/../../b'])

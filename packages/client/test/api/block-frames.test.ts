@@ -32,6 +32,16 @@ describe('frames of blocks', () => {
     await fc.assert(property, { seed: 36, numRuns: 60 })
   })
 
+  it('stay whole if all memory is overwritten that was reported as unused', async () => {
+    const overwrite = (bytes: Uint8Array) => void bytes.fill(0xee)
+    const property = fc.asyncProperty(frames, sizes, async (written, split) => {
+      const parts = await Array.fromAsync(encodeFrames(structuredClone(written), overwrite))
+      const read = await Array.fromAsync(decodeFrames(inChunks(Buffer.concat(parts), split), overwrite))
+      assert.deepEqual(read.flat(), written)
+    })
+    await fc.assert(property, { seed: 36, numRuns: 30 })
+  })
+
   it('are refused if they are cut off anywhere', async () => {
     const bytes = await encode([{ cid: Uint8Array.of(1, 2), bytes: Uint8Array.of(3, 4) }])
     for (let end = 1; end < bytes.length; end++) await assert.rejects(decode(bytes.subarray(0, end)), /in the middle/)

@@ -18,7 +18,7 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
   const pusher = new BlockPusher({ rpc: { call }, held: { bytes: 0 } } as unknown as BlockPusherComponents, 1, ['a'])
   const add = async (count: number) => {
     for (const { cid, bytes } of Array.from({ length: count }, () => randomBlock(256 * 1024))) {
-      pusher.add(CID.parse(cid), bytes)
+      assert.equal(pusher.add(CID.parse(cid), bytes), true)
       await nextTurn()
     }
   }
