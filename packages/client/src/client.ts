@@ -429,9 +429,10 @@ export class QuorateClient {
     return this.#send.stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
   }
 
-  /** Runs garbage collection on the IPFS nodes. */
-  async repoGc(options: LocalOptions = {}): Promise<GlobalRepoGc> {
-    return await this.#send.object(routes.repoGc, {}, { local: options.local ?? false }, options)
+  /** Runs garbage collection on the IPFS nodes. @param options - `maxKeys` limits the list of removed keys. Without it, more than 950,000 of them are too large an answer */
+  async repoGc(options: LocalOptions & { readonly maxKeys?: number | undefined } = {}): Promise<GlobalRepoGc> {
+    const { local = false, maxKeys } = options
+    return await this.#send.object(routes.repoGc, {}, { local, maxKeys }, options)
   }
 
   /** Returns the connections between peers and IPFS nodes. */

@@ -200,6 +200,7 @@ export function layoutRepoGc(gc: GlobalRepoGc): string {
     const label = printable(result.peername || peer).padEnd(15)
     lines.push(result.error === '' ? label : `${label} | ERROR: ${printable(result.error)}`, '  > CIDs:')
     for (const { key, error } of result.keys) lines.push(`    - ${error === '' ? key : `ERROR: ${printable(error)}`}`)
+    if (result.omittedKeys !== undefined) lines.push(`  > Removed, but not listed: ${result.omittedKeys}`)
   }
   return lines.join('\n')
 }

@@ -657,7 +657,7 @@ export interface PinLine {
   readonly request: PinRequest | Error
 }
 
-/** The result of garbage collection on one peer. */
+/** A part of the result of garbage collection on one peer. Its parts follow each other, and only the last can have an error. */
 export interface RepoGcResult {
   readonly peer: PeerIdString
   readonly peername: string

@@ -83,6 +83,7 @@ const repoGcCodec: Codec<RepoGc> = {
     peer: gc.peer,
     peername: gc.peername,
     keys: gc.keys.map(repoGcKeyCodec.encode),
+    omitted_keys: gc.omittedKeys,
     error: omitEmpty(gc.error)
   }),
   decode: (value) => {
@@ -92,6 +93,7 @@ const repoGcCodec: Codec<RepoGc> = {
       peer: readRequired(json, 'peer', at, parsePeerId),
       peername: readString(json, 'peername', at),
       keys: readList(json, 'keys', at, repoGcKeyCodec.decode),
+      ...(json.omitted_keys !== undefined && { omittedKeys: readInteger(json, 'omitted_keys', at) }),
       error: readString(json, 'error', at)
     }
   }

@@ -80,6 +80,25 @@ export const localQuery: QueryCodec<LocalQuery> = {
   write: ({ local }) => new URLSearchParams(local ? { local: 'true' } : {})
 }
 
+export interface RepoGcQuery extends LocalQuery {
+  /** The most keys that the answer lists, of all peers together. It counts the others. @default all */
+  readonly maxKeys?: number | undefined
+}
+export const repoGcQuery: QueryCodec<RepoGcQuery> = {
+  read: (query) => {
+    const local = readLocal(query)
+    if (textParameter(query, 'max-keys') === '') return { local }
+    const maxKeys = integerParameter(query, 'max-keys', 0)
+    if (maxKeys < 0) throw new BadRequestError(`parameter max-keys invalid: ${maxKeys} is negative`)
+    return { local, maxKeys }
+  },
+  write: ({ local, maxKeys }) => {
+    const query = localQuery.write({ local })
+    if (maxKeys !== undefined) query.set('max-keys', String(maxKeys))
+    return query
+  }
+}
+
 export interface PinManyQuery {
   /** A pin that exists keeps the options that its line does not state. Otherwise, a line with options replaces all of them. @default false */
   readonly merge?: boolean

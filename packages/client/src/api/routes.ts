@@ -111,6 +111,8 @@ import {
   peerParams,
   pinManyQuery,
   pruneQuery,
+  type RepoGcQuery,
+  repoGcQuery,
   type StatusQuery,
   statusQuery,
   type TransferQuery,
@@ -251,7 +253,7 @@ export interface Routes extends NameRoutes, VersionRoutes, SizeRoutes {
   readonly unpinIpld: UnpinPath
   readonly recover: Route<CidParams, LocalQuery, undefined, ObjectAnswer<GlobalPinInfo>>
   readonly recoverAll: Route<None, LocalQuery, undefined, StreamAnswer<GlobalPinInfo>>
-  readonly repoGc: Route<None, LocalQuery, undefined, ObjectAnswer<GlobalRepoGc>>
+  readonly repoGc: Route<None, RepoGcQuery, undefined, ObjectAnswer<GlobalRepoGc>>
   readonly healthGraph: Route<None, None, undefined, ObjectAnswer<ConnectGraph>>
   /** The current problems, the newest first. */
   readonly healthAlerts: Route<None, None, undefined, ObjectAnswer<readonly Alert[]>>
@@ -562,7 +564,7 @@ export const routes: Routes = {
     role: 'admin',
     method: 'POST',
     path: '/ipfs/gc',
-    query: localQuery,
+    query: repoGcQuery,
     answer: objectOf(globalRepoGcCodec)
   },
   healthGraph: { ...plain, role: 'read', method: 'GET', path: '/health/graph', answer: objectOf(connectGraphCodec) },

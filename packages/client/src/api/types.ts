@@ -249,6 +249,8 @@ export interface RepoGc {
   readonly peer: PeerIdString
   readonly peername: string
   readonly keys: readonly RepoGcKey[]
+  /** The number of further keys that were removed, beyond `maxKeys`. Absent if there are none. */
+  readonly omittedKeys?: number
   /** Why the whole garbage collection failed. Otherwise empty. */
   readonly error: string
 }

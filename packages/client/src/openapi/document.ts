@@ -18,7 +18,7 @@ type Json = { readonly [key: string]: unknown }
 /** The parameters that are not text. */
 const parameterSchemas: Readonly<Record<string, Json>> = {
   ...Object.fromEntries(
-    ['replication', 'replication-min', 'replication-max', 'shard-size', 'limit'].map((name) => [
+    ['replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'].map((name) => [
       name,
       { type: 'integer' }
     ])

@@ -41,6 +41,7 @@ const samples: Readonly<Record<string, string>> = {
   'events after': '7',
   'search after': 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   limit: '5',
+  'max-keys': '0',
   keep: '3',
   'rollBack to': '2',
   status: 'pinned',

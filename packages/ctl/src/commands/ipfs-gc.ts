@@ -4,11 +4,14 @@ import { globalRepoGcCodec } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { layoutRepoGc } from '../layout.ts'
 
+/** At 70 bytes each, they fit the largest answer that the client reads. */
+const MAX_KEYS = 950_000
+
 export const ipfsGc: Command = {
   options: { local: { type: 'boolean', describe: 'Only on this peer' } },
   operands: { usage: '', min: 0, max: 0 },
   run: async (args, context) => {
-    const gc = await context.client.repoGc({ local: args.flag('local'), signal: context.signal })
+    const gc = await context.client.repoGc({ local: args.flag('local'), maxKeys: MAX_KEYS, signal: context.signal })
     await context.print(globalRepoGcCodec, gc, layoutRepoGc)
   }
 }

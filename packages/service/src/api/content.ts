@@ -28,6 +28,8 @@ const IPFS_TRUST_MS = 1_000
 const CONCURRENT_WAITS = 32
 /** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
 const TURN_BYTES = 256 * 1024
+/** Of the result of a collection. */
+const KEYS_PER_PART = 1000
 
 export interface ContentOperationsComponents {
   readonly pins: Pins
@@ -200,7 +202,9 @@ export class ContentOperations implements ContentApi {
       const keys: CidString[] = []
       let error = ''
       try {
-        for await (const { cid } of this.#parts.holders.collectGarbage(id, call)) keys.push(cid)
+        for await (const { cid } of this.#parts.holders.collectGarbage(id, call)) {
+          if (keys.push(cid) === KEYS_PER_PART) yield { peer: id, peername, keys: keys.splice(0), error }
+        }
       } catch (reason) {
         error = errorMessage(reason)
       }

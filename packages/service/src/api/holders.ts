@@ -8,8 +8,8 @@ import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { dagBytes } from './dag-size.ts'
 
-/** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block. */
-const GC_SILENCE_MS = 60 * 60 * 1000
+/** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block, which can take a day. The holder has its own limit, `repogc_timeout`. */
+const GC_SILENCE_MS = 7 * 24 * 60 * 60 * 1000
 
 /** Timeout for the sizes of pins, which the holder reads from its disk. */
 const SIZES_TIMEOUT_MS = 30_000

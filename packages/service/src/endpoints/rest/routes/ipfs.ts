@@ -1,22 +1,20 @@
 /** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
 
-import { type PeerIdString, type RepoGc, routes } from '@quorate/client/api'
+import { routes } from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
+import { repoGcJson } from '../repo-gc-json.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerBytes } from '../stream-answer.ts'
 
 export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
-  server.object(routes.repoGc, async ({ query, signal }) => {
-    const peerMap: Record<PeerIdString, RepoGc> = {}
-    for await (const result of peer.content.repoGc(query, { signal })) {
-      peerMap[result.peer] = {
-        peer: result.peer,
-        peername: result.peername,
-        keys: result.keys.map((key) => ({ key, error: '' })),
-        error: result.error
-      }
-    }
-    return { peerMap }
+  server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
+    const start = (): void => void reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    await answerBytes(
+      reply.raw,
+      start,
+      repoGcJson(peer.content.repoGc({ local: query.local }, { signal }), query.maxKeys),
+      signal
+    )
   })
 
   server.raw(routes.content, async ({ params, signal }, _request, reply) => {
