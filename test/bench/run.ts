@@ -2,7 +2,7 @@
  * `npm run bench` runs all benchmarks one after the other, so that they do not affect each other. `docs/benchmarks.md` explains them.
  *
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
- *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N]
+ *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -65,12 +65,13 @@ const { values } = parseArgs({
     blocks: text,
     'kubo-blocks': text,
     'part-blocks': text,
+    pins: text,
     packs: text
   }
 })
 
 function numberOf(
-  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs',
+  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins',
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {
@@ -109,6 +110,7 @@ const init = {
   blocks: numbersOf('blocks'),
   kuboBlocks: numbersOf('kubo-blocks'),
   partBlocks: numberOf('part-blocks'),
+  pins: numberOf('pins'),
   packs: numberOf('packs')
 }
 const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...measureNames]

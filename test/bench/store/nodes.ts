@@ -11,6 +11,7 @@ import { pinMany, post } from '../cluster/requests.ts'
 
 export const PATIENCE_MS = 3_600_000
 export const FILE_BLOCKS = blockCountOf(SHAPES.small)
+const PINS_PER_REQUEST = 50_000
 const FILL = fileURLToPath(new URL('../../../packages/ipfs/test/bench/fill.ts', import.meta.url))
 
 export interface FilledNode extends AsyncDisposable {
@@ -41,7 +42,10 @@ const fill = (...words: readonly (string | number)[]): Promise<string> =>
 
 /** A stopped peer that has run before. */
 export async function fillPeer(
-  content: { readonly files: number; readonly largeFiles?: number } | { readonly packs: number }
+  content:
+    | { readonly files: number; readonly largeFiles?: number }
+    | { readonly packs: number }
+    | { readonly pins: number }
 ): Promise<FilledPeer> {
   const port = await freePort()
   const daemon = await Daemon.init({
@@ -51,9 +55,11 @@ export async function fillPeer(
   try {
     const folder = join(daemon.folder, 'ipfs')
     await (await daemon.start().ready()).stop()
-    const printed = await ('packs' in content
-      ? fill('packs', folder, content.packs)
-      : fill('store', folder, content.files, content.largeFiles ?? 0))
+    const printed = await ('files' in content
+      ? fill('store', folder, content.files, content.largeFiles ?? 0)
+      : 'packs' in content
+        ? fill('packs', folder, content.packs)
+        : fill('pins', folder, content.pins))
     const roots = printed.split('\n').slice(0, -1)
     if (roots.length > 0) await pinAll(daemon, roots)
     return {
@@ -85,7 +91,10 @@ export async function fillPeer(
 
 async function pinAll(daemon: Daemon, roots: readonly string[]): Promise<void> {
   await daemon.start().ready(PATIENCE_MS)
-  if (!(await pinMany(daemon.api, roots))) throw new Error('The peer cannot pin many CIDs in one request')
+  for (let at = 0; at < roots.length; at += PINS_PER_REQUEST) {
+    if (!(await pinMany(daemon.api, roots.slice(at, at + PINS_PER_REQUEST))))
+      throw new Error('The peer cannot pin many CIDs in one request')
+  }
   await daemon.stop()
 }
 

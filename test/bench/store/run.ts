@@ -5,10 +5,11 @@ import { tmpdir } from 'node:os'
 import { printMachine } from '../support/machine.ts'
 import { measureBackground } from './background.ts'
 import { FILE_BLOCKS, type FilledNode, fillKubo, fillPeer } from './nodes.ts'
+import { measureManyPins } from './pins.ts'
 import { secondsSince } from './probes.ts'
 import { drawSizes, measureLostIndex, measureManyPacks, measureSize, type SizeFigures } from './sizes.ts'
 
-export const storeNames = ['store-sizes', 'store-background', 'store-packs', 'store-index']
+export const storeNames = ['store-sizes', 'store-background', 'store-packs', 'store-index', 'store-pins']
 
 export interface StoreInit {
   readonly short: boolean
@@ -17,6 +18,7 @@ export interface StoreInit {
   readonly kuboBlocks: readonly number[] | undefined
   readonly partBlocks: number | undefined
   readonly packs: number | undefined
+  readonly pins: number | undefined
 }
 
 /** Resolves to its measurement when its store is filled. */
@@ -31,7 +33,8 @@ export async function runStoreBench(names: readonly string[], init: StoreInit): 
     blocks = short ? [60_000] : [100_000, 1_000_000, 10_000_000],
     kuboBlocks = short ? [2_000] : [100_000, 1_000_000],
     partBlocks = short ? 20_000 : 200_000,
-    packs = short ? 1_000 : 1_000_000
+    packs = short ? 1_000 : 1_000_000,
+    pins = short ? 2_000 : 2_000_000
   } = init
   console.log('store: one peer, with leaves of 128 bytes')
   await printMachine(tmpdir())
@@ -68,6 +71,8 @@ export async function runStoreBench(names: readonly string[], init: StoreInit): 
     plan(fillPeer({ files }), async (peer) => console.table([await measureLostIndex(peer)]))
   if (names.includes('store-packs'))
     plan(fillPeer({ packs }), async (peer) => console.table([await measureManyPacks(peer, packs)]))
+  if (names.includes('store-pins'))
+    plan(fillPeer({ pins }), async (peer) => console.table(await measureManyPins(peer, pins)))
   if (names.includes('store-sizes')) {
     for (const count of kuboBlocks) plan(fillKubo(filesOf(count)), addSize)
     for (const count of blocks) plan(fillPeer({ files: filesOf(count) }), addSize)

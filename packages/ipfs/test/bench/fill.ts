@@ -2,6 +2,7 @@
  * Fills a store for the benchmarks in `test/bench/store/`, and prints the roots of the pins.
  *
  *   fill.ts store <folder of a node> <small files> <large files>
+ *   fill.ts pins <folder of a node> <pins>            one block for each pin
  *   fill.ts packs <folder of a node> <packs>          one block in each pack, and no pins
  *   fill.ts car <file> <small files>                  the same content as `store`, for Kubo
  */
@@ -25,7 +26,10 @@ async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<r
   const writer = new BulkWriter(blocks)
   const roots = await fill(writer)
   const pins = new PinStore({ database, blocks })
-  await Promise.all(roots.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark, root.dagBytes)))
+  for (let at = 0; at < roots.length; at += 10_000) {
+    const some = roots.slice(at, at + 10_000)
+    await Promise.all(some.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark, root.dagBytes)))
+  }
   await writer.finish(database)
   await blocks.close()
   await database.close()
@@ -39,6 +43,17 @@ async function addFiles(writer: BulkWriter, shape: Shape, count: number): Promis
     for (const block of file) writer.add(block)
     if (writer.isPackFull) await writer.endPack({ withTable: true })
     if (!isGarbage(number)) roots.push(file.at(-1)!)
+  }
+  return roots
+}
+
+async function addPins(writer: BulkWriter, count: number): Promise<FileBlock[]> {
+  const roots: FileBlock[] = []
+  for (let number = 0; number < count; number++) {
+    const leaf = leafOf(SHAPES.small, number, 0)
+    writer.add(leaf)
+    if (writer.isPackFull) await writer.endPack({ withTable: true })
+    if (!isGarbage(number)) roots.push(leaf)
   }
   return roots
 }
@@ -62,8 +77,9 @@ function* carOf(count: number): Generator<Buffer> {
 }
 
 const [kind, path, count, largeCount] = process.argv.slice(2)
-if (path === undefined) throw new Error('usage: fill.ts store|packs|car <path> <count>…')
+if (path === undefined) throw new Error('usage: fill.ts store|pins|packs|car <path> <count>…')
 if (kind === 'car') await writeFile(path, carOf(Number(count)))
+else if (kind === 'pins') await fillStore(path, (writer) => addPins(writer, Number(count)))
 else if (kind === 'packs') await fillStore(path, (writer) => addPacks(writer, Number(count)))
 else {
   await fillStore(path, async (writer) => [
