@@ -111,13 +111,13 @@ export interface PinOwner {
    * Compares the wanted pins with those of the node, before the node deletes blocks.
    *
    * @param lacking - tells for each pin whether the node may have blocks of it without having the pin
-   * @returns those of them whose blocks must stay
+   * @returns those of them whose blocks must stay, a page at a time
    * @throws if the wanted pins are not known
    */
   missingPins(
     lacking: (pins: readonly PinRoot[]) => Promise<readonly boolean[]>,
     signal: AbortSignal
-  ): Promise<readonly PinRoot[]>
+  ): AsyncIterable<readonly PinRoot[]>
   /** The node may have lost pins. */
   onPinsLost(): void
 }

@@ -6,9 +6,8 @@
  * removes them until `unpin`. The block store writes a pin together with its last blocks, or after them (`block-store.ts`).
  */
 
-import { existsSync, mkdirSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
@@ -43,13 +42,13 @@ import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
 import { Garbage } from './store/garbage.ts'
 import { IndexRebuild } from './store/index-rebuild.ts'
-import { lostPinsNoteIn } from './store/lost-pins-note.ts'
 import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
 import type { Place } from './store/pack-format.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { StoredSizes } from './store/pin-sizes.ts'
-import { type PinLine, PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
+import { type PinLine, PinStore, pinLine } from './store/pin-store.ts'
+import { proveComplete } from './store/proof.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
@@ -63,13 +62,11 @@ const RESTORE_ALONE_TIMEOUT_MS = 1000
 const CHECK_AT_START_MS = 3000
 /** The check of more packs, 640 GiB, cannot end in that time, so the start does not wait for it. */
 const CHECK_AT_START_PACKS = 10_000
-/** How long a garbage collection waits for that check, before it says why it cannot run. */
-const CHECK_BEFORE_COLLECTION_MS = 60_000
 
 /** What the node needs from the program that uses it. */
 export interface NodeOwner {
   /** The pins that the owner wants, and for which `lacks` is true. @throws if the owner does not know all of its pins */
-  missingPins(signal: AbortSignal): Promise<readonly PinRoot[]>
+  missingPins(signal: AbortSignal): AsyncIterable<PinRoot>
   /** Some pins count as absent from now on, because they have lost blocks. */
   onPinsLost(): void
   /** A block was deleted, lost or moved. */
@@ -131,7 +128,8 @@ export class EmbeddedNode {
         blocks: this.#blocks,
         pins: this.#pins,
         restore: (cid, signal) => this.#restore(cid, signal),
-        missingPins: (signal) => this.#missingPins(signal)
+        missingPins: (signal) =>
+          proveComplete({ blocks: this.#blocks, disks: this.#disks, upkeep: this.#upkeep, owner }, init.folder, signal)
       },
       { folder: init.folder }
     )
@@ -209,13 +207,7 @@ export class EmbeddedNode {
     }
     this.#startAnnouncing()
     if (this.#blocks.packs.sizes.size > CHECK_AT_START_PACKS) return
-    await this.#upkeepSettled(CHECK_AT_START_MS, this.#stopped.signal)
-  }
-
-  async #upkeepSettled(limitMs: number, signal: AbortSignal): Promise<void> {
-    const done = new AbortController()
-    const limit = delay(limitMs, undefined, { signal: AbortSignal.any([signal, done.signal]) })
-    await Promise.race([this.#upkeep.settled(), limit]).finally(() => done.abort())
+    await this.#upkeep.settledWithin(CHECK_AT_START_MS, this.#stopped.signal)
   }
 
   /** Has the index replaced if its damage is the reason of a failure. Some damage is noticed only when a record is read. */
@@ -447,24 +439,6 @@ export class EmbeddedNode {
 
   repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
     return this.#collector.collect(signal)
-  }
-
-  /** The proof that a collection needs. */
-  async #missingPins(signal: AbortSignal): Promise<readonly StoredPin[]> {
-    await this.#upkeepSettled(CHECK_BEFORE_COLLECTION_MS, signal)
-    try {
-      const { doubt } = this.#upkeep
-      if (doubt !== undefined) throw new Error(doubt)
-      this.#blocks.packs.allowDeleting()
-      const { hasLoss } = this.#blocks
-      const missing = await this.#owner.missingPins(signal)
-      this.#disks.assertNoneNeeded(hasLoss || missing.length > 0 || existsSync(lostPinsNoteIn(this.#init.folder)))
-      return missing.map(({ cid, mode }) => ({ cid: parseCid(cid), mode }))
-    } catch (cause) {
-      signal.throwIfAborted()
-      const message = `garbage is not collected before all pins are known: ${errorMessage(cause)}`
-      throw new IpfsRequestError(message, 'failed', { cause })
-    }
   }
 
   repoStat(): RepoStat {

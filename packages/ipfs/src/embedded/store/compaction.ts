@@ -30,17 +30,16 @@ const FREED_BYTES = 2 * 1024 * 1024
 const recordBytes = ({ key, place }: PackEntry): number => HEADER_BYTES + key.length + place.bytes
 
 /**
- * @param neededBytes - for each pack, the size of all records that a location points to
+ * @param sizeOf - for a pack, the size of all records that a location points to
  * @param firstNew - packs from this number on may have locations that were not counted, and are left alone
  */
 export async function compactPacks(
   store: SweptStore,
-  neededBytes: ReadonlyMap<number, number>,
+  sizeOf: (pack: number) => number,
   firstNew: number,
   signal: AbortSignal
 ): Promise<void> {
   const turn = store.pace.turn(signal)
-  const sizeOf = (pack: number): number => neededBytes.get(pack) ?? 0
   const isSparse = (pack: number, bytes: number): boolean => sizeOf(pack) <= bytes * (1 - GARBAGE_SHARE)
   const sparse: number[] = []
   for (const [pack, bytes] of store.packs.sizes) {

@@ -11,7 +11,7 @@
  * B was touched. If it happened before, the parents of B were on disk by then, so marking reaches B from the root. `touch` and "delete if
  * not touched" are both synchronous, so they cannot interleave: a pin that visits B after its deletion finds it missing and fetches it.
  *
- * Memory is limited: the marks, the visited nodes and the nodes that wait to be read go to temporary files. If the disk has no room for the marks, the
+ * Memory is limited: pins are read one after the other, and the marks, the visited nodes and the nodes that wait to be read go to temporary files. If the disk has no room for the marks, the
  * collection makes several passes. Each pass is a whole collection, with its own proof, that deletes only the blocks in a range of hashes.
  */
 
@@ -20,7 +20,7 @@ import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, multihashKey, RAW } from '../../dag/cids.ts'
-import { MultihashSet, NodeSet } from '../../dag/multihash-set.ts'
+import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from './block-store.ts'
 import { Marker } from './marker.ts'
@@ -53,8 +53,12 @@ export interface GarbageComponents {
   readonly pins: PinStore
   /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
-  /** The pins that must be kept although `pins` does not have them as complete. @throws if that is not known: nothing is deleted then */
-  readonly missingPins: (signal: AbortSignal) => Promise<readonly StoredPin[]>
+  /**
+   * Resolves when it is known which pins are incomplete, to the pins that must be kept although `pins` does not have them as complete. They may be millions.
+   *
+   * @throws if they are not known, also in the middle of the list. Nothing is deleted then
+   */
+  readonly missingPins: (signal: AbortSignal) => Promise<AsyncIterable<StoredPin>>
 }
 
 export class Garbage {
@@ -163,23 +167,22 @@ export class Garbage {
     return false
   }
 
-  async #mark(marker: Marker, missing: readonly StoredPin[]): Promise<void> {
+  async #mark(marker: Marker, missing: AsyncIterable<StoredPin>): Promise<void> {
     const { pins } = this.#components
-    const wanted = new NodeSet()
-    for (const { cid } of missing) wanted.add(cid)
-    const unfinished = [...this.#pinning.values(), ...missing]
-    for await (const pin of pins.list()) {
-      // An incomplete pin that the owner does not want would never be repaired, and would prevent every collection.
-      if (pins.isIncomplete(pin.cid) && !wanted.has(pin.cid)) unfinished.push(pin)
-      else {
-        await marker.mark(pin, true).catch((cause: unknown) => {
-          if (!(cause instanceof IpfsRequestError)) throw cause
-          const advice = `Nothing was deleted. Add the content of ${pin.cid} again, or unpin it`
-          throw new IpfsRequestError(`${cause.message}. ${advice}`, cause.code, { cause })
-        })
-      }
-    }
-    // After the finished pins, because these walks also end at a damaged block of a finished pin, which would then count as visited.
-    for (const pin of unfinished) await marker.mark(pin, false)
+    const mark = (pin: StoredPin, isFinished: boolean): Promise<void> =>
+      marker.mark(pin, isFinished).catch((cause: unknown) => {
+        if (!(cause instanceof IpfsRequestError)) throw cause
+        const advice =
+          cause.code === 'no-space'
+            ? `Free some space, or unpin ${pin.cid}`
+            : `Add the content of ${pin.cid} again, or unpin it`
+        throw new IpfsRequestError(`${cause.message}. Nothing was deleted. ${advice}`, cause.code, { cause })
+      })
+    await using incomplete = pins.incompleteNow()
+    for await (const pin of missing) await mark(pin, pins.isIncomplete(pin.cid))
+    const unfinished = [...this.#pinning.values()]
+    // An incomplete pin that the owner wants was marked above. Another would never be repaired, and must not prevent every collection.
+    for await (const pin of pins.list()) await mark(pin, !incomplete.has(pin.cid))
+    for (const pin of unfinished) await mark(pin, false)
   }
 }

@@ -52,7 +52,7 @@ export class Marker {
   async mark({ cid: root, mode }: StoredPin, isFinished: boolean): Promise<void> {
     const { blocks, marks, pending } = this.#parts
     if (mode === 'direct') marks.add(blockKey(root))
-    else this.#reach(root)
+    else this.#reach(root, isFinished)
     const missing: CID[] = []
     for (;;) {
       marks.assertComplete()
@@ -70,12 +70,15 @@ export class Marker {
     }
   }
 
-  #reach(cid: CID): void {
+  #reach(cid: CID, isFinished: boolean): void {
     const { blocks, marks, visited, pending, salt } = this.#parts
     const key = blockKey(cid)
     marks.add(key)
     if (blocks.leaves.isLeaf(cid)) return
-    const result = visited.add(fingerprintOf(salt, `${cid.code} ${key}`))
+    const node = `${cid.code} ${key}`
+    // The walk of an unfinished pin ends at a missing block, so its visit does not count for a finished pin.
+    if (!isFinished && visited.has(fingerprintOf(salt, node))) return
+    const result = visited.add(fingerprintOf(salt, isFinished ? node : `unfinished ${node}`))
     if (result === 'present') return
     pending.push(packCid(cid))
     if (result === 'added') return
@@ -93,7 +96,7 @@ export class Marker {
       return
     }
     for (const link of links) {
-      this.#reach(link)
+      this.#reach(link, isFinished)
       if (this.#turn.isOver) await this.#turn.pause()
     }
     if (links.length > 0 || !this.#mayNote || inlineBytes(cid) !== undefined) return

@@ -42,8 +42,10 @@ export interface PinStoreComponents {
 export class PinStore {
   readonly #database: LevelDatastore['db']
   readonly #blocks: BlockStore
-  /** The CIDs of the incomplete pins, in base32. */
-  readonly #incomplete = new Set<string>()
+  /** False saves a look into the index. */
+  #mayHaveIncomplete = false
+  /** The CIDs, in base32, of the incomplete pins whose second key is not on disk yet. */
+  readonly #unwritten = new Set<string>()
 
   constructor({ database, blocks }: PinStoreComponents) {
     this.#database = database.db
@@ -51,19 +53,46 @@ export class PinStore {
   }
 
   async open(): Promise<void> {
-    for await (const key of this.#database.keys({ gt: INCOMPLETE, lt: INCOMPLETE_END }))
-      this.#incomplete.add(key.slice(INCOMPLETE.length))
+    const keys = await this.#database.keys({ gt: INCOMPLETE, lt: INCOMPLETE_END, limit: 1 }).all()
+    this.#mayHaveIncomplete ||= keys.length > 0
   }
 
   isIncomplete(cid: CID): boolean {
-    return this.#incomplete.size > 0 && this.#incomplete.has(base32.encode(cid.bytes))
+    return this.#mayHaveIncomplete && this.#isIncomplete(base32.encode(cid.bytes))
+  }
+
+  #isIncomplete(name: string): boolean {
+    return (
+      this.#mayHaveIncomplete && (this.#unwritten.has(name) || this.#database.getSync(INCOMPLETE + name) !== undefined)
+    )
+  }
+
+  /** Whether the next start would know that the pin is incomplete. */
+  isMarkedOnDisk(cid: CID): boolean {
+    return this.#mayHaveIncomplete && this.#database.getSync(INCOMPLETE + base32.encode(cid.bytes)) !== undefined
+  }
+
+  /** The pins that are incomplete at this moment. The caller must dispose of the result. */
+  incompleteNow(): AsyncDisposable & { has(cid: CID): boolean } {
+    const snapshot = this.#mayHaveIncomplete ? this.#database.snapshot() : undefined
+    const unwritten = new Set(this.#unwritten)
+    return {
+      has: (cid) => {
+        if (snapshot === undefined) return false
+        const name = base32.encode(cid.bytes)
+        return unwritten.has(name) || this.#database.getSync(INCOMPLETE + name, { snapshot }) !== undefined
+      },
+      [Symbol.asyncDispose]: async () => await snapshot?.close()
+    }
   }
 
   /** Takes effect at once, and resolves when it is durable. */
   async markIncomplete(cid: CID): Promise<void> {
     const name = base32.encode(cid.bytes)
-    this.#incomplete.add(name)
+    this.#mayHaveIncomplete = true
+    this.#unwritten.add(name)
     await this.#blocks.commit([{ type: 'put', key: INCOMPLETE + name, value: Uint8Array.of(1) }])
+    this.#unwritten.delete(name)
   }
 
   /** Undefined if the pin is absent or incomplete. */
@@ -77,9 +106,7 @@ export class PinStore {
     const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes)))
     const values = await this.#database.getMany(keys)
     return values.map((value, at) =>
-      value === undefined || (this.#incomplete.size > 0 && this.#incomplete.has(keys[at]!.slice(PREFIX.length)))
-        ? undefined
-        : modeOf(value)
+      value === undefined || this.#isIncomplete(keys[at]!.slice(PREFIX.length)) ? undefined : modeOf(value)
     )
   }
 
@@ -107,9 +134,9 @@ export class PinStore {
   }
 
   async #commit(name: string, changes: readonly Change[], since?: number): Promise<void> {
-    if (!this.#incomplete.has(name)) return await this.#blocks.commit(changes, since)
+    if (!this.#isIncomplete(name)) return await this.#blocks.commit(changes, since)
     await this.#blocks.commit([...changes, { type: 'del', key: INCOMPLETE + name }], since)
-    this.#incomplete.delete(name)
+    this.#unwritten.delete(name)
   }
 
   /** Lists the IDs of the sizes of all pins, in pages. @param after - one of these IDs */

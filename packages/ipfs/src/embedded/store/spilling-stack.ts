@@ -1,10 +1,13 @@
 /** The nodes that a collection has yet to read. The author of a DAG controls their number, so all but the newest go to disk. */
 
 import { crc32 } from 'node:zlib'
+import { IpfsRequestError } from '../../errors.ts'
 import type { Scratch, ScratchFile } from './scratch.ts'
 
 /** What a string costs in memory besides its characters. */
 const ITEM_BYTES = 32
+/** Older items that may stay in memory while the disk is full: 400,000 nodes. */
+const MAX_HELD_BYTES = 16 * 1024 * 1024
 
 /** Older items: where they are in the file, or their bytes if the disk is full. */
 type Chunk = { readonly offset: number; readonly length: number; readonly checksum: number } | Buffer
@@ -17,13 +20,14 @@ export class SpillingStack {
   #itemBytes = 0
   #file: ScratchFile | undefined
   #fileBytes = 0
+  #heldBytes = 0
 
   constructor(scratch: Scratch, memoryBytes: number) {
     this.#scratch = scratch
     this.#memoryBytes = memoryBytes
   }
 
-  /** @param item - latin1 */
+  /** @param item - latin1 @throws {IpfsRequestError} `no-space` if neither the disk nor the memory has room */
   push(item: string): void {
     this.#items.push(item)
     this.#itemBytes += ITEM_BYTES + item.length
@@ -52,14 +56,20 @@ export class SpillingStack {
     if (this.#scratch.hasRoom(bytes.length) && this.#file?.write(bytes, this.#fileBytes)) {
       this.#chunks.push({ offset: this.#fileBytes, length: bytes.length, checksum: crc32(bytes) })
       this.#fileBytes += bytes.length
-    } else this.#chunks.push(bytes)
+      return
+    }
+    this.#chunks.push(bytes)
+    this.#heldBytes += bytes.length
+    if (this.#heldBytes > MAX_HELD_BYTES)
+      throw new IpfsRequestError('the disk has no room for the links of a very wide and deep DAG', 'no-space')
   }
 
   #load(): void {
     const chunk = this.#chunks.pop()
     if (chunk === undefined) return
     const bytes = Buffer.isBuffer(chunk) ? chunk : Buffer.alloc(chunk.length)
-    if (!Buffer.isBuffer(chunk)) {
+    if (Buffer.isBuffer(chunk)) this.#heldBytes -= chunk.length
+    else {
       this.#file!.read(bytes, chunk.offset, chunk.checksum)
       this.#fileBytes = chunk.offset
     }

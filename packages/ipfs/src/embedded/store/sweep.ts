@@ -12,6 +12,24 @@ import type { PackTables } from './pack-tables.ts'
 /** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
 const DELETIONS_AT_A_TIME = 1024
 
+const PAGE_PACKS = 256
+
+/** A number for each pack, in 8 bytes. A `Map` needs several times as much, and there may be millions of packs. */
+class PackSums {
+  readonly #pages = new Map<number, Float64Array>()
+
+  get(pack: number): number {
+    return this.#pages.get(Math.floor(pack / PAGE_PACKS))?.[pack % PAGE_PACKS] ?? 0
+  }
+
+  add(pack: number, more: number): void {
+    const number = Math.floor(pack / PAGE_PACKS)
+    const page = this.#pages.get(number) ?? new Float64Array(PAGE_PACKS)
+    this.#pages.set(number, page)
+    page[pack % PAGE_PACKS]! += more
+  }
+}
+
 /** What a sweep needs from the block store. Keys are those of `blockKey`. */
 export interface SweptStore {
   readonly index: BlockIndex
@@ -49,7 +67,7 @@ export async function* sweep(
   store.beginPack()
   const firstNew = store.index.lastPack + 1
   await store.commit()
-  const neededBytes = new Map<number, number>()
+  const neededBytes = new PackSums()
   let deleted = 0
   for await (const page of store.index.places(signal)) {
     // The wait for a page is not work that calls for a pause.
@@ -59,12 +77,12 @@ export async function* sweep(
       const multihash = Buffer.from(key, 'latin1')
       if (isNeeded(multihash) || !store.delete(key)) {
         const recordBytes = HEADER_BYTES + multihash.length + place.bytes
-        neededBytes.set(place.pack, (neededBytes.get(place.pack) ?? 0) + recordBytes)
+        neededBytes.add(place.pack, recordBytes)
       } else {
         yield multihash
         if (++deleted % DELETIONS_AT_A_TIME === 0) await store.commit()
       }
     }
   }
-  await compactPacks(store, neededBytes, firstNew, signal)
+  await compactPacks(store, (pack) => neededBytes.get(pack), firstNew, signal)
 }

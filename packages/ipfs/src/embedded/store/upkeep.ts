@@ -76,6 +76,13 @@ export class Upkeep {
     await this.#auditing
   }
 
+  /** Like `settled`, but resolves after this time at the latest. */
+  async settledWithin(limitMs: number, signal: AbortSignal): Promise<void> {
+    const done = new AbortController()
+    const limit = delay(limitMs, undefined, { signal: AbortSignal.any([signal, done.signal]) })
+    await Promise.race([this.settled(), limit]).finally(() => done.abort())
+  }
+
   /** Resolves after the signal has aborted. */
   async ended(): Promise<void> {
     await Promise.all([this.settled(), ...this.#loops])
@@ -128,7 +135,7 @@ export class Upkeep {
       for await (const pin of pins.list()) {
         this.#signal.throwIfAborted()
         if (performance.now() - reportedAtMs >= REPORT_INTERVAL_MS) report()
-        if (pins.isIncomplete(pin.cid) || (await isComplete(blocks, pin, this.#signal))) continue
+        if (pins.isMarkedOnDisk(pin.cid) || (await isComplete(blocks, pin, this.#signal))) continue
         count++
         const mark = pins.markIncomplete(pin.cid)
         // The error is thrown below.

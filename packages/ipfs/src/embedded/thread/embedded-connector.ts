@@ -34,7 +34,7 @@ import type { Place } from '../store/pack-format.ts'
 import { Caller, type CallOptions, type Message } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import { PackReader } from './pack-reader.ts'
-import type { Comparison, WorkerData, WorkerEvent, WorkerFunctions } from './worker.ts'
+import type { ComparisonLine, WorkerData, WorkerEvent, WorkerFunctions } from './worker.ts'
 
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly logger: Logger
@@ -259,21 +259,26 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     this.#owner = owner
   }
 
-  /** Answers the question of a garbage collection. Never rejects. */
+  /** Answers the question of a garbage collection, as fast as it reads the answer. Never rejects. */
   async #compare(running: Running, id: number): Promise<void> {
     running.comparing?.abort()
-    running.comparing = new AbortController()
-    const { signal } = running.comparing
+    const comparing = new AbortController()
+    running.comparing = comparing
+    const { signal } = comparing
+    const owner = this.#owner
     const lacking = async (pins: readonly PinRoot[]): Promise<readonly boolean[]> =>
       (await running.caller.call(functions.lacks, [pins], { signal }).result) as readonly boolean[]
-    let comparison: Comparison
-    try {
-      if (this.#owner === undefined) throw new Error('this peer is still starting')
-      comparison = { pins: await this.#owner.missingPins(lacking, signal) }
-    } catch (error) {
-      comparison = { error: errorMessage(error) }
+    async function* lines(): AsyncGenerator<ComparisonLine> {
+      try {
+        if (owner === undefined) throw new Error('this peer is still starting')
+        for await (const page of owner.missingPins(lacking, signal)) yield* page
+      } catch (error) {
+        yield { error: errorMessage(error) }
+      }
     }
-    if (!signal.aborted) running.caller.tell(functions.compared, [id, comparison])
+    // The collection gets the error of a broken stream.
+    await running.caller.call(functions.compared, [id], { signal, upload: lines() }).result.catch(() => undefined)
+    comparing.abort()
   }
 
   #onCrash(running: Running, cause: string): void {

@@ -45,21 +45,37 @@ function log(level: keyof Logger) {
 }
 const logger: Logger = { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') }
 
-/** The answer of the connector to `compare`: the missing pins, or why they are not known. */
-export type Comparison = { readonly pins: readonly PinRoot[] } | { readonly error: string }
+/** The answer of the connector to `compare` is a stream of these: the missing pins, and at the end perhaps why they are not known. */
+export type ComparisonLine = PinRoot | { readonly error: string }
 
-/** Collections run one at a time, so only the latest question counts. */
-let question: { readonly id: number; readonly answer: (comparison: Comparison) => void } | undefined
+/** Collections run one at a time, so only the latest question counts. `answer` resolves when no more lines are wanted. */
+let question:
+  | { readonly id: number; readonly answer: (lines: AsyncIterable<ComparisonLine>) => Promise<void> }
+  | undefined
 
-async function missingPins(signal: AbortSignal): Promise<readonly PinRoot[]> {
+async function* missingPins(signal: AbortSignal): AsyncGenerator<PinRoot> {
   signal.throwIfAborted()
-  const { promise, resolve, reject } = Promise.withResolvers<Comparison>()
-  using _listener = addAbortListener(signal, () => reject(signal.reason))
-  question = { id: (question?.id ?? 0) + 1, answer: resolve }
+  const answered = Promise.withResolvers<AsyncIterable<ComparisonLine>>()
+  const ended = Promise.withResolvers<void>()
+  // The end of the call also ends the stream.
+  using _listener = addAbortListener(signal, () => {
+    answered.reject(signal.reason)
+    ended.resolve()
+  })
+  const answer = (lines: AsyncIterable<ComparisonLine>): Promise<void> => {
+    answered.resolve(lines)
+    return ended.promise
+  }
+  question = { id: (question?.id ?? 0) + 1, answer }
   port.postMessage({ type: 'compare', id: question.id } satisfies WorkerEvent)
-  const comparison = await promise
-  if ('error' in comparison) throw new Error(comparison.error)
-  return comparison.pins
+  try {
+    for await (const line of await answered.promise) {
+      if ('error' in line) throw new Error(line.error)
+      yield line
+    }
+  } finally {
+    ended.resolve()
+  }
 }
 
 const { init, removals } = workerData as WorkerData
@@ -89,8 +105,9 @@ const handlers = {
   sizes: ([pins]) => node.sizes.get(pins as readonly PinRoot[]),
   largest: ([query], call) => node.sizes.largest(query as LargestQuery, call.signal),
   lacks: ([pins]) => node.lacks(pins as readonly PinRoot[]),
-  compared: async ([id, comparison]) => {
-    if (question !== undefined && question.id === id) question.answer(comparison as Comparison)
+  compared: async ([id], call) => {
+    if (question !== undefined && question.id === id)
+      await question.answer(call.upload as AsyncIterable<ComparisonLine>)
   },
   findNear: async ([cids]) => (await node.findNear((cids as string).split(' '))).join(' '),
   resolve: ([path], call) => node.resolve(path as string, call.signal),

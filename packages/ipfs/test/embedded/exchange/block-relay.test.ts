@@ -18,7 +18,7 @@ const never = new AbortController().signal
 async function start(t: TestContext, listenMultiaddrs: readonly string[] = []): Promise<EmbeddedNode> {
   const folder = await temporaryFolder()
   const node = new EmbeddedNode({ folder, network: 'private', listenMultiaddrs, storageMaxBytes: 0 }, quiet, {
-    missingPins: async () => [],
+    missingPins: async function* () {},
     onPinsLost: () => undefined,
     onStuck: (error) => assert.ifError(error)
   })

@@ -101,7 +101,7 @@ export async function startNode(
     { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes, ...init },
     quiet,
     {
-      missingPins: async () => [],
+      missingPins: async function* () {},
       onPinsLost: () => undefined,
       onStuck: (error) => {
         throw error

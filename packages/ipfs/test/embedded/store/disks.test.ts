@@ -34,10 +34,10 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
       disks
     } as const
     ipfs = new EmbeddedNode(init, quiet, {
-      missingPins: async () => {
+      missingPins: async function* () {
         const pins = dags.map(({ root: cid }) => ({ cid, mode: 'recursive' }) as const)
         const lacks = await ipfs.lacks(pins)
-        return pins.filter((_pin, at) => lacks[at])
+        yield* pins.filter((_pin, at) => lacks[at])
       },
       onPinsLost: () => undefined,
       onStuck: assert.ifError

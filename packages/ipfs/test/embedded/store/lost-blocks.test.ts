@@ -20,10 +20,10 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
   let lostPins: PromiseWithResolvers<void>
 
   const owner: Partial<NodeOwner> = {
-    missingPins: async () => {
+    missingPins: async function* () {
       const pins = dags.map(({ root }) => ({ cid: root, mode: 'recursive' }) as const)
       const lacks = await ipfs.lacks(pins)
-      return pins.filter((_pin, at) => lacks[at])
+      yield* pins.filter((_pin, at) => lacks[at])
     },
     onPinsLost: () => lostPins.resolve()
   }
@@ -76,7 +76,11 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await ipfs.stop()
     await rm(join(folder, 'index'), { recursive: true })
     const { size } = await stat(firstPack())
-    ipfs = await startNode(folder, size + 500, { missingPins: () => Promise.reject(new Error('there is no leader')) })
+    ipfs = await startNode(folder, size + 500, {
+      missingPins: async function* () {
+        yield await Promise.reject(new Error('there is no leader'))
+      }
+    })
     await assert.rejects(gc(), /not collected before all pins are known: there is no leader/)
     await assert.rejects(add(randomDag(3)), { code: 'no-space', message: /storage_max.*there is no leader/ })
     await assertReadable()

@@ -11,9 +11,10 @@ import type { IpfsBlock } from '../../../src/connector.ts'
 import { blockKey } from '../../../src/dag/cids.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
 import { Garbage, type GarbageInit } from '../../../src/embedded/store/garbage.ts'
-import { PinStore } from '../../../src/embedded/store/pin-store.ts'
-import { ScratchFile } from '../../../src/embedded/store/scratch.ts'
-import { block, collect, node } from '../../blocks.ts'
+import { PinStore, type StoredPin } from '../../../src/embedded/store/pin-store.ts'
+import { Scratch, ScratchFile } from '../../../src/embedded/store/scratch.ts'
+import { SpillingStack } from '../../../src/embedded/store/spilling-stack.ts'
+import { block, collect, node, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { randomOf } from './churn.ts'
 
@@ -32,7 +33,7 @@ async function open(t: TestContext, init: Omit<GarbageInit, 'folder'>, elsewhere
     await rm(folder, { recursive: true })
   })
   const pins = new PinStore({ database, blocks })
-  const missingPins = t.mock.fn(async () => [])
+  const missingPins = t.mock.fn(async (): Promise<AsyncIterable<StoredPin>> => streamOf([]))
   const restore = async (cid: CID) => elsewhere.find((other) => cid.equals(cidOf(other)))!.bytes
   const garbage = new Garbage({ blocks, pins, restore, missingPins }, { folder, ...init })
   const fill = async (all: readonly IpfsBlock[], roots: readonly IpfsBlock[]) => {
@@ -40,7 +41,7 @@ async function open(t: TestContext, init: Omit<GarbageInit, 'folder'>, elsewhere
     await Promise.all(roots.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark)))
   }
   const stored = (all: readonly IpfsBlock[]) => all.filter((each) => blocks.has(cidOf(each))).map(({ cid }) => cid)
-  return { folder, blocks, garbage, fill, stored, passes: () => missingPins.mock.callCount() }
+  return { folder, blocks, pins, missingPins, garbage, fill, stored, passes: () => missingPins.mock.callCount() }
 }
 
 /** Random DAGs with shared nodes and both kinds of leaves. One pin has the bytes of a node as a raw block, which keeps nothing below it. */
@@ -132,6 +133,45 @@ describe('a collection', () => {
       [root.cid, old.cid, root.cid]
     )
     assert.equal(blocks.leaves.codecOf(blockKey(cidOf(unneeded))), undefined)
+  })
+
+  it('keeps the blocks below a damaged node that a pin and a missing pin share', async (t) => {
+    const leaf = node([])
+    const shared = node([leaf])
+    const [pinned, missing] = [node([shared]), node([shared])]
+    const { garbage, fill, missingPins } = await open(t, {}, [shared])
+    await fill([leaf, pinned, missing], [pinned])
+    missingPins.mock.mockImplementation(async () => streamOf([{ cid: cidOf(missing), mode: 'recursive' }]))
+    assert.deepEqual(await collect(garbage.collect(t.signal)), [])
+  })
+
+  it('keeps the blocks of a pin that becomes incomplete after the owner was asked', async (t) => {
+    const leaf = node([])
+    const lost = node([leaf])
+    const pinned = node([lost])
+    const { garbage, fill, pins, missingPins } = await open(t, {}, [lost])
+    await fill([leaf, pinned], [pinned])
+    missingPins.mock.mockImplementation(async () => ({
+      async *[Symbol.asyncIterator]() {
+        await pins.markIncomplete(cidOf(pinned))
+        yield* []
+      }
+    }))
+    assert.deepEqual(await collect(garbage.collect(t.signal)), [])
+    assert.equal((await collect(garbage.collect(t.signal))).length, 1, 'the owner does not want it')
+  })
+
+  it('ends with an error rather than keep any number of waiting nodes in memory on a full disk', async () => {
+    await using scratch = new Scratch('unused', () => -1)
+    const stack = new SpillingStack(scratch, 1024 * 1024)
+    const push = (count: number) => {
+      for (let at = 0; at < count; at++) stack.push('n'.repeat(10_000))
+    }
+    for (const _ of [1, 2]) {
+      push(1500)
+      while (stack.pop() !== undefined);
+    }
+    assert.throws(() => push(2000), { code: 'no-space' })
   })
 
   it('keeps the blocks below a damaged node that a pin and an unfinished pin share', async (t) => {

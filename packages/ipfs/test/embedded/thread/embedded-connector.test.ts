@@ -45,6 +45,47 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     nodes = []
   })
 
+  it('deletes nothing if a long list of missing pins breaks off, and keeps its last pin if it does not', async () => {
+    const { connector } = await create()
+    const [wanted, garbage] = [randomDag(2), randomDag(2)]
+    for (const { blocks } of [wanted, garbage]) (await connector.putBlocks(streamOf(blocks))).release()
+    // More than the stream between the threads holds at a time.
+    const page = Array.from({ length: 1000 }, () => ({ cid: randomBlock().cid, mode: 'direct' }) as const)
+    let fails = true
+    connector.embedded!.setOwner({
+      async *missingPins() {
+        for (let count = 0; count < 40; count++) yield page
+        if (fails) throw new Error('the pinset was replaced')
+        yield [{ cid: wanted.root, mode: 'recursive' }]
+      },
+      onPinsLost: () => undefined
+    })
+    await assert.rejects(collect(connector.repoGc()), /before all pins are known: the pinset was replaced/)
+    fails = false
+    assert.equal((await collect(connector.repoGc())).length, garbage.blocks.length)
+    await assertComplete(connector, wanted)
+  })
+
+  it('stops asking the owner when a collection is cancelled, and deletes nothing', async () => {
+    const { connector } = await create()
+    const dag = randomDag(2)
+    ;(await connector.putBlocks(streamOf(dag.blocks))).release()
+    const cancelled = new AbortController()
+    const ended = Promise.withResolvers<void>()
+    connector.embedded!.setOwner({
+      async *missingPins(_lacking, signal) {
+        yield []
+        cancelled.abort(new Error('cancelled'))
+        await once(signal, 'abort')
+        ended.resolve()
+      },
+      onPinsLost: () => undefined
+    })
+    await assert.rejects(collect(connector.repoGc({ signal: cancelled.signal })), /cancelled/)
+    await ended.promise
+    await assertComplete(connector, dag)
+  })
+
   it('keeps its identity, pins and size after a restart', async () => {
     const folder = await temporaryFolder()
     const dag = randomDag(5)

@@ -47,35 +47,42 @@ export async function noteCluster(folder: string, clusterId: string): Promise<vo
   await replaceFile(clustersFileIn(folder), `${[...known, clusterId].join('\n')}\n`, { mode: 0o600 })
 }
 
+type Lacking = Parameters<PinOwner['missingPins']>[0]
+
+const rootOf = ({ cid, mode }: Pin): PinRoot => ({ cid, mode })
+
 export function createWantedPins(components: WantedPinsComponents): PinOwner['missingPins'] {
   const { id, holdsPins, folders, pinset, reasonToKeep } = components
-  return async (lacking, signal) => {
-    await assertComparable(components, signal)
-    const missing: PinRoot[] = []
+  async function* pages(lacking: Lacking, signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
     const isWanted = async (pin: Pin): Promise<boolean> =>
       (holdsPins && concerns(pin, id)) || (await reasonToKeep(pin.cid, signal)) !== undefined
-    const compare = async (page: readonly Pin[]): Promise<void> => {
-      const answers = await lacking(page.map(({ cid, mode }) => ({ cid, mode })))
+    async function* compare(page: readonly Pin[]): AsyncGenerator<readonly PinRoot[]> {
+      const answers = await lacking(page.map(rootOf))
       const lacked = page.filter((_pin, at) => answers[at])
-      for (let at = 0; at < lacked.length; at += CONCURRENT_QUESTIONS) {
-        await Promise.all(
-          lacked.slice(at, at + CONCURRENT_QUESTIONS).map(async (pin) => {
-            if (await isWanted(pin)) missing.push({ cid: pin.cid, mode: pin.mode })
-          })
-        )
+      while (lacked.length > 0) {
+        const some = lacked.splice(0, CONCURRENT_QUESTIONS)
+        const wanted = await Promise.all(some.map(isWanted))
+        yield some.filter((_pin, at) => wanted[at]).map(rootOf)
       }
     }
     const page: Pin[] = []
     for await (const pin of pinset.list({ signal })) {
-      if (pin.type !== 'meta-pin' && page.push(pin) === PAGE_PINS) await compare(page.splice(0))
+      if (pin.type !== 'meta-pin' && page.push(pin) === PAGE_PINS) yield* compare(page.splice(0))
     }
-    await compare(page)
+    yield* compare(page)
     for await (const kept of components.keptPins(signal)) {
       const answers = await lacking(kept)
-      missing.push(...kept.filter((_pin, at) => answers[at]))
+      yield kept.filter((_pin, at) => answers[at])
     }
-    if (missing.length === 0) await rm(lostPinsNoteIn(folders.ipfs), { force: true })
-    return missing
+  }
+  return async function* (lacking, signal) {
+    await assertComparable(components, signal)
+    let count = 0
+    for await (const page of pages(lacking, signal)) {
+      count += page.length
+      yield page
+    }
+    if (count === 0) await rm(lostPinsNoteIn(folders.ipfs), { force: true })
   }
 }
 
