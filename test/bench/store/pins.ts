@@ -17,7 +17,10 @@ async function measureCollection(peer: FilledPeer, pid: number, store: string): 
 }
 
 export async function measureManyPins(peer: FilledPeer, blocks: number): Promise<readonly object[]> {
-  const { daemon } = peer
+  const { daemon, roots } = peer
+  const garbage = Array.from({ length: blocks }, (_, number) => number).filter(isGarbage).length
+  if (roots.length !== blocks - garbage)
+    throw new Error(`${roots.length} CIDs were pinned, and not ${blocks - garbage}`)
   let pid = await peer.start()
   await untilAtRest(pid, performance.now())
   const healthy = await measureCollection(peer, pid, 'healthy')
@@ -31,7 +34,6 @@ export async function measureManyPins(peer: FilledPeer, blocks: number): Promise
   await until('the index is rebuilt', isRebuilt, PATIENCE_MS, 500)
   // The rebuild finds the garbage again, because 1 % of a pack is not compacted.
   const lost = await measureCollection(peer, pid, 'lost index')
-  const garbage = Array.from({ length: blocks }, (_, number) => number).filter(isGarbage).length
   for (const { deleted } of [healthy, lost])
     if (deleted !== garbage) throw new Error(`${deleted} blocks were deleted, and not the ${garbage} that were garbage`)
   return [healthy, lost]

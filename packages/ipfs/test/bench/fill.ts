@@ -33,7 +33,8 @@ async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<r
   await writer.finish(database)
   await blocks.close()
   await database.close()
-  for (const root of roots) console.log(cidOf(root).toString())
+  // Millions of single writes to a pipe fail, and `console.log` would not say so.
+  process.stdout.write(roots.map((root) => `${cidOf(root)}\n`).join(''))
 }
 
 async function addFiles(writer: BulkWriter, shape: Shape, count: number): Promise<FileBlock[]> {
