@@ -32,10 +32,11 @@ import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { COPY_SHARE } from './compaction.ts'
+import { isReadFailure } from './disk-faults.ts'
 import { LeafNotes } from './leaf-notes.ts'
 import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
-import { isReadFailure, PackFiles, type PlaceOnDisk } from './pack-files.ts'
+import { PackFiles, type PlaceOnDisk } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
 import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
@@ -417,7 +418,11 @@ export class BlockStore {
     const number = ++this.index.lastPack
     const pack = this.packs.create(number, (path) => new PackWriter(number, path))
     this.#newest = pack
-    await syncFolder(dirname(this.packs.path(number)))
+    await syncFolder(dirname(this.packs.path(number))).catch((error: unknown) => {
+      // The name of this pack may not survive a loss of power.
+      this.#beginPack()
+      throw error
+    })
     return pack
   }
 

@@ -9,8 +9,9 @@
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { spaceOf, withRoom } from '@quorate/base/disk'
+import type { Disk } from './disk.ts'
+import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import type { Turn } from './pace.ts'
-import { isReadFailure } from './pack-files.ts'
 import { HEADER_BYTES, isSamePlace } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
 import { type PackEntry, PackList } from './pack-tables.ts'
@@ -49,16 +50,20 @@ export async function compactPacks(
     if (turn.isOver) await turn.pause()
   }
   await store.commit()
+  const readOnly = new Set<Disk>()
   // The emptiest packs come first, because this frees space for copying the others.
   for (const pack of sparse.sort((a, b) => sizeOf(a) - sizeOf(b))) {
     if (turn.isOver) await turn.pause()
-    if (!isRemovable(store, pack)) continue
+    const disk = store.packs.catalog.disk(pack)
+    if (disk === undefined || readOnly.has(disk) || !isRemovable(store, pack)) continue
     try {
       if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
       await removePack(store, pack, turn)
     } catch (error) {
-      // The disk may be able to read the pack later.
-      if (!isReadFailure(error)) throw error
+      // The disk may recover, and the others still need their space.
+      if (isReadOnly(error) && store.packs.listed.length > 0) readOnly.add(disk)
+      else if (!isReadFailure(error)) throw error
+      disk.noteFault(error)
     }
   }
 }

@@ -5,7 +5,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { opendir, readFile, rm, stat } from 'node:fs/promises'
+import { access, constants, opendir, readFile, rm, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, type Logger } from '@quorate/base'
@@ -151,7 +151,7 @@ export class Disks {
         state: absence === undefined ? present : 'missing',
         packs,
         usedBytes: bytes,
-        capacityBytes: absence === undefined ? Math.max(0, disk.limitBytes) : 0,
+        capacityBytes: absence === undefined ? Math.min(disk.capacityBytes, Math.max(bytes, disk.limitBytes)) : 0,
         detail: absence ?? (present === 'drained' ? '' : (failure ?? ''))
       }
     })
@@ -193,6 +193,8 @@ export class Disks {
       if (this.#signal.aborted || !packs.confirm(disk)) return
       const isSharing = (other: Disk): boolean => other.isWritable && other.identity.device === disk.identity.device
       disk.readSpace(packs.listed.filter(isSharing).length)
+      // A disk that has become read-only is reported before a write goes to it.
+      if (disk.isWritable) await access(disk.folder, constants.W_OK)
     }
     const ended = look()
       .catch((error: unknown) => {

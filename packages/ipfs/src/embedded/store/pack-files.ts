@@ -4,12 +4,13 @@
  * A start reads only the names. The size of a pack is looked up when it is first needed, or by `measure`.
  */
 
-import { closeSync, mkdirSync, opendirSync, openSync, rmSync, statSync, truncateSync } from 'node:fs'
+import { closeSync, mkdirSync, opendirSync, openSync, statSync, truncateSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
 import { Disk } from './disk.ts'
+import { isReadFailure } from './disk-faults.ts'
 import { PackCatalog } from './pack-catalog.ts'
 import { type Place, readBlock } from './pack-format.ts'
 
@@ -204,7 +205,11 @@ export class PackFiles {
   remove(pack: number): void {
     if (!this.#mayChange(pack)) return
     this.#close(pack)
-    rmSync(this.path(pack), { force: true })
+    try {
+      unlinkSync(this.path(pack))
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    }
     this.setSize(pack, undefined)
   }
 
@@ -318,6 +323,3 @@ export interface PlaceOnDisk extends Place {
   /** @default the folder `packs` of the node */
   readonly folder?: string
 }
-
-/** Whether the disk could not read a part of a file, for example because of a bad sector. */
-export const isReadFailure = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'EIO'

@@ -1,11 +1,12 @@
 /** Moves a whole pack to another disk, and settles a number that two disks have. Called by `disks.ts`. */
 
-import { renameSync, rmSync, statSync } from 'node:fs'
+import { renameSync, statSync, unlinkSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncFolder } from '@quorate/base/disk'
 import type { BlockStore } from './block-store.ts'
 import type { Disk } from './disk.ts'
+import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import { type PackFiles, packPath } from './pack-files.ts'
 
 const CHUNK_BYTES = 1024 * 1024
@@ -43,10 +44,11 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
     if (!isUnchanged()) return false
     copy = undefined
     packs.add(pack, to)
-    rmSync(original)
+    removeSpare(from, original)
     return true
   } finally {
-    if (copy !== undefined && packs.confirm(to)) await rm(copy, { force: true })
+    // `settleDuplicate` may have kept the copy instead of the original.
+    if (copy !== undefined && copy !== packs.path(pack) && packs.confirm(to)) await rm(copy, { force: true })
   }
 }
 
@@ -63,25 +65,38 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   if (other === disk || !packs.confirm(disk) || versionOf(path) === undefined) return false
   const known = packs.path(pack)
   const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, path, pause))
+  const kept = other?.role === 'drain' ? disk : other
   // The crash may have come before the name of the copy was durable.
-  if (isEqual) await syncFolder(other?.folder ?? packs.folder)
+  if (isEqual) await syncFolder(kept?.folder ?? packs.folder)
   if (!isEqual) await blocks.endPack()
   if (!packs.confirm(disk)) return false
   const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
   if (holders.length === 2 && isSameFile(known, path)) throw new Error(`${known} and ${path} are the same file`)
   if (isEqual && holders.length === 2) {
-    rmSync(path)
+    if (kept === disk) packs.add(pack, disk)
+    const spare = holders.find((holder) => holder !== kept)!
+    removeSpare(spare, packPath(spare.folder, pack))
     return false
   }
-  packs.setSize(pack, undefined)
   for (const holder of holders) {
     const number = ++index.lastPack
     renameSync(packPath(holder.folder, pack), packPath(holder.folder, number))
     packs.add(number, holder)
   }
+  packs.setSize(pack, undefined)
   await blocks.noteLoss()
   for (const holder of holders) await syncFolder(holder.folder)
   return true
+}
+
+/** A failing disk keeps the copy, and the store ignores it until the next start. */
+function removeSpare(disk: Disk, path: string): void {
+  try {
+    unlinkSync(path)
+  } catch (error) {
+    if (!isReadOnly(error) && !isReadFailure(error)) throw error
+    disk.noteFault(error)
+  }
 }
 
 /** Changes with each write. Undefined if the file is missing. */

@@ -18,7 +18,8 @@ import { join } from 'node:path'
 import { replaceFile } from '@quorate/base/disk'
 import type { BlockIndex, Change } from './block-index.ts'
 import { checksumOf } from './checksum.ts'
-import { isReadFailure, type PackFiles } from './pack-files.ts'
+import { isReadFailure } from './disk-faults.ts'
+import type { PackFiles } from './pack-files.ts'
 import { encodeHeader, HEADER_BYTES, type Place, TABLE_KEY } from './pack-format.ts'
 
 /** Followed by the number of a pack. The value is the start and the end of its table. It saves reading the pack, and proves nothing. */

@@ -1,10 +1,11 @@
 /** A real node with several disks. A disk is "unmounted" by putting an empty folder in its place. */
 
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
+import fs, { mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
 import { copyFile, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, it } from 'node:test'
+import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DiskInit } from '../../../src/connector.ts'
 import { EmbeddedNode } from '../../../src/embedded/node.ts'
@@ -77,6 +78,24 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     renameSync(join(root, `${name}.away`), join(root, name))
   }
 
+  /** Makes these calls fail for all paths on a disk. */
+  const refuse = (name: string, error: object, owner: object, ...calls: string[]) => {
+    for (const call of calls) {
+      const original = Reflect.get(owner, call)
+      mock.method(owner as Record<string, () => unknown>, call, (...args: unknown[]) => {
+        if (!String(args[0]).startsWith(join(root, name))) return original(...args)
+        const failure = Object.assign(new Error(`${call} is refused`), error)
+        if (owner === fs.promises) return Promise.reject(failure)
+        throw failure
+      })
+    }
+    syncBuiltinESMExports()
+  }
+  const makeReadOnly = (name: string) => {
+    refuse(name, { code: 'EROFS' }, fs, 'rmSync', 'unlinkSync', 'truncateSync', 'renameSync')
+    refuse(name, { code: 'EROFS' }, fs.promises, 'access')
+  }
+
   beforeEach(async () => {
     root = await temporaryFolder()
     dags = []
@@ -87,6 +106,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   })
 
   afterEach(async () => {
+    mock.restoreAll()
+    syncBuiltinESMExports()
     await ipfs.stop()
     await rm(root, { recursive: true, force: true })
   })
@@ -144,6 +165,62 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     mount('a')
     await until(isReadable)
     assert.deepEqual([await gc(), await isReadable()], [[], true])
+  })
+
+  it('writes to another disk if the name of a new pack cannot be synced', async () => {
+    await start(disk('a'), disk('b', { capacityBytes: 50_000_000 }))
+    refuse('a', { code: 'EIO' }, fs.promises, 'open')
+    await add()
+    assert.deepEqual(
+      ipfs.disks().map(({ usedBytes }) => usedBytes > 0),
+      [false, true]
+    )
+    assert.ok(await isReadable())
+  })
+
+  it('reports a read-only disk, and frees the space of the others', async () => {
+    await start(disk('a'))
+    await add()
+    await ipfs.setDisks([disk('a', { capacityBytes: 1 }), disk('b')])
+    await add()
+    makeReadOnly('a')
+    await until(() => /access is refused/.test(ipfs.disks()[0]!.detail))
+    const blocks = dags.flatMap((dag) => dag.blocks).length
+    for (const dag of dags.splice(0)) await ipfs.unpin(dag.root)
+    assert.equal((await gc()).length, blocks)
+    assert.deepEqual([packsIn('a').length, packsIn('b').length], [1, 0])
+  })
+
+  it('drains a read-only disk, and keeps the new copies after a restart', async () => {
+    await start(disk('a'))
+    await add()
+    makeReadOnly('a')
+    await ipfs.setDisks([disk('a', { drain: true }), disk('b')])
+    await until(() => states()[0] === 'drained')
+    const disks = [disk('a', { drain: true }), disk('b')]
+    for (const list of [disks, disks.toReversed()]) {
+      await ipfs.stop()
+      await start(...list)
+      assert.deepEqual([await gc(), packsIn('b').length], [[], 1])
+    }
+    await ipfs.setDisks([disk('b')])
+    assert.ok(await isReadable())
+  })
+
+  it('takes a pin for incomplete if the file system reports damage in its pack', async () => {
+    await start(disk('a'))
+    const dag = await add()
+    await ipfs.stop()
+    await start(disk('a'))
+    const { openSync } = fs
+    mock.method(fs, 'openSync', (path: string, flags: string) => {
+      if (!path.endsWith('.pack')) return openSync(path, flags)
+      throw Object.assign(new Error('structure needs cleaning'), { code: 'Unknown system error -117', errno: -117 })
+    })
+    syncBuiltinESMExports()
+    assert.equal(await isReadable(), false)
+    await until(async () => (await ipfs.pinLsCid(dag.root)) === undefined)
+    assert.match(ipfs.disks()[0]!.detail, /needs cleaning/)
   })
 
   for (const isCopy of [true, false]) {

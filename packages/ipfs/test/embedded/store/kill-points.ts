@@ -35,7 +35,7 @@ export interface KillPoints {
 }
 
 const WATCHED: readonly (readonly [owner: object, names: readonly string[]])[] = [
-  [fs, ['writeSync', 'rmSync', 'renameSync']],
+  [fs, ['writeSync', 'unlinkSync', 'renameSync']],
   [fs.promises, ['open']],
   [BlockIndex.prototype, ['write']],
   [BlockStore.prototype, ['commit']],
@@ -65,7 +65,7 @@ export function killAt(points: KillPoints): void {
     const end = (): void => {
       reach(`after ${call.name}`)
       if (isOwn) running--
-      if (call.name === 'rmSync') hasBegun = false
+      if (call.name === 'unlinkSync') hasBegun = false
     }
     if (isOwn) running++
     reach(`before ${call.name}`)

@@ -27,8 +27,8 @@ const SEED = Number(process.env.QUORATE_SEED ?? 1)
 const KILLS: readonly (readonly [Work, moment: string, what: string])[] = [
   ['collection', 'after write', 'has deleted locations'],
   ['compaction', 'after append', 'waits for the locations of its copies'],
-  ['compaction', 'before rmSync', 'is about to delete a pack'],
-  ['compaction', 'after rmSync', 'has deleted a pack'],
+  ['compaction', 'before unlinkSync', 'is about to delete a pack'],
+  ['compaction', 'after unlinkSync', 'has deleted a pack'],
   ['migration', 'halfway through writeSync', 'has written half of a table'],
   ['migration', 'after writeSync', 'has written a table that the index does not know'],
   ['emptying', 'after open', 'is copying a pack'],
