@@ -1,25 +1,11 @@
 /** The interface of the cluster's own IPNS names (`names/own/`, decision 0053). It belongs to those of `ports.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
+import type { NameValue, PeerIdString } from '@quorate/client/api'
 
 export type KeyType = 'ed25519' | 'rsa' | 'secp256k1'
 /** The formats of `ipfs key export`. */
 export type KeyFormat = 'libp2p-protobuf-cleartext' | 'pem-pkcs8-cleartext'
-
-/** The newest record of a name. */
-export interface Publication {
-  /** A path below `/ipfs/` or `/ipns/`. */
-  readonly value: string
-  readonly sequence: bigint
-  /** How long a resolver may keep the value. */
-  readonly ttlMs: number
-  /** How long each record is valid. The leader signs a new one after half of it. */
-  readonly lifetimeMs: number
-  /** When the value was set. */
-  readonly publishedMs: number
-  readonly expiresAtMs: number
-}
 
 /** A name without its key. */
 export interface OwnName {
@@ -33,7 +19,7 @@ export interface OwnName {
   /** The log index of its last change. */
   readonly revision: number
   /** Undefined until it has a value. */
-  readonly published?: Publication | undefined
+  readonly published?: NameValue | undefined
 }
 
 /** What the leader has done with the newest record. */
@@ -73,7 +59,7 @@ export interface SavedName {
   readonly key: Uint8Array
   /** The highest sequence number that is known. */
   readonly sequence: bigint
-  readonly published?: Pick<Publication, 'value' | 'ttlMs' | 'lifetimeMs'> | undefined
+  readonly published?: Pick<NameValue, 'value' | 'ttlMs' | 'lifetimeMs'> | undefined
 }
 
 /**

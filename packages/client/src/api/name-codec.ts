@@ -23,14 +23,16 @@ export interface ClusterName {
   readonly announcement?: NameAnnouncement | undefined
 }
 
+/** The newest record of a name. */
 export interface NameValue {
   /** A path below `/ipfs/` or `/ipns/`. */
   readonly value: string
   readonly sequence: bigint
   /** How long a resolver may keep the value. */
   readonly ttlMs: number
-  /** How long each record is valid. */
+  /** How long each record is valid. The leader signs a new one after half of it. */
   readonly lifetimeMs: number
+  /** When the value was set. */
   readonly publishedMs: number
   readonly expiresAtMs: number
 }

@@ -4,8 +4,8 @@
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
-import type { KeyType, Publication } from '../name-ports.ts'
+import type { NameValue, PeerIdString } from '@quorate/client/api'
+import type { KeyType } from '../name-ports.ts'
 
 /** Limits the memory that names use on all peers. */
 export const MAX_NAMES = 1000
@@ -17,7 +17,7 @@ const MAX_KEY_BYTES = 8 * 1024
 const RECORD_VERSION = 1
 const KEY_TYPES: readonly KeyType[] = ['ed25519', 'rsa', 'secp256k1']
 
-export interface StoredPublication extends Publication {
+export interface StoredPublication extends NameValue {
   /** The signed IPNS record. */
   readonly record: Uint8Array
 }

@@ -31,6 +31,8 @@ export function nextOfOperation(operation: Operation, situation: OperationSituat
     return 'waits for the other CAR files of this DAG; "add --format car" sends them'
   if (attempt !== undefined) {
     if (operation.kind === 'unpin') return 'the IPFS node is removing the pin'
+    if (attempt.isWaiting === true)
+      return 'waits until the IPFS node has rebuilt its index; "workers" shows the progress'
     const done =
       attempt.blocks === 0
         ? 'looks for a peer that has the content'

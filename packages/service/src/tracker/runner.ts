@@ -157,8 +157,8 @@ export class Runner {
   attemptOf(id: string): Attempt | undefined {
     const run = this.#runs.get(id)
     if (run === undefined || run.ended !== undefined) return undefined
-    const { beganAtMs, blocks, bytes } = run
-    return { beganAtMs, blocks, bytes, lastProgressAtMs: this.#now() - this.#idleMs(run) }
+    const { beganAtMs, blocks, bytes, isWaiting = false } = run
+    return { beganAtMs, blocks, bytes, isWaiting, lastProgressAtMs: this.#now() - this.#idleMs(run) }
   }
 
   /** The operations that are running now. */

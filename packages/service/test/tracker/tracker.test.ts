@@ -576,6 +576,7 @@ describe('a restarted tracker', () => {
     peer.ipfs.embed({ hasLostIndex: async () => true })
     await lose()
     peer.ipfs.pending(cid)!.options.onProgress?.({ blocks: 0, bytes: 0, isWaiting: true })
+    assert.match((await peer.tracker.status(cid)).next, /^waits until the IPFS node has rebuilt its index/)
     await peer.clock.advance(config.pinTimeoutMs + 1)
     await peer.settle()
     assert.equal((await peer.tracker.status(cid)).error, '')

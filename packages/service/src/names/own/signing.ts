@@ -2,8 +2,9 @@
 
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
+import type { NameValue } from '@quorate/client/api'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
-import type { Publication, PublishOptions } from '../../name-ports.ts'
+import type { PublishOptions } from '../../name-ports.ts'
 import type { StoredName } from '../../state/stored-name.ts'
 import { idIn, shown } from './labels.ts'
 
@@ -66,7 +67,7 @@ export async function withValue(
 export const higherOf = (a: bigint, b: bigint): bigint => (a > b ? a : b)
 
 /** The name with a record that is valid from now on. */
-export async function signed(name: StoredName, publication: Omit<Publication, 'expiresAtMs'>): Promise<StoredName> {
+export async function signed(name: StoredName, publication: Omit<NameValue, 'expiresAtMs'>): Promise<StoredName> {
   const { createIPNSRecordWithExpiration, marshalIPNSRecord } = await import('ipns')
   const { value, sequence, ttlMs, lifetimeMs } = publication
   const expiresAtMs = Date.now() + lifetimeMs
