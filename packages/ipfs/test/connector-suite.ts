@@ -308,15 +308,6 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       release()
     })
 
-    it('gives a waiting read the bytes of an upload that has given them away', async () => {
-      const { cid, bytes } = randomBlock(100_000)
-      const reading = connector.getBlock(cid, { signal: patience() })
-      await connector.repoStat()
-      const release = await put({ blocks: [{ cid, bytes: new Uint8Array(bytes), isTransferable: true }] })
-      assert.ok(Buffer.from(await reading).equals(bytes))
-      release()
-    })
-
     it('reads a file of several blocks', async () => {
       const file = await importFile(randomBytes(700_000))
       const release = await put(file)

@@ -86,6 +86,18 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     await assertComplete(connector, dag)
   })
 
+  it('gives a waiting read the bytes of an upload that has given them away', async (t) => {
+    const { connector } = await create()
+    const { cid, bytes } = randomBlock(100_000)
+    const reading = connector.getBlock(cid, { signal: t.signal })
+    await connector.repoStat()
+    const { release } = await connector.putBlocks(
+      streamOf([{ cid, bytes: new Uint8Array(bytes), isTransferable: true }])
+    )
+    assert.ok(Buffer.from(await reading).equals(bytes))
+    release()
+  })
+
   it('keeps its identity, pins and size after a restart', async () => {
     const folder = await temporaryFolder()
     const dag = randomDag(5)
