@@ -8,6 +8,7 @@
 
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { freeBytes } from '@quorate/base'
 import { spaceOf, withRoom } from '@quorate/base/disk'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
@@ -143,8 +144,12 @@ async function neededBlocks(
 function move(store: SweptStore, { key, place }: PackEntry): void {
   if (!isSamePlace(store.placeOnDisk(key), place)) return
   const bytes = store.packs.read(place)
-  if (bytes !== undefined) store.rewrite(key, bytes)
-  else store.forget(key, place)
+  if (bytes === undefined) {
+    store.forget(key, place)
+    return
+  }
+  store.rewrite(key, bytes)
+  freeBytes(bytes)
 }
 
 /**

@@ -42,7 +42,7 @@ export interface SweptStore {
   room(): Promise<void>
   /** Undefined if the block is missing, or if it is being written again. */
   placeOnDisk(key: string): Place | undefined
-  /** Writes another copy of a block to the newest pack. */
+  /** Writes another copy of a block to the newest pack. It does not keep `bytes`. */
   rewrite(key: string, bytes: Uint8Array): void
   /** Reports that the bytes of a block are not at its location. */
   forget(key: string, place: Place): void
