@@ -4,7 +4,7 @@ import { globalRepoGcCodec } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { layoutRepoGc } from '../layout.ts'
 
-/** At 70 bytes each, they fit the largest answer that the client reads. */
+/** This many CIDs, of 70 bytes each, fit the largest answer that the client reads. */
 const MAX_KEYS = 950_000
 
 export const ipfsGc: Command = {

@@ -28,7 +28,7 @@ const IPFS_TRUST_MS = 1_000
 const CONCURRENT_WAITS = 32
 /** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
 const TURN_BYTES = 256 * 1024
-/** Of the result of a collection. */
+/** The deleted blocks of a collection are passed on in parts of this many, so that they are never all in memory. */
 const KEYS_PER_PART = 1000
 
 export interface ContentOperationsComponents {

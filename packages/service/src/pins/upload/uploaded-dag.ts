@@ -20,7 +20,7 @@ import {
 import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
 
-/** They take about 15 MB. */
+/** `OpenLinks` gives up beyond this many nodes, which take about 15 MB, or at a longer key. The DAGs are walked then. */
 const MAX_NODES = 100_000
 const MAX_KEY_LENGTH = 80
 
