@@ -16,6 +16,7 @@ import { Holders, type HoldersInit } from './holders.ts'
 import { guardNames } from './names.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
 import { PinOperations } from './pins.ts'
+import { Repositories } from './repositories.ts'
 import { SizeOperations } from './sizes.ts'
 import { guardFollows, VersionOperations } from './versions.ts'
 import type { Workers } from './workers.ts'
@@ -59,10 +60,8 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     if (message !== undefined) Reflect.set(error as Error, 'message', message)
     return error
   }
-  const content = new ContentOperations(
-    { pins, connector, copies, sharded, status, holders, refuseFollower, advised },
-    init
-  )
+  const content = new ContentOperations({ pins, connector, copies, sharded, refuseFollower, advised }, init)
+  const repositories = new Repositories({ status, holders })
   return {
     id: init.id,
     version: init.version,
@@ -82,7 +81,12 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
-    content,
+    content: {
+      add: content.add.bind(content),
+      cat: content.cat.bind(content),
+      repoGc: repositories.repoGc.bind(repositories),
+      repoStat: repositories.repoStat.bind(repositories)
+    },
     follows: guardFollows(components.series.follows, refuseFollower),
     versions: new VersionOperations({
       versions: components.series.versions,

@@ -1,7 +1,7 @@
-/** The operations of the API on content: upload it, read it, and measure and collect the repositories of all peers. */
+/** The operations of the API on content: upload it and read it. */
 
 import type { AbortOptions } from '@quorate/base'
-import { errorMessage, retry, threadTurns } from '@quorate/base'
+import { retry, threadTurns } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
@@ -11,15 +11,13 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, IpfsBlock, IpfsConnector, RepoStat } from '@quorate/ipfs'
+import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { addFiles } from '@quorate/ipfs/import'
-import type { ClusterStatus } from '../pins/status/cluster-status.ts'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { AddCall, ContentApi, Pins, RepoGcResult } from '../ports.ts'
+import type { AddCall, ContentApi, Pins } from '../ports.ts'
 import { PARTS_UNTIL } from '../state/part-markers.ts'
-import type { Holders } from './holders.ts'
 import { resolvePath } from './resolve-path.ts'
 
 /** An IPFS node that has answered is not asked again for this time before an upload. */
@@ -28,16 +26,12 @@ const IPFS_TRUST_MS = 1_000
 const CONCURRENT_WAITS = 32
 /** This much content is one piece of work for `threadTurns`. Each turn costs a write to the client and a message to the IPFS node. */
 const TURN_BYTES = 256 * 1024
-/** The deleted blocks of a collection are passed on in parts of this many, so that they are never all in memory. */
-const KEYS_PER_PART = 1000
 
 export interface ContentOperationsComponents {
   readonly pins: Pins
   readonly connector: IpfsConnector
   readonly copies: Copies
   readonly sharded: ShardedUploads
-  readonly status: Pick<ClusterStatus, 'holders'>
-  readonly holders: Holders
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
   /** Returns the error, with a remedy in its message if there is one. */
@@ -50,7 +44,7 @@ export interface ContentOperationsInit {
   readonly waitForLeaderMs?: number
 }
 
-export class ContentOperations implements ContentApi {
+export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #parts: ContentOperationsComponents
   readonly #init: ContentOperationsInit
   readonly #carParts: CarParts
@@ -195,31 +189,6 @@ export class ContentOperations implements ContentApi {
       shortfall = (await Promise.all(some)).reduce(worse, shortfall)
     }
     return shortfall
-  }
-
-  async *repoGc({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<RepoGcResult> {
-    for (const { id, peername } of this.#parts.status.holders(local)) {
-      const keys: CidString[] = []
-      let error = ''
-      try {
-        for await (const { cid } of this.#parts.holders.collectGarbage(id, call)) {
-          if (keys.push(cid) === KEYS_PER_PART) yield { peer: id, peername, keys: keys.splice(0), error }
-        }
-      } catch (reason) {
-        error = errorMessage(reason)
-      }
-      yield { peer: id, peername, keys, error }
-    }
-  }
-
-  async repoStat(call: AbortOptions = {}): Promise<RepoStat> {
-    const { status, holders } = this.#parts
-    const stats = await Promise.allSettled(status.holders(false).map(({ id }) => holders.repoStat(id, call)))
-    const found = stats.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
-    return {
-      repoSizeBytes: found.reduce((sum, { repoSizeBytes }) => sum + repoSizeBytes, 0),
-      storageMaxBytes: found.reduce((sum, { storageMaxBytes }) => sum + storageMaxBytes, 0)
-    }
   }
 
   async *cat(path: string, call: AbortOptions = {}): AsyncIterable<Uint8Array> {
