@@ -70,6 +70,14 @@ export interface AnnounceStatus {
  */
 export type PublicReachState = 'reached' | 'announced' | 'local' | 'silent' | 'no-address' | 'no-dht'
 
+/** What a node has found when it read its copy of a pin. */
+export interface PinCheck {
+  /** The node has the pin, and each of its blocks was read and matches its hash. */
+  readonly isWhole: boolean
+  /** Why the copy is not whole. Empty if it is. */
+  readonly detail: string
+}
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
@@ -144,9 +152,14 @@ export interface IpfsConnector extends Startable {
   pinLs(options?: AbortOptions): AsyncIterable<{ cid: CidString; mode: PinMode }>
   /** How this root is pinned; undefined if it is not, or only as a part of another. */
   pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined>
+  /**
+   * Reads and hashes every block of a pin, and fetches none. It has no time limit of its own. The embedded node drops the damaged blocks and counts
+   * the pin as absent, so that `pin` repairs it. Kubo keeps both, and only `putBlocks` repairs its copy.
+   */
+  verifyPin?(pin: PinRoot, options?: AbortOptions): Promise<PinCheck>
   /** `/ipfs/<cid>/a/b` or `/ipns/…` to the CID at its end. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
-  /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. */
+  /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. They replace damaged copies. */
   putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: PutBlocksOptions): Promise<{ release(): void }>
   /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Not needed if it notices them by itself. */
   wakePin?(cid: CidString): void

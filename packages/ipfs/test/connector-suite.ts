@@ -105,6 +105,22 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       assert.ok(!(await collect(connector.pinLs())).some(({ cid }) => cid === dag.root))
     })
 
+    it('verifies a copy by the mode of its pin, and fetches nothing for that', async () => {
+      const dag = randomDag(3)
+      const verify = (mode: 'direct' | 'recursive') =>
+        connector.verifyPin!({ cid: dag.root, mode }, { signal: patience() })
+      const releases = [await put(dag, other), await put({ blocks: dag.blocks.filter(({ cid }) => cid === dag.root) })]
+      assert.deepEqual(await verify('direct'), { isWhole: false, detail: 'the IPFS node has no direct pin of it' })
+      await connector.pin(dag.root, { mode: 'direct', signal: patience() })
+      assert.match((await verify('recursive')).detail, /^block \w+ is missing or damaged$/)
+      assert.deepEqual(await verify('direct'), { isWhole: true, detail: '' })
+      await connector.pin(dag.root, { mode: 'recursive', signal: patience() })
+      assert.deepEqual(await verify('recursive'), { isWhole: true, detail: '' })
+      await assert.rejects(connector.verifyPin!({ cid: dag.root, mode: 'recursive' }, { signal: AbortSignal.abort() }))
+      await connector.unpin(dag.root)
+      for (const release of releases) release()
+    })
+
     it('reports that a block below a pin has no pin of its own', async () => {
       const dag = randomDag(2)
       const release = await put(dag)

@@ -19,12 +19,14 @@ import type {
   DiskInit,
   DiskStatus,
   IpfsBlock,
+  PinCheck,
   PinProgress,
   PublicReachState,
   RepoStat,
   SwarmRoles
 } from '../connector.ts'
 import { assertHashKnown, inlineBytes, parseCid, unpackCid } from '../dag/cids.ts'
+import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -368,6 +370,17 @@ export class EmbeddedNode {
 
   pinLsMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
     return this.#pins.getMany(cids)
+  }
+
+  async verifyPin({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
+    const root = parseCid(cid)
+    const readIntact = async (block: CID): Promise<Uint8Array | undefined> => this.#blocks.readIntact(block)
+    const check = await checkDag({ root, mode, readIntact, signal })
+    // The search that follows a loss takes a while, and the caller may pin again at once.
+    if (!check.isWhole && [mode, 'recursive'].includes(this.#pins.get(root) ?? '')) {
+      await this.#pins.markIncomplete(root).finally(() => this.#owner.onPinsLost())
+    }
+    return requirePin(check, mode, this.#pins.get(root))
   }
 
   /** For each pin, whether blocks of it may be here although the node does not have it as a complete pin. */

@@ -14,10 +14,12 @@ import type {
   IpfsConnector,
   IpfsPinOptions,
   KuboFeatures,
+  PinCheck,
   PinMeasuring,
   RepoStat
 } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
+import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { parseName } from '../name-key.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
@@ -274,6 +276,23 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     const isRecursive = await this.#recursivePins.add(cid, options?.signal)
     if (isRecursive ?? (await this.#arePinned([cid], 'recursive', options))) return 'recursive'
     return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
+  }
+
+  /** Kubo does not hash a block when it reads it, unless it is configured to. */
+  async verifyPin({ cid, mode }: PinRoot, options?: AbortOptions): Promise<PinCheck> {
+    const readIntact = async (block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
+      const bytes = await this.getBlock(block.toString(), { isLocal: true, signal }).catch((error: unknown) => {
+        if (!(error instanceof IpfsRequestError)) throw error
+      })
+      return bytes && matchesCid(block, bytes) ? bytes : undefined
+    }
+    const check = await checkDag({
+      root: parseCid(cid),
+      mode,
+      readIntact,
+      signal: options?.signal ?? this.#stopped.signal
+    })
+    return requirePin(check, mode, await this.pinLsCid(cid, options))
   }
 
   async hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean> {

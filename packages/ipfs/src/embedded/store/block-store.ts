@@ -219,10 +219,27 @@ export class BlockStore {
   verify(cid: CID): 'intact' | 'damaged' | 'absent' {
     const key = blockKey(cid)
     if (this.#unwritten(key) !== undefined) return 'intact'
-    const place = this.#find(key)
-    if (place === undefined) return 'absent'
-    this.lookAt(place.pack)
-    return this.get(cid) === undefined ? 'damaged' : 'intact'
+    if (this.#find(key) === undefined) return 'absent'
+    return this.#readAgain(cid) === undefined ? 'damaged' : 'intact'
+  }
+
+  /** Like `get`, but reads the file that is on disk now, and also compares the block with its hash. */
+  readIntact(cid: CID): Uint8Array | undefined {
+    const bytes = this.#readAgain(cid)
+    if (bytes === undefined || matchesCid(cid, bytes)) return bytes
+    const place = this.#find(blockKey(cid))
+    if (place !== undefined) this.forget(blockKey(cid), place)
+    return undefined
+  }
+
+  #readAgain(cid: CID): Uint8Array | undefined {
+    const place = this.#find(blockKey(cid))
+    if (place !== undefined) {
+      this.lookAt(place.pack)
+      // The descriptor may belong to a file that was replaced.
+      this.packs.closePack(place.pack)
+    }
+    return this.get(cid)
   }
 
   /**
@@ -410,8 +427,8 @@ export class BlockStore {
   }
 
   async #packToWrite(bytes: number): Promise<PackWriter> {
-    // A deleted file still accepts writes.
     if (this.#newest !== undefined) this.lookAt(this.#newest.number)
+    if (this.#newest?.isUnlinked === true) this.#beginPack()
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest

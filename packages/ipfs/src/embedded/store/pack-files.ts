@@ -93,13 +93,13 @@ export class PackFiles {
   }
 
   close(): void {
-    for (const pack of this.#open.keys()) this.#close(pack)
+    for (const pack of this.#open.keys()) this.closePack(pack)
   }
 
   /** Notes a pack that was found on a disk, or that has moved there. */
   add(pack: number, disk: Disk): void {
     const bytes = this.catalog.size(pack)
-    this.#close(pack)
+    this.closePack(pack)
     this.catalog.set(pack, disk, bytes)
     if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
   }
@@ -145,7 +145,7 @@ export class PackFiles {
   setSize(pack: number, bytes: number | undefined): void {
     const disk = this.catalog.disk(pack)
     // The descriptor may belong to a file that was deleted or replaced.
-    if (bytes === undefined || bytes < (this.catalog.size(pack) ?? 0)) this.#close(pack)
+    if (bytes === undefined || bytes < (this.catalog.size(pack) ?? 0)) this.closePack(pack)
     if (bytes === undefined) this.catalog.delete(pack)
     else if (disk !== undefined) this.catalog.set(pack, disk, bytes)
   }
@@ -170,7 +170,7 @@ export class PackFiles {
         file = openSync(this.path(pack), 'r')
         for (const oldest of this.#open.keys()) {
           if (this.#open.size < OPEN_PACKS) break
-          this.#close(oldest)
+          this.closePack(oldest)
         }
       } else this.#open.delete(pack)
       this.#open.set(pack, file)
@@ -204,7 +204,7 @@ export class PackFiles {
   /** @throws after `stopDeleting` */
   remove(pack: number): void {
     if (!this.#mayChange(pack)) return
-    this.#close(pack)
+    this.closePack(pack)
     try {
       unlinkSync(this.path(pack))
     } catch (error) {
@@ -311,7 +311,7 @@ export class PackFiles {
     }
   }
 
-  #close(pack: number): void {
+  closePack(pack: number): void {
     const file = this.#open.get(pack)
     this.#open.delete(pack)
     if (file !== undefined) closeSync(file)

@@ -1,6 +1,6 @@
 /** Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`. */
 
-import { closeSync, fdatasync, ftruncateSync, openSync, writeSync, writev } from 'node:fs'
+import { closeSync, fdatasync, fstatSync, ftruncateSync, openSync, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
 import type { PackBuffer } from './pack-buffer.ts'
 
@@ -25,6 +25,11 @@ export class PackWriter {
   /** The synced size of the pack. */
   get bytes(): number {
     return this.#bytes
+  }
+
+  /** Whether the file was deleted, or replaced by another one. It still accepts writes then. */
+  get isUnlinked(): boolean {
+    return fstatSync(this.#file).nlink === 0
   }
 
   /**

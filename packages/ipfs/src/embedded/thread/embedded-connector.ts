@@ -16,6 +16,7 @@ import type {
   IpfsBlock,
   IpfsConnector,
   IpfsPinOptions,
+  PinCheck,
   PinOwner,
   PinProgress,
   PinSizes,
@@ -87,6 +88,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   pinLs: 'pinLs',
   pinLsCid: 'pinLsCid',
   pinLsMany: 'pinLsMany',
+  verifyPin: 'verifyPin',
   sizes: 'sizes',
   largest: 'largest',
   lacks: 'lacks',
@@ -390,6 +392,10 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     // As one text each way, because `postMessage` copies a long list in several times as long.
     const modes = (await this.#ask(functions.pinLsMany, [cids.join(' ')], options)) as string
     return Array.from(modes, (letter) => modeLetters[letter])
+  }
+
+  async verifyPin({ cid, mode }: PinRoot, options?: AbortOptions): Promise<PinCheck> {
+    return (await this.#call(functions.verifyPin, [{ cid, mode }], { signal: options?.signal })) as PinCheck
   }
 
   async findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]> {

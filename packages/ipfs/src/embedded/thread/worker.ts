@@ -102,6 +102,7 @@ const handlers = {
     const modes = await node.pinLsMany((cids as string).split(' '))
     return modes.map((mode) => mode?.[0] ?? '-').join('')
   },
+  verifyPin: ([pin], call) => node.verifyPin(pin as PinRoot, call.signal),
   sizes: ([pins]) => node.sizes.get(pins as readonly PinRoot[]),
   largest: ([query], call) => node.sizes.largest(query as LargestQuery, call.signal),
   lacks: ([pins]) => node.lacks(pins as readonly PinRoot[]),

@@ -1,7 +1,7 @@
 /** Tests the two rules of the store on a real node: deleting needs proof, and `pinned` means that the bytes are there. */
 
 import assert from 'node:assert/strict'
-import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
@@ -83,6 +83,34 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     })
     await assert.rejects(gc(), /not collected before all pins are known: there is no leader/)
     await assert.rejects(add(randomDag(3)), { code: 'no-space', message: /storage_max.*there is no leader/ })
+    await assertReadable()
+  })
+
+  it('finds damage behind an open file when it verifies a pin, and takes the blocks again', async () => {
+    const [dag] = dags as [Dag]
+    const verify = () => ipfs.verifyPin({ cid: dag.root, mode: 'recursive' }, never)
+    const damage = async () => {
+      await assertReadable()
+      for (const pack of await filesIn('packs', '.pack')) {
+        const bytes = await readFile(pack)
+        for (const leaf of dag.blocks.filter(({ cid }) => cid !== dag.root)) {
+          const at = bytes.indexOf(leaf.bytes)
+          if (at >= 0) bytes[at]! ^= 1
+        }
+        await writeFile(`${pack}.new`, bytes)
+        await rename(`${pack}.new`, pack)
+      }
+    }
+    await damage()
+    assert.equal((await verify()).isWhole, false)
+    assert.deepEqual(await pinned(), [false, true, true, true, true, true])
+    await lostPins.promise
+    await add(dag)
+    assert.equal((await verify()).isWhole, true)
+    await restart(async () => undefined)
+    await damage()
+    await add(dag)
+    await restart(async () => undefined)
     await assertReadable()
   })
 
