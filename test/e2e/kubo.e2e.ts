@@ -1,13 +1,15 @@
 /** The tests for all IPFS connectors, with the connector for Kubo and a real Kubo. */
 
 import assert from 'node:assert/strict'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { it } from 'node:test'
 import { Breaker } from '../../packages/ipfs/src/kubo/breaker.ts'
 import { parseEndpoint } from '../../packages/ipfs/src/kubo/endpoint.ts'
 import { createKuboConnector } from '../../packages/ipfs/src/kubo/kubo-connector.ts'
 import { KuboRpc } from '../../packages/ipfs/src/kubo/rpc.ts'
 import { SharedPins } from '../../packages/ipfs/src/kubo/shared-pins.ts'
-import { node, randomBlock, streamOf } from '../../packages/ipfs/test/blocks.ts'
+import { node, randomBlock, randomDag, streamOf } from '../../packages/ipfs/test/blocks.ts'
 import { ipfsConnectorSuite } from '../../packages/ipfs/test/connector-suite.ts'
 import { embeddedNode, quiet } from '../../packages/ipfs/test/embedded/embedded-node.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
@@ -54,4 +56,21 @@ it('shares calls between pins, and does not wait for a missing block', { skip: w
   assert.deepEqual(await pin([missing, first]), [false, false])
   assert.deepEqual(await pin([first, second]), [true, true])
   for (const { cid } of [first, second]) assert.equal(await connector.pinLsCid(cid), 'recursive')
+})
+
+it('finds a damaged block that Kubo serves without an error', { skip: withoutKubo }, async (test) => {
+  const kubo = await Kubo.init()
+  test.after(() => kubo.remove())
+  const connector = createKuboConnector({ nodeMultiaddress: (await kubo.start()).api, logger: quiet })
+  test.after(() => connector.stop())
+  const { root, blocks } = randomDag(3)
+  const verify = () => connector.verifyPin!({ cid: root, mode: 'recursive' })
+  await connector.putBlocks(streamOf(blocks))
+  await connector.pin(root, { mode: 'recursive' })
+  const leaf = blocks.find(({ cid }) => cid !== root)!
+  for (const name of await readdir(join(kubo.folder, 'blocks'), { recursive: true })) {
+    const path = join(kubo.folder, 'blocks', name)
+    if (name.endsWith('.data') && (await readFile(path)).equals(leaf.bytes)) await writeFile(path, 'damaged')
+  }
+  assert.deepEqual(await verify(), { isWhole: false, detail: `block ${leaf.cid} is missing or damaged` })
 })

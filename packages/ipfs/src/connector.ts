@@ -154,12 +154,12 @@ export interface IpfsConnector extends Startable {
   pinLsCid(cid: CidString, options?: AbortOptions): Promise<PinMode | undefined>
   /**
    * Reads and hashes every block of a pin, and fetches none. It has no time limit of its own. The embedded node drops the damaged blocks and counts
-   * the pin as absent, so that `pin` repairs it. Kubo keeps both, and only `putBlocks` repairs its copy.
+   * the pin as absent, so that `pin` repairs it. Kubo keeps both until its operator runs `ipfs repo verify --heal`.
    */
   verifyPin?(pin: PinRoot, options?: AbortOptions): Promise<PinCheck>
   /** `/ipfs/<cid>/a/b` or `/ipns/…` to the CID at its end. */
   resolve(path: string, options?: AbortOptions): Promise<CidString>
-  /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. They replace damaged copies. */
+  /** Stores blocks, unpinned but safe from `repoGc` until the returned `release` is called. On the embedded node they replace damaged copies. */
   putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: PutBlocksOptions): Promise<{ release(): void }>
   /** Makes a running `pin` look again for blocks that `putBlocks` has stored. Not needed if it notices them by itself. */
   wakePin?(cid: CidString): void

@@ -44,6 +44,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
       unpin: (cid, options) => connector.unpin(cid, options),
       pinLs: (options) => connector.pinLs(options),
       pinLsCid: (cid, options) => connector.pinLsCid(cid, options),
+      ...(connector.verifyPin && { verifyPin: connector.verifyPin.bind(connector) }),
       resolve: (path, options) => connector.resolve(path, options),
       async putBlocks(blocks, options) {
         counts.puts++
