@@ -109,7 +109,10 @@ export function summarize({ pins, leader, members, alerts, stats }: ClusterOverv
   if (withoutIpfs !== undefined) return { level: 'warning', text: describeAlert(withoutIpfs, members) }
   if (stats === undefined) return { level: 'busy', text: 'Asking the peers…' }
   const { failed, pending } = groupCopies(stats.copies)
-  if (failed > 0) return { level: 'warning', text: `${counted(failed, 'copy has', 'copies have')} failed.` }
+  const unknown = stats.copies.cluster_error ?? 0
+  if (unknown > 0 && unknown === failed)
+    return { level: 'warning', text: `${counted(unknown, 'copy is', 'copies are')} not confirmed by an IPFS node.` }
+  if (failed > 0) return { level: 'warning', text: `${counted(failed - unknown, 'copy has', 'copies have')} failed.` }
   if (alerts.some(({ name }) => name === 'pin_errors'))
     return { level: 'warning', text: 'Some copies have failed, and are tried again.' }
   if (alerts.some(({ name }) => name === 'missing_copies'))

@@ -323,7 +323,8 @@ export interface PinTracker extends Startable {
   label(): CopyLabel
   /**
    * How many copies are in which state, from counters. A copy that the IPFS node has lost counts as `pinned` until the next comparison with the
-   * node. States that are no copies (`remote`, `unpinned`, `sharded`) are not counted.
+   * node. Before the first comparison with a run of the node, and while the node is away, its copies count as `cluster_error`.
+   * States that are no copies (`remote`, `unpinned`, `sharded`) are not counted.
    */
   count(): StatusCounts
   /** Retries a failed or missing pin at once, and returns the new status. @throws {PinNotFoundError} */

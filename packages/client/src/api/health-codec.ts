@@ -51,6 +51,8 @@ export interface DrainProgress {
   readonly kept: number
   /** The pins of which only this peer has a copy, and which no other peer can take. */
   readonly stuck: number
+  /** Removed pins whose content `cluster.keep_removed` keeps, and no other peer has yet. They are part of `kept`. Missing if there are none. */
+  readonly removed?: number
 }
 
 /** The storage of a peer's IPFS node. */
@@ -173,11 +175,12 @@ export interface Ready {
 export const readyCodec: Codec<Ready> = { encode: () => ({ ready: true }), decode: () => ({ ready: true }) }
 
 export const drainProgressCodec: Codec<DrainProgress> = {
-  encode: ({ allocated, kept, stuck }) => ({ allocated, kept, stuck }),
+  encode: ({ allocated, kept, stuck, removed = 0 }) => ({ allocated, kept, stuck, ...(removed > 0 && { removed }) }),
   decode: (value) => {
     const json = readObject(value, 'drain')
     const count = (key: string): number => readInteger(json, key, 'drain')
-    return { allocated: count('allocated'), kept: count('kept'), stuck: count('stuck') }
+    const removed = json.removed === undefined ? {} : { removed: count('removed') }
+    return { allocated: count('allocated'), kept: count('kept'), stuck: count('stuck'), ...removed }
   }
 }
 

@@ -21,6 +21,19 @@ export interface ClusterName {
   readonly published?: NameValue | undefined
   /** Only in a list, and only if the name has a value. */
   readonly announcement?: NameAnnouncement | undefined
+  /** Only in a list, and only if the name has a value. Earlier releases leave it out. */
+  readonly content?: NameContent | undefined
+}
+
+const contentStates = ['kept', 'not-kept', 'unknown'] as const
+
+/** Whether the cluster keeps the content to which a name leads. */
+export interface NameContent {
+  readonly state: (typeof contentStates)[number]
+  /** Why it is not kept, or not known. Empty if it is kept. */
+  readonly reason: string
+  /** What to do. May be empty. */
+  readonly advice: string
 }
 
 /** The newest record of a name. */
@@ -70,8 +83,17 @@ function decodeAnnouncement(value: unknown): NameAnnouncement {
   }
 }
 
+function decodeContent(value: unknown): NameContent {
+  const json = readObject(value, at)
+  return {
+    state: contentStates.find((state) => state === json.state) ?? 'unknown',
+    reason: readString(json, 'reason', at),
+    advice: readString(json, 'advice', at)
+  }
+}
+
 export const clusterNameCodec: Codec<ClusterName> = {
-  encode: ({ label, name, id, keyType, createdMs, published, announcement }) => ({
+  encode: ({ label, name, id, keyType, createdMs, published, announcement, content }) => ({
     label,
     name,
     id,
@@ -90,7 +112,8 @@ export const clusterNameCodec: Codec<ClusterName> = {
       state: announcement.state,
       time: announcement.announcedMs === undefined ? undefined : formatTime(announcement.announcedMs),
       error: announcement.error
-    }
+    },
+    content: content && { state: content.state, reason: content.reason, advice: content.advice }
   }),
   decode: (value) => {
     const json = readObject(value, at)
@@ -101,7 +124,8 @@ export const clusterNameCodec: Codec<ClusterName> = {
       keyType: readString(json, 'key_type', at),
       createdMs: readOptional(json, 'created', at, parseTime) ?? 0,
       published: json.published === undefined ? undefined : decodeValue(json.published),
-      announcement: json.announcement === undefined ? undefined : decodeAnnouncement(json.announcement)
+      announcement: json.announcement === undefined ? undefined : decodeAnnouncement(json.announcement),
+      ...(json.content !== undefined && { content: decodeContent(json.content) })
     }
   }
 }

@@ -194,7 +194,11 @@ export const examples = {
   statusCount: count,
   healthAlerts: [alert],
   events: event,
-  names: { ...ownName, announcement: { state: 'failing', announcedMs: timestampMs, error: 'the reason' } },
+  names: {
+    ...ownName,
+    announcement: { state: 'failing', announcedMs: timestampMs, error: 'the reason' },
+    content: { state: 'not-kept', reason: 'the reason', advice: 'what to do' }
+  },
   nameCreate: ownName,
   nameRemove: ownName,
   namePublish: ownName,
