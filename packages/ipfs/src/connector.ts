@@ -8,6 +8,8 @@ export interface PinProgress {
   /** Blocks and bytes fetched so far. */
   readonly blocks: number
   readonly bytes: number
+  /** Those of `blocks` that were on the disk already, and were not read. Undefined if the node does not tell. */
+  readonly unreadBlocks?: number
   /** The providers that a public embedded node has found, and what became of each, in words. */
   readonly search?: string
   /** The embedded node is rebuilding its index, and waits whether it finds a block on its disk. */

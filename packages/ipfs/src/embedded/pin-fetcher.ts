@@ -47,11 +47,12 @@ export class PinFetcher {
     const size = new SizeCount()
     let blocks = 0
     let bytes = 0
+    let unreadBlocks = 0
     // Progress is not reported for each block, because a message to the other thread costs more than a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {
       reporting = undefined
-      onProgress({ blocks, bytes })
+      onProgress({ blocks, bytes, unreadBlocks })
     }
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
       const inline = inlineBytes(cid)
@@ -63,6 +64,7 @@ export class PinFetcher {
       const storedBytes = this.#components.blocks.sizeOf(cid)
       const isHere = storedBytes !== undefined
       const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
+      if (isLeaf) unreadBlocks++
       if (isHere && !isLeaf) data = this.#components.blocks.get(cid)
       if (data === undefined && !isLeaf) {
         if (isHere)
