@@ -73,7 +73,8 @@ describe('createBackup', () => {
   it('stores one block for both versions of a CID, none for a meta pin, and what identity CIDs link to', async () => {
     const inline = (...links: CID[]): CID => CID.createV1(DAG_CBOR, identity.digest(encode(links)))
     source.pin(source.pin(source.add(DAG_PB, Uint8Array.of(0x0a, 1, 7))).toV0())
-    source.pin(source.leaf('in shards'), { type: 'meta-pin' })
+    const shard = source.pin(inline(), { type: 'shard-pin' })
+    source.pin(source.leaf('in shards'), { type: 'meta-pin', reference: shard.toString() })
     source.pin(inline(inline(source.leaf('a'))))
     source.pin(source.node(inline(source.leaf('b'))))
     assert.equal((await create()).newBlockCount, 4)

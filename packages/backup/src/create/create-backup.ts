@@ -17,6 +17,7 @@ import {
   newestBackup
 } from '../format/manifest.ts'
 import { type PinRoot, pinRoot, readPinFile, rootCids } from '../format/pin-list.ts'
+import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
 import type { BackupSource, ExtraKind, PinsetSnapshot, Target } from '../ports.ts'
 import { ContentWalk, UNREADABLE_LINKS } from './content-walk.ts'
 import { storePins } from './store-pins.ts'
@@ -111,7 +112,8 @@ export async function createBackup(
   return { backup, missing, newBlockCount: run.progress.newBlockCount, newBytes: run.progress.newBytes, isUnchanged }
 }
 
-const checksumOf = (cars: readonly string[]): string => sha256(cars.toSorted().join('\n'))
+/** The first line differs from release 0.7.0 and before, whose `isComplete` overlooks missing shards and so must not be taken over. */
+const checksumOf = (cars: readonly string[]): string => sha256(['with shards', ...cars.toSorted()].join('\n'))
 
 /**
  * Prune keeps the content of a pending manifest. If the lock is still there after that file is written, no prune has run since this backup began, and each
@@ -136,6 +138,7 @@ class Run {
   readonly #signal: AbortSignal
   readonly #graph = new BlockGraph()
   readonly #roots = { dag: [] as number[], block: [] as number[] }
+  readonly #sharded = new ShardedPins<PinRoot>(this.#graph)
   #hasUnreadableRoot = false
   #pinFiles: readonly string[] = []
 
@@ -155,6 +158,7 @@ class Run {
   async readPins(snapshot: PinsetSnapshot, usable: readonly string[]): Promise<void> {
     const onPins = (pins: readonly PinRoot[]): void => {
       for (const pin of pins) {
+        if (isSharding(pin)) this.#sharded.add(pin)
         if (pin.needs === 'nothing') continue
         const cids = rootCids(pin)
         if (cids === undefined) this.#hasUnreadableRoot = true
@@ -187,17 +191,30 @@ class Run {
       block.every((node) => gaps.block(node) === NONE)
     const missing: MissingPin[] = []
     let missingCount = 0
+    const lackOf = (pin: PinRoot): Pick<MissingPin, 'block' | 'reason'> | undefined => {
+      if (pin.needs === 'nothing') {
+        const { found, lacking } = this.#sharded.partsOf(pin)
+        if (lacking !== undefined) return { block: lacking.cid, reason: lacking.reason }
+        return found
+          .values()
+          .map(lackOf)
+          .find((lack) => lack !== undefined)
+      }
+      const gapAt = gaps[pin.needs]
+      const nodes = rootCids(pin)?.map((root) => gapAt(graph.node(root)))
+      if (nodes === undefined) return { block: pin.cid, reason: UNREADABLE_LINKS }
+      const gap = nodes.find((node) => node !== NONE)
+      return gap === undefined ? undefined : { block: graph.cid(gap).toString(), reason: walk.reasonOf(gap) }
+    }
+    const note = (pin: PinRoot): void => {
+      const lack = lackOf(pin)
+      if (lack !== undefined && ++missingCount <= MAX_NAMED_PINS)
+        missing.push({ cid: pin.cid, name: pin.name, ...lack })
+    }
+    for (const root of this.#sharded.roots) note(root)
     // The names are read again, because they would take much memory.
     for (const path of isComplete ? [] : this.#pinFiles) {
-      for (const pin of (await readPinFile(target, path, signal)).map(pinRoot)) {
-        const { cid, name, needs } = pin
-        if (needs === 'nothing') continue
-        const found = rootCids(pin)?.map((root) => gaps[needs](graph.node(root)))
-        const gap = found?.find((node) => node !== NONE)
-        if ((found !== undefined && gap === undefined) || ++missingCount > MAX_NAMED_PINS) continue
-        if (gap === undefined) missing.push({ cid, name, block: cid, reason: UNREADABLE_LINKS })
-        else missing.push({ cid, name, block: graph.cid(gap).toString(), reason: walk.reasonOf(gap) })
-      }
+      for (const pin of (await readPinFile(target, path, signal)).map(pinRoot)) if (pin.needs !== 'nothing') note(pin)
     }
     const carsChecksum = checksumOf([...graph.cars, ...writer.written])
     return { pinFiles: this.#pinFiles, ...walk.totals(), missing, missingCount, carsChecksum }

@@ -26,14 +26,24 @@ export interface PinRoot {
   readonly name: string
   /** A `meta-pin` needs no blocks, because its shards are pins that have them all. A shard is recursive. */
   readonly needs: 'dag' | 'block' | 'nothing'
+  /** A shard, or the list of the shards that IPFS Cluster makes. */
+  readonly part?: 'shard' | 'list' | undefined
+  /** The next pin of sharded content. */
+  readonly reference?: string | undefined
 }
 
 /** @throws {SyntaxError} if the line is no pin */
 export function pinRoot(line: string): PinRoot {
-  const { cid, name, type, max_depth } = (JSON.parse(line) ?? {}) as Record<string, unknown>
+  const { cid, name, type, max_depth, reference } = (JSON.parse(line) ?? {}) as Record<string, unknown>
   if (typeof cid !== 'string') throw new SyntaxError(`a pin has no CID: ${line.slice(0, 100)}`)
   const needs = type === 'meta-pin' ? 'nothing' : max_depth === 0 ? 'block' : 'dag'
-  return { cid, name: typeof name === 'string' ? name : '', needs }
+  return {
+    cid,
+    name: typeof name === 'string' ? name : '',
+    needs,
+    part: type === 'shard-pin' ? 'shard' : type === 'clusterdag-pin' ? 'list' : undefined,
+    reference: typeof reference === 'string' ? reference : undefined
+  }
 }
 
 /** The binary CIDs at which the stored content of a pin begins: its own, or the links in an identity CID. Undefined if those cannot be read. */

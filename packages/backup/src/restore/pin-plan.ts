@@ -4,9 +4,9 @@
  * The lines of a million pins do not fit into memory. So the plan keeps two numbers for each pin, and reads the pin files again for each window of that order.
  */
 
-import { cidToBytes } from '@quorate/client/api'
 import type { Manifest } from '../format/manifest.ts'
 import { readPinFile } from '../format/pin-list.ts'
+import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
 import type { Target } from '../ports.ts'
 import type { DamageLog } from './damage-log.ts'
 import { hasExpired, type ListedPin, listedPin } from './listed-pin.ts'
@@ -22,7 +22,7 @@ const MAX_DESCENT = 64
 export interface ShardedPin {
   readonly root: ListedPin
   readonly parts: readonly string[]
-  /** A part that the pin files lack. */
+  /** Says which part the pin files lack. */
   readonly lacking: string | undefined
 }
 
@@ -40,13 +40,14 @@ export interface PinPlanInit {
   readonly windowCharacters: number | undefined
 }
 
-interface NumberedPin {
-  readonly pin: ListedPin
+interface NumberedPin extends ListedPin {
   readonly number: number
 }
 
 export class PinPlan {
   readonly sharded: ShardedPin[] = []
+  /** The CIDs of the parts whose root is restored. */
+  readonly neededParts = new Set<string>()
   readonly #parts: PinPlanComponents
   readonly #init: PinPlanInit
   /** The readable pin files. Pins are numbered through all of them. */
@@ -81,62 +82,42 @@ export class PinPlan {
   }
 
   async #read(paths: readonly string[], signal: AbortSignal): Promise<void> {
-    const { target, damage } = this.#parts
-    const roots: ListedPin[] = []
-    const parts = new Map<number, NumberedPin>()
+    const { target, damage, content } = this.#parts
+    const sharded = new ShardedPins<NumberedPin>(content.graph)
     for (const path of paths) {
       const first = this.listedCount
       for (const line of (await damage.attempt(path, readPinFile(target, path, signal))) ?? []) {
         const pin = listedPin(line)
         const number = this.#lengths.push(line.length) - 1
         this.#places.push(0)
-        if (pin.needs === 'nothing') roots.push({ ...pin, line: detached(line) })
-        else if (pin.part !== undefined) parts.set(this.#nodeOf(pin.cid), { pin: { ...pin, line: '' }, number })
-        else if (this.#init.selection.includes(pin)) this.#choose({ pin, number })
+        if (isSharding(pin)) sharded.add({ ...pin, line: pin.needs === 'nothing' ? detached(line) : '', number })
+        else if (this.#init.selection.includes(pin)) this.#choose(pin, number)
       }
       this.#files.push({ path, first, end: this.listedCount })
     }
-    this.#chooseSharded(roots, parts)
+    this.#chooseSharded(sharded)
     this.#chosen.sort((a, b) => this.#places[a]! - this.#places[b]!)
   }
 
   /** Parts are chosen with their root, and not by their own names. */
-  #chooseSharded(roots: readonly ListedPin[], parts: ReadonlyMap<number, NumberedPin>): void {
+  #chooseSharded(sharded: ShardedPins<NumberedPin>): void {
     const { selection, keepsExpired } = this.#init
     const chosen = new Set<NumberedPin>()
-    const withoutRoot = new Set(parts.values())
-    for (const root of roots) {
-      const { found, lacking } = this.#partsOf(root, parts)
+    const withoutRoot = new Set(sharded.parts.values())
+    for (const root of sharded.roots) {
+      const { found, lacking } = sharded.partsOf(root)
       for (const part of found) withoutRoot.delete(part)
       if (!selection.includes(root)) continue
-      this.sharded.push({ root, parts: found.map(({ pin }) => pin.cid), lacking })
+      this.sharded.push({ root, parts: found.map(({ cid }) => cid), lacking: lacking?.reason })
       if (keepsExpired || !hasExpired(root)) for (const part of found) chosen.add(part)
     }
-    for (const part of withoutRoot) if (selection.includes(part.pin)) chosen.add(part)
-    for (const part of chosen) this.#choose(part)
-  }
-
-  /** Each shard references the one before it. IPFS Cluster has a block that links to all of them instead. */
-  #partsOf(root: ListedPin, parts: ReadonlyMap<number, NumberedPin>): { found: NumberedPin[]; lacking?: string } {
-    const { graph } = this.#parts.content
-    const found: NumberedPin[] = []
-    const nodes = new Set(root.reference === undefined ? [] : [this.#nodeOf(root.reference)])
-    for (const node of nodes) {
-      const part = parts.get(node)
-      if (part === undefined) return { found, lacking: graph.cid(node).toString() }
-      found.push(part)
-      if (part.pin.part === 'list') for (const link of graph.links(node) ?? []) nodes.add(link)
-      else if (part.pin.reference !== undefined) nodes.add(this.#nodeOf(part.pin.reference))
-    }
-    return { found }
-  }
-
-  #nodeOf(cid: string): number {
-    return this.#parts.content.graph.node(cidToBytes(cid))
+    for (const { cid } of chosen) this.neededParts.add(cid)
+    for (const part of withoutRoot) if (selection.includes(part)) chosen.add(part)
+    for (const part of chosen) this.#choose(part, part.number)
   }
 
   /** The place of a pin is that of its first leaf, because a backup stores the roots of many pins together. */
-  #choose({ pin, number }: NumberedPin): void {
+  #choose(pin: ListedPin, number: number): void {
     const { content } = this.#parts
     this.#chosen.push(number)
     let [node] = content.roots(pin)

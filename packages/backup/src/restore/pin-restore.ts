@@ -62,12 +62,29 @@ export class PinRestore implements AsyncDisposable {
     const roots = plan.sharded.map(({ root }) => root)
     while (roots.length > 0) await this.#add(roots.splice(0, GROUP_PINS))
     await this.#flush()
-    for await (const group of plan.pins(GROUP_PINS, this.#signal)) await this.#add(group)
+    for await (const group of plan.pins(GROUP_PINS, this.#signal)) {
+      // A part lasts as long as its root, whatever its own line says.
+      await this.#add(group.map((pin) => (hasExpired(pin) && plan.neededParts.has(pin.cid) ? withoutExpiry(pin) : pin)))
+    }
     await this.#flush()
     const failed = new Set(this.sender.failed.map(({ cid }) => cid))
-    for (const { root, parts, lacking } of plan.sharded) {
-      const part = lacking ?? parts.find((cid) => failed.has(cid))
-      if (part !== undefined) this.sender.failRoot(root, `it is pinned, but its shard ${part} was not restored`)
+    for (let from = 0; from < plan.sharded.length; from += GROUP_PINS) {
+      const some = plan.sharded.slice(from, from + GROUP_PINS)
+      // A root that the cluster had before may reference other shards than those of the backup.
+      const isWhole = await this.#parts.destination.has(
+        some.map(({ root }) => root.line),
+        this.#signal
+      )
+      for (const [at, { root, parts, lacking }] of some.entries()) {
+        const part = parts.find((cid) => failed.has(cid))
+        if (lacking !== undefined) this.sender.failRoot(root, `it is pinned, but the backup lacks content: ${lacking}`)
+        else if (part !== undefined) this.sender.failRoot(root, `it is pinned, but its shard ${part} was not restored`)
+        else if (isWhole[at] !== true)
+          this.sender.failRoot(
+            root,
+            'the cluster has it with other shards, and lacks some of those. Remove its pin, and restore it again'
+          )
+      }
     }
   }
 

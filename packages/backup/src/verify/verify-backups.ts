@@ -7,6 +7,7 @@ import { checkFormat, listPaths, listRetired, MARKER_PATH, PINS_PATH, reportDama
 import { type LockOptions, lockTarget } from '../format/lock.ts'
 import { findBackup, listBackupIds, type Manifest, manifestPath, readManifest, resolveId } from '../format/manifest.ts'
 import { type PinRoot, pinRoot, readPinBytes, readPinFile } from '../format/pin-list.ts'
+import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
 import type { Target } from '../ports.ts'
 import { NodeWalk } from '../restore/batch.ts'
 import { DamageLog } from '../restore/damage-log.ts'
@@ -137,6 +138,8 @@ async function markDamage(target: Target, damage: readonly Damage[], signal: Abo
 interface PinFileResult {
   readonly count: number
   readonly gaps: readonly { readonly pin: PinRoot; readonly gap: Gap }[]
+  /** The roots and parts of sharded content. */
+  readonly sharding: readonly PinRoot[]
 }
 
 /** Finds the pins whose content is not whole. Backups share most of their pin files, and each is read once. */
@@ -157,14 +160,31 @@ class PinCheck {
     if (backup === undefined) return void this.notes.push(`backup ${id} cannot be restored`)
     const wasMissing = missingAtBackup(backup)
     let [unreadable, incomplete] = [backup.pinCount, 0]
+    const { content } = this.#parts
+    const sharded = new ShardedPins<PinRoot>(content.graph)
     for (const path of backup.pinFiles) {
-      const { count, gaps } = this.#results.get(path) ?? (await this.#read(path, signal))
+      const { count, gaps, sharding } = this.#results.get(path) ?? (await this.#read(path, signal))
       this.needed.add(path)
       unreadable -= count
+      for (const pin of sharding) sharded.add(pin)
       for (const { pin, gap } of gaps) {
         if (wasMissing(pin.cid, gap)) incomplete++
         else this.#affect(pin, gap, id)
       }
+    }
+    for (const root of sharded.roots) {
+      const { found, lacking } = sharded.partsOf(root)
+      const reason = unreadable > 0 ? `its shard ${lacking?.cid} is not in the readable lists of pins` : lacking?.reason
+      const gap =
+        lacking === undefined
+          ? found
+              .values()
+              .map((part) => content.gapOf(part))
+              .find((one) => one !== undefined)
+          : { reason: reason!, path: undefined }
+      if (gap === undefined) continue
+      if (wasMissing(root.cid, gap)) incomplete++
+      else this.#affect(root, gap, id)
     }
     const of = `of the ${backup.pinCount} pins of backup ${id}`
     if (unreadable > 0) this.notes.push(`${unreadable} ${of} cannot be read, because its list of pins is damaged`)
@@ -177,7 +197,7 @@ class PinCheck {
       const gap = this.#parts.content.gapOf(pin)
       return gap === undefined ? [] : { pin, gap }
     })
-    const result = { count: pins.length, gaps }
+    const result = { count: pins.length, gaps, sharding: pins.filter(isSharding) }
     this.#results.set(path, result)
     return result
   }
