@@ -59,6 +59,21 @@ export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, oth
   return { type: 'form', voters: voters.slice(0, first.expect) }
 }
 
+/** What a client waits for, if the servers that it knows have no cluster. It follows from what those servers wait for. */
+export function clientWaitsFor(servers: readonly KnownServer[]): string {
+  const sorted = servers.toSorted((a, b) => Number(a.isFormer) - Number(b.isFormer) || (a.name < b.name ? -1 : 1))
+  const [first, ...others] = sorted
+  if (first === undefined)
+    return 'this client knows no server of a cluster yet. Join it with any node: quorate-ctl join <address>'
+  const names = sorted.map(({ name }) => name).join(', ')
+  const joined = `this client has joined ${names}, which ${others.length === 0 ? 'has' : 'have'} no cluster yet`
+  if (first.isFormer) return `${joined}. See why: quorate-ctl info on ${first.name}`
+  if (sorted.every(({ isFormer, expect }) => isFormer || expect === 0))
+    return `${joined}. Start one server with --bootstrap-single, or all with --bootstrap-expect`
+  const next = nextStep(first, others)
+  return `${joined}: ${next.type === 'wait' ? next.reason : 'they are forming one'}`
+}
+
 /** What a server thinks of a list of first members now. `never`: it knows a cluster, or would choose other members. */
 export type Opinion = 'agrees' | 'later' | 'never'
 

@@ -10,6 +10,7 @@ import { readGroup } from '../data-folder/group-file.ts'
 import { StartError } from '../errors.ts'
 import type { ServerAddresses } from '../members/pool.ts'
 import { backUpData } from './back-up-data.ts'
+import { clientWaitsFor } from './bootstrap-expect-plan.ts'
 import type { BootstrapContext } from './context.ts'
 import { findServers } from './find-servers.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
@@ -117,11 +118,12 @@ async function askForServers(context: BootstrapContext): Promise<ClientBootstrap
 
 /** Waits until gossip has found a server that is in a cluster. There is no time limit. */
 async function waitForServers({ pool, logger, stop }: BootstrapContext): Promise<ClientBootstrap> {
-  const reason = 'this client knows no server of a cluster yet. Join it with any node: quorate-ctl join <address>'
-  for (let isFirst = true; ; isFirst = false) {
+  for (let logged = ''; ; ) {
     const clusterId = pool.otherServers().find((server) => server.clusterId !== undefined)?.clusterId
     if (clusterId !== undefined) return { clusterId, servers: pool.serversIn(clusterId), joined: false }
-    if (isFirst) logger('cluster').info(reason)
+    const reason = clientWaitsFor(pool.otherServers())
+    if (reason !== logged) logger('cluster').info(reason)
+    logged = reason
     pool.setWaitingFor(reason)
     await pool.changed(LOOK_INTERVAL_MS, stop)
   }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { nextStep } from '../../src/bootstrap/bootstrap-expect-plan.ts'
+import { clientWaitsFor, nextStep } from '../../src/bootstrap/bootstrap-expect-plan.ts'
 import type { KnownServer } from '../../src/members/server-tags.ts'
 
 const server = (id: string, change: Partial<KnownServer> = {}): KnownServer => ({
@@ -87,4 +87,24 @@ describe('a server without a cluster', () => {
       else assert.deepEqual(step, expected)
     })
   }
+})
+
+describe('a client without a cluster', () => {
+  const rows: [fact: string, servers: KnownServer[], reason: RegExp][] = [
+    ['is told to join if it knows no server', [], /knows no server .* quorate-ctl join/],
+    [
+      'names the servers that are missing',
+      [server('b'), server('a')],
+      /joined node-a, node-b, .*1 more server: have 2 of 3/
+    ],
+    ['names different numbers', [server('a'), server('b', { expect: 5 })], /is 3 on node-a and 5 on node-b/],
+    [
+      'says that no server begins',
+      [server('a', none)],
+      /joined node-a, which has no cluster yet. Start one server with/
+    ],
+    ['says that the servers are complete', [server('a'), server('b'), server('c')], /they are forming one/],
+    ['points to a server that has lost its data', [server('a', { isFormer: true })], /quorate-ctl info on node-a/]
+  ]
+  for (const [fact, servers, reason] of rows) it(fact, () => assert.match(clientWaitsFor(servers), reason))
 })
