@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { NodeCheck, PortCheck, RaftPeer } from '@quorate/client'
+import type { NodeCheck, PortCheck, RaftPeer, StatusCounts, WorkerStatus } from '@quorate/client'
 import { diagnose } from '../src/commands/doctor.ts'
 import type { Facts } from '../src/doctor/facts.ts'
 import { deadHost, peerA, peerB, run } from './harness.ts'
@@ -57,7 +57,21 @@ const healthy: Facts = {
   closedPorts: []
 }
 
+const waiting = { ...healthy.agent, clusterId: '', waitingFor: 'two servers' }
+const counted = (copies: StatusCounts, error = ''): Partial<Facts> => ({
+  count: { pins: 2, copies, peerMap: { [peerB]: { peername: 'beta', copies, error } } }
+})
+const worker = (name: string, detail: string) => ({ name, state: 'failing', detail }) as WorkerStatus
+
 describe('doctor', () => {
+  it('does not say that all pins have their copies while some are being made, or were not counted', () => {
+    const pinsWith = (facts: Partial<Facts>) =>
+      diagnose({ ...healthy, ...facts }).find(({ check }) => check === 'pins')!
+    assert.match(pinsWith(counted({ pin_queued: 2, pinning: 1 })).message, /3 copies are still being made/)
+    assert.equal(pinsWith(counted({}, 'timeout')).unknown, true)
+    assert.equal(pinsWith({ failures: { copies: 'timeout' } }).unknown, true)
+  })
+
   it('says that all is well, for each check', () => {
     const findings = diagnose(healthy)
     assert.deepEqual(
@@ -145,7 +159,13 @@ describe('doctor', () => {
         /NTP/
       ],
       ['quorum', { raft: [raft(peerA, 'alpha', 'candidate')] }, /writes wait/, /recover/],
-      ['quorum', { agent: { ...healthy.agent, clusterId: '', waitingFor: 'two servers' } }, /two servers/, /join/],
+      ['quorum', { agent: waiting, members: [] }, /two servers/, /join/],
+      ['quorum', { agent: waiting }, /two servers/, /^it has found servers, and continues by itself/],
+      ['pins', counted({ cluster_error: 2 }), /beta cannot confirm 2 copies/, /its log/],
+      ['pins', counted({ pin_error: 1 }), /1 copy failed/, /--filter error/],
+      ['disk', { workers: [worker('collection', 'unknown origin')] }, /alpha: .*no garbage: unknown origin/, /ipfs gc/],
+      ['disk', { workers: [worker('disk /a', 'it does not answer')] }, /alpha: disk \/a: it does not answer/, /Mount/],
+      ['disk', { alerts: [{ ...alert, name: 'collection', value: 'refused' }] }, /beta: refused/, /ipfs gc/],
       [
         'ipfs',
         { peers: [a, { ...b, ipfs: { ...b.ipfs, error: 'refused' } }] },

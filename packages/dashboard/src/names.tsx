@@ -113,7 +113,7 @@ export function Names() {
   )
 }
 
-function Facts({ name: { name, published, announcement } }: { readonly name: ClusterName }) {
+function Facts({ name: { name, published, announcement, content } }: { readonly name: ClusterName }) {
   const url = published && nameUrl(name)
   const address = <code>/ipns/{name}</code>
   return (
@@ -137,6 +137,12 @@ function Facts({ name: { name, published, announcement } }: { readonly name: Clu
           </>
         )}
       </p>
+      {content !== undefined && content.state !== 'kept' && (
+        <p class={content.state === 'not-kept' ? 'failure' : 'quiet'}>
+          {content.state === 'not-kept' ? 'The cluster does not keep its content' : 'Its content is not confirmed'}:{' '}
+          {content.reason}.{content.advice !== '' && ` To repair it, ${content.advice}`}
+        </p>
+      )}
       {announcement?.error !== undefined && <p class="failure">{announcement.error}</p>}
     </>
   )

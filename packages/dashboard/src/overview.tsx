@@ -1,6 +1,7 @@
 /** The first page: how the cluster is, and what needs attention. */
 
 import {
+  type ClusterName,
   type DatacenterInfo,
   describeAlert,
   type EventMember,
@@ -25,7 +26,13 @@ import { Mark, State, type Tone } from './status.tsx'
 
 export function Overview() {
   const { members, leader, pins, stats } = overview.value
-  const { level, text } = summary.value
+  const deadNames = useDeadNames()
+  const isCalm = summary.value.level === 'good' || summary.value.level === 'busy'
+  const which = deadNames.length === 1 ? `The name ${deadNames[0]!.label} leads` : `${deadNames.length} names lead`
+  const { level, text } =
+    isCalm && deadNames.length > 0
+      ? { level: 'warning' as const, text: `${which} to content that the cluster does not keep.` }
+      : summary.value
   const lead = members.find(({ id }) => id === leader)
   return (
     <main>
@@ -41,7 +48,7 @@ export function Overview() {
         </div>
       </header>
       <Copies stats={stats} />
-      <Attention />
+      <Attention deadNames={deadNames} />
       <div class="columns">
         <section aria-labelledby="peers">
           <h2 id="peers">Peers</h2>
@@ -63,12 +70,48 @@ export function Overview() {
   )
 }
 
+/** A change of a name causes no event. */
+const NAMES_AGAIN_MS = 10_000
+
+/** The names whose content the cluster does not keep. */
+function useDeadNames(): readonly ClusterName[] {
+  const [names, setNames] = useState<readonly ClusterName[]>([])
+  useEffect(() => {
+    const ending = new AbortController()
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const ask = async (): Promise<void> => {
+      const found = await client.names.list({ signal: ending.signal }).catch(() => undefined)
+      if (found !== undefined) setNames(found.filter(({ content }) => content?.state === 'not-kept'))
+      if (!ending.signal.aborted) timer = setTimeout(() => void ask(), NAMES_AGAIN_MS)
+    }
+    void ask()
+    return () => {
+      ending.abort()
+      clearTimeout(timer)
+    }
+  }, [])
+  return names
+}
+
+/** Without `cluster_error`, which says that nothing is known of a copy. */
+const failedIn = (stats: StatsEvent | undefined): number =>
+  groupCopies(stats?.copies ?? {}).failed - (stats?.copies.cluster_error ?? 0)
+
 function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
   const { pinned, pending, failed, removing } = groupCopies(stats?.copies ?? {})
+  const { members, alerts } = overview.value
+  const silent = members.filter(
+    ({ id, status }) => status === 'failed' || stats?.peers.some((peer) => peer.id === id && peer.error !== '')
+  )
+  const isShort = silent.length === 0 && alerts.some(({ name }) => name === 'missing_copies')
+  // The number of these copies is not known, so each silent peer gets the share of an average one.
+  const share = Math.max(1, (pinned + pending + failed) / Math.max(1, members.length - silent.length))
+  const unknownShare = stats === undefined || stats.pins === 0 ? 0 : share * (silent.length || Number(isShort))
   const parts: readonly { name: string; count: number; filter: string; tone: Tone }[] = [
     { name: 'pinned', count: pinned, filter: '', tone: 'good' },
     { name: 'being made', count: pending, filter: 'pending', tone: 'busy' },
-    { name: 'failed', count: failed, filter: 'failed', tone: 'warning' },
+    { name: 'failed', count: failedIn(stats), filter: 'failed', tone: 'warning' },
+    { name: 'not confirmed', count: failed - failedIn(stats), filter: '', tone: 'warning' },
     { name: 'being removed', count: removing, filter: 'removing', tone: 'idle' }
   ]
   const shown = parts.filter(({ count }, at) => count > 0 || at === 0)
@@ -87,6 +130,7 @@ function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
     <section class="copies" aria-label="Copies">
       <div class="bar" aria-hidden="true">
         {shown.map(({ name, count, tone }) => count > 0 && <i key={name} class={tone} style={{ flexGrow: count }} />)}
+        {unknownShare > 0 && <i class="warning unknown" style={{ flexGrow: unknownShare }} />}
       </div>
       <ul>
         {shown.map(({ name, count, filter, tone }) => (
@@ -97,6 +141,16 @@ function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
             </a>
           </li>
         ))}
+        {unknownShare > 0 && (
+          <li>
+            <a href={linkTo({ page: 'cluster' })}>
+              <Mark tone="warning" />
+              {isShort
+                ? 'Some copies are missing'
+                : `The copies on ${silent.length === 1 ? nameOf(silent[0]!) : `${silent.length} peers`} are unknown`}
+            </a>
+          </li>
+        )}
       </ul>
     </section>
   )
@@ -104,12 +158,12 @@ function Copies({ stats }: { readonly stats: StatsEvent | undefined }) {
 
 const MAX_SHOWN = 4
 
-/** Alerts, and the first pins without all their copies. */
-function Attention() {
+/** Alerts, names without content, and the first pins without all their copies. */
+function Attention({ deadNames }: { readonly deadNames: readonly ClusterName[] }) {
   const { alerts, members, stats } = overview.value
   const [pins, setPins] = useState<readonly GlobalPinInfo[] | undefined>(undefined)
   const others = alerts.filter(({ name }) => name !== 'pin_errors')
-  const hasFailed = others.length < alerts.length || groupCopies(stats?.copies ?? {}).failed > 0
+  const hasFailed = others.length < alerts.length || failedIn(stats) > 0
   useEffect(() => {
     if (!hasFailed) return setPins(undefined)
     return followCopies(async (signal) => {
@@ -117,7 +171,7 @@ function Attention() {
       if (found !== undefined) setPins(found)
     })
   }, [hasFailed])
-  if (alerts.length === 0 && !hasFailed) return null
+  if (alerts.length + deadNames.length === 0 && !hasFailed) return null
   return (
     <section class="attention" aria-labelledby="attention">
       <h2 id="attention">Needs attention</h2>
@@ -129,6 +183,14 @@ function Attention() {
           </li>
         ))}
         {others.length > MAX_SHOWN && <li>{others.length - MAX_SHOWN} more alerts</li>}
+        {deadNames.slice(0, MAX_SHOWN).map(({ id, label, content }) => (
+          <li key={id}>
+            <p>
+              The name <a href={linkTo({ page: 'names' })}>{label}</a> has no content: {content?.reason}.
+              <small>To repair it, {content?.advice}</small>
+            </p>
+          </li>
+        ))}
         {hasFailed && pins === undefined && <li class="quiet">Reading the pins that failed…</li>}
         {pins?.slice(0, MAX_SHOWN).map((pin) => (
           <FailedPin key={pin.cid} {...pin} />

@@ -244,6 +244,8 @@ function Copies({ pin }: { readonly pin: GlobalPinInfo | undefined }) {
   if (pin === undefined) return <span class="quiet">…</span>
   const copies = copiesOf(pin)
   const pinned = copies.filter(({ status }) => status === 'pinned').length
+  const isSharded = Object.values(pin.peerMap).some(({ status }) => status === 'sharded')
+  if (isSharded) return <State tone="idle">Sharded</State>
   if (copies.length === 0) return <State tone="idle">None</State>
   if (pinned === copies.length) return <State tone="good">{`${pinned} of ${copies.length}`}</State>
   if (failuresOf(pin).length > 0) return <State tone="warning">{`${pinned} of ${copies.length}, failed`}</State>

@@ -1,7 +1,7 @@
 /** The interface of the cluster's own IPNS names (`names/own/`, decision 0053). It belongs to those of `ports.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { NameValue, PeerIdString } from '@quorate/client/api'
+import type { NameContent, NameValue, PeerIdString } from '@quorate/client/api'
 
 export type KeyType = 'ed25519' | 'rsa' | 'secp256k1'
 /** The formats of `ipfs key export`. */
@@ -34,6 +34,13 @@ export interface Announcement {
 export interface ListedName extends OwnName {
   /** Undefined until it has a value. */
   readonly announcement?: Announcement | undefined
+  /** Only if it has a value, and the list was asked for it. */
+  readonly content?: NameContent | undefined
+}
+
+export interface ListNamesOptions extends AbortOptions {
+  /** Also checks whether the cluster keeps the content of each name. Only `api/names.ts` does this. @default false */
+  readonly withContent?: boolean
 }
 
 export interface CreateNameOptions extends AbortOptions {
@@ -68,7 +75,7 @@ export interface SavedName {
  */
 export interface OwnNames {
   /** Sorted by label. Without a quorum, what a server has. */
-  list(options?: AbortOptions): Promise<readonly ListedName[]>
+  list(options?: ListNamesOptions): Promise<readonly ListedName[]>
   get(which: string, options?: AbortOptions): Promise<OwnName>
   create(label: string, options?: CreateNameOptions): Promise<OwnName>
   /** Pins nothing. The leader announces the record afterwards. @param value - a CID or a path */

@@ -27,6 +27,8 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
     assert.match(early.stdout, /knows no server/)
 
     await one.start(server).logged('waiting for 2 more servers')
+    await four.daemon.logged('which has no cluster yet: waiting for 2 more servers')
+    assert.doesNotMatch((await four.attempt('quorate-ctl doctor')).stdout, /quorate-ctl join/)
     two.start(server)
     await one.daemon.logged(/^```text\n(.*)/m.exec(manual.text)![1]!)
     three.start(server)

@@ -4,6 +4,7 @@ import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
+import { lackingCopies, nameContents, pinsText } from '../doctor/content.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
@@ -67,10 +68,14 @@ export function diagnose(facts: Facts): readonly Finding[] {
       noCluster ?? failures.disks,
       unmeasured
     ),
-    ...judge('pins', pins, 'no pin fails, is stuck or lacks copies', noCluster ?? failures.alerts, [
+    ...judge('pins', pins, pinsText(facts), noCluster ?? failures.alerts ?? failures.copies, [
       ...silent,
+      ...Object.entries(facts.count?.peerMap ?? {}).flatMap(([id, { error }]) =>
+        error === '' ? [] : [nameOf(facts, id)]
+      ),
       ...unasked.map(({ name }) => name)
     ]),
+    ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
     ...openApis(agent)
@@ -141,7 +146,9 @@ function quorum(facts: Facts): Finding[] {
       problem(
         'quorum',
         agent.waitingFor || 'this node belongs to no cluster',
-        'see quorate-ctl info, or join one: quorate-ctl join <address>'
+        facts.members.some(({ id, role, status }) => id !== agent.id && role === 'server' && status === 'alive')
+          ? 'it has found servers, and continues by itself when they have a cluster. See quorate-ctl info on them'
+          : 'see quorate-ctl info, or join one: quorate-ctl join <address>'
       )
     ]
   if (failures?.raft !== undefined)
@@ -184,12 +191,25 @@ function disk(facts: Facts): Finding[] {
   })
 }
 
+/** Disks that are missing, fail or hang, and garbage collection that refuses. This peer names them itself, and the others raise alerts. */
 function failedDisks(facts: Facts): Finding[] {
-  const advice =
-    'see which, and why: quorate-ctl workers there. Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
-  return facts.alerts
-    .filter(({ name }) => name === 'failed_disks')
-    .map(({ peer, value }) => problem('disk', `${nameOf(facts, peer)}: ${value}`, advice))
+  const { agent, alerts, workers } = facts
+  const remedy = 'Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
+  const collect = 'do on that peer what the message says, then try: quorate-ctl ipfs gc --local'
+  const own = (workers ?? []).flatMap(({ name, state, detail }) => {
+    if (state !== 'failing') return []
+    if (name === 'collection') return problem('disk', `${agent.name}: it collects no garbage: ${detail}`, collect)
+    return name.startsWith('disk ') ? problem('disk', `${agent.name}: ${name}: ${detail}`, remedy) : []
+  })
+  const raised = alerts.flatMap(({ name, peer, value }) => {
+    const message = `${nameOf(facts, peer)}: ${value}`
+    if (name === 'failed_disks')
+      return problem('disk', message, `see which, and why: quorate-ctl workers there. ${remedy}`)
+    return name === 'collection' && (peer !== agent.id || workers === undefined)
+      ? problem('disk', message, collect)
+      : []
+  })
+  return [...raised, ...own]
 }
 
 const pinAdvice: Readonly<Record<string, string>> = {
@@ -218,7 +238,7 @@ function pins(facts: Facts): Finding[] {
       )
     ]
   })
-  return [...alerts, ...stuck]
+  return [...alerts, ...stuck, ...lackingCopies(facts)]
 }
 
 function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice }: Finding): string {

@@ -27,14 +27,16 @@ const announcementTexts: Readonly<Record<NameAnnouncement['state'], string>> = {
   unknown: 'the leader does not say whether it is announced'
 }
 
-function layoutName({ label, name, published, announcement }: ClusterName): string {
+function layoutName({ label, name, published, announcement, content }: ClusterName): string {
   const columns = [label, `/ipns/${name}`, published?.value ?? 'not published']
   if (published !== undefined && announcement !== undefined)
     columns.push(
       `valid until ${formatTime(published.expiresAtMs - (published.expiresAtMs % 1000))}`,
       announcementTexts[announcement.state] + (announcement.error === undefined ? '' : `: ${announcement.error}`)
     )
-  return printable(columns.join(' | '))
+  if (content === undefined || content.state === 'kept') return printable(columns.join(' | '))
+  columns.push(`${content.state === 'not-kept' ? 'CONTENT NOT KEPT' : 'content not confirmed'}: ${content.reason}`)
+  return printable(columns.join(' | ')) + (content.advice === '' ? '' : `\n    → ${printable(content.advice)}`)
 }
 
 export const nameLs: Command = {

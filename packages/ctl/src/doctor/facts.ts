@@ -8,12 +8,16 @@ import {
   type Alert,
   ApiError,
   backupsMetric,
+  type ClusterName,
+  type GlobalPinInfo,
+  type GlobalStatusCount,
   type GroupMember,
   type NodeCheck,
   type PeerInfo,
   type PeerMetric,
   publicReachMetric,
-  type RaftPeer
+  type RaftPeer,
+  type WorkerStatus
 } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
@@ -24,8 +28,9 @@ const ANSWER_TIMEOUT_MS = 6_000
 const DIAL_TIMEOUT_MS = 3_000
 /** Gossip and consensus learn of a new member one after the other. */
 const SETTLE_MS = 3_000
+const MAX_FAILED_PINS = 3
 
-type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups'
+type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names'
 
 /** What the peer and the ports say. */
 export interface Facts {
@@ -41,6 +46,12 @@ export interface Facts {
   readonly free: readonly PeerMetric[]
   readonly used: readonly PeerMetric[]
   readonly backups?: readonly PeerMetric[]
+  readonly count?: GlobalStatusCount | undefined
+  /** The first pins with a failed copy, and only those copies. */
+  readonly failedPins?: readonly GlobalPinInfo[]
+  readonly names?: readonly ClusterName[]
+  /** Of this peer. Undefined if it does not tell. */
+  readonly workers?: readonly WorkerStatus[] | undefined
   readonly publicReach?: readonly PeerMetric[]
   /** What the nodes have found out about each other. Missing if the peer has no cluster yet, or runs an earlier release. */
   readonly checks?: readonly NodeCheck[]
@@ -86,22 +97,30 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
-  let [peers, wideArea, raft, alerts, free, used, backups, publicReach, closed] = await Promise.all([
-    ask('peers', (options) => collect(client.peers(options))),
-    ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
-    ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
-    ask('alerts', (options) => client.healthAlerts(options)),
-    ask('disks', (options) => client.metrics('freespace', options)),
-    ask('disks', (options) => client.metrics('reposize', options)),
-    ask('backups', (options) => client.metrics(backupsMetric, options)),
-    ask(undefined, (options) => client.metrics(publicReachMetric, options)),
-    // A client may be behind a router.
-    Promise.all(
-      members
-        .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
-        .map((member) => dial(member, signal))
-    )
-  ])
+  let [peers, wideArea, raft, alerts, free, used, backups, publicReach, [count], failedPins, names, [workers], closed] =
+    await Promise.all([
+      ask('peers', (options) => collect(client.peers(options))),
+      ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
+      ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
+      ask('alerts', (options) => client.healthAlerts(options)),
+      ask('disks', (options) => client.metrics('freespace', options)),
+      ask('disks', (options) => client.metrics('reposize', options)),
+      ask('backups', (options) => client.metrics(backupsMetric, options)),
+      ask(undefined, (options) => client.metrics(publicReachMetric, options)),
+      ask('copies', async (options) => [await client.statusCount(options)]),
+      // The count tells whether there are any.
+      ask(undefined, (options) =>
+        collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
+      ),
+      ask('names', (options) => client.names.list(options)),
+      ask(undefined, async (options) => [await collect(client.workers(options))]),
+      // A client may be behind a router.
+      Promise.all(
+        members
+          .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
+          .map((member) => dial(member, signal))
+      )
+    ])
   const differs = Object.values(disagreement({ members, peers })).some((nodes) => nodes.length > 0)
   if (differs && agent.clusterId !== '' && peers.length > 0 && performance.now() - beganMs < SETTLE_MS) {
     await delay(beganMs + SETTLE_MS - performance.now(), undefined, { signal })
@@ -109,13 +128,28 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
-  const observed = { agent, members, wideArea, peers, raft, alerts, free, used, backups, publicReach }
+  const observed = {
+    agent,
+    members,
+    wideArea,
+    peers,
+    raft,
+    alerts,
+    free,
+    used,
+    backups,
+    publicReach,
+    count,
+    failedPins,
+    names,
+    workers
+  }
   return { ...observed, ...(checks.length > 0 && { checks }), closedPorts: closed.flat(), failures }
 }
 
-async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function collect<T>(items: AsyncIterable<T>, limit = Number.POSITIVE_INFINITY): Promise<T[]> {
   const found: T[] = []
-  for await (const item of items) found.push(item)
+  for await (const item of items) if (found.push(item) === limit) break
   return found
 }
 

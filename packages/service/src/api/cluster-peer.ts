@@ -13,6 +13,7 @@ import type { SeriesParts } from '../version-ports.ts'
 import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
+import { NameContents } from './name-content.ts'
 import { guardNames } from './names.ts'
 import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
 import { PinOperations } from './pins.ts'
@@ -62,6 +63,16 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   }
   const content = new ContentOperations({ pins, connector, copies, sharded, refuseFollower, advised }, init)
   const repositories = new Repositories({ status, holders })
+  const backup = new BackupOperations({ ...components, refuseFollower }, init.id)
+  const nameContents = new NameContents({
+    members,
+    pins,
+    trash: components.trash,
+    versions: components.series.versions,
+    connector,
+    blocks: (cids, signal) => backup.blocks(cids, signal),
+    survey: (call) => status.survey(call)
+  })
   return {
     id: init.id,
     version: init.version,
@@ -77,7 +88,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
         yield* components.trash.purge(selection, call)
       }
     },
-    names: guardNames(components.names, refuseFollower),
+    names: guardNames(components.names, nameContents, refuseFollower),
     pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
@@ -96,7 +107,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       status: status.one.bind(status),
       refuseFollower
     }),
-    backup: new BackupOperations({ ...components, refuseFollower }, init.id),
+    backup,
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
 }

@@ -1,14 +1,22 @@
 /** The cluster's own names as the endpoints get them: a peer that must not change the cluster only lists them. */
 
 import type { OwnNames } from '../name-ports.ts'
+import type { NameContents } from './name-content.ts'
 
-export function guardNames(names: OwnNames, refuseFollower: () => void): OwnNames {
+export function guardNames(
+  names: OwnNames,
+  contents: Pick<NameContents, 'describe'>,
+  refuseFollower: () => void
+): OwnNames {
   const guarded = async <T>(call: () => Promise<T>): Promise<T> => {
     refuseFollower()
     return await call()
   }
   return {
-    list: (...call) => names.list(...call),
+    async list({ withContent = false, ...call } = {}) {
+      const listed = await names.list(call)
+      return withContent ? await contents.describe(listed, call) : listed
+    },
     get: (...call) => names.get(...call),
     create: (...call) => guarded(() => names.create(...call)),
     publish: (...call) => guarded(() => names.publish(...call)),

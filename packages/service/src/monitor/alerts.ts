@@ -1,5 +1,5 @@
 /**
- * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, pins fail or have too few copies, backups fail, or the cluster has no leader. The
+ * Raises alerts when a peer or an IPFS node is down, a disk is almost full or has failed, garbage collection fails, pins fail or have too few copies, backups fail, or the cluster has no leader. The
  * log shows each alert when it is raised and when it is cleared. Every server computes all alerts from the metrics of the members, so callers
  * can ask any of them. Read by `health.ts`.
  */
@@ -10,6 +10,7 @@ import type { Alert, PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Members, PeerMonitor } from '../ports.ts'
 import { systemClock, type TrackerClock } from '../tracker/clock.ts'
+import { COLLECTION_METRIC } from './informers/collection.ts'
 import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 
@@ -30,6 +31,7 @@ export interface Problem {
     | 'ipfs'
     | 'disk'
     | 'failed_disks'
+    | 'collection'
     | 'pin_errors'
     | 'missing_copies'
     | 'lost_writes'
@@ -89,6 +91,8 @@ export function findProblems({
       const reason = `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`
       problems.push({ name: FAILED_DISKS_METRIC, peer, reason })
     }
+    const refusal = monitor.unexpired(COLLECTION_METRIC, peer)?.value ?? ''
+    if (refusal !== '') problems.push({ name: COLLECTION_METRIC, peer, reason: `it collects no garbage: ${refusal}` })
     const errors = value('pin_errors') ?? 0
     const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
     if (errors > 0) problems.push({ name: 'pin_errors', peer, reason: `${failing}: status --filter error` })

@@ -15,6 +15,7 @@ import {
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 import { isExpired } from '../../pins/requests/local-pins.ts'
+import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import type { BackupApi } from '../../ports.ts'
 import { decodePin } from '../../state/pin-codec.ts'
 import { ClusterBlocks, type ClusterBlocksComponents } from './cluster-blocks.ts'
@@ -26,6 +27,7 @@ import { type RestorePinsComponents, type RestoreRequest, restorePins } from './
 const LIMITS = { 'requests for blocks': 16, restores: 8 } as const
 
 export type BackupOperationsComponents = ClusterBlocksComponents &
+  ChainComponents &
   ExtrasComponents &
   ManyCopiesComponents &
   Omit<RestorePinsComponents, 'manyCopies' | 'self'> & {
@@ -72,7 +74,13 @@ export class BackupOperations implements BackupApi {
     const pins = (await backupState.pins(cids, signal)).map((pin) => (pin && !isExpired(pin) ? pin : undefined))
     const held = pins.filter((pin): pin is Pin => pin !== undefined && pin.type !== 'meta-pin')
     const exist = (await manyCopies.exist(held, signal)).values()
-    return pins.map((pin) => pin !== undefined && (pin.type === 'meta-pin' || exist.next().value === true))
+    const stored: boolean[] = []
+    for (const pin of pins) {
+      // Its shards are pins, for which the caller asks too.
+      if (pin?.type === 'meta-pin') stored.push((await chainOf(pin, this.#parts, { signal })).gap === undefined)
+      else stored.push(pin !== undefined && exist.next().value === true)
+    }
+    return stored
   }
 
   async restore(

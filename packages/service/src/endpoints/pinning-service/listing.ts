@@ -82,8 +82,16 @@ async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<
   const unfinished = new Map<CidString, RequestStatus>()
   for await (const page of peer.pins.statusAll({ local: false, filter: unfinishedStates }, { signal }))
     for (const info of page) if (decidingCopies(info).length > 0) unfinished.set(info.cid, requestStatusOf(info))
-  for await (const pin of peer.pins.allocations('default', { signal }))
-    yield { pin, status: unfinished.get(pin.cid) ?? 'pinned' }
+  const { peerMap } = await peer.pins.statusCount({ local: false }, { signal })
+  const confirming = new Set(
+    Object.entries(peerMap).flatMap(([id, { error, copies }]) => (error === '' && !copies.cluster_error ? [id] : []))
+  )
+  for await (const pin of peer.pins.allocations('default', { signal })) {
+    // As for a single pin, `pinned` needs a holder that can confirm its copy.
+    const isConfirmed =
+      pin.allocations.length === 0 ? confirming.size > 0 : pin.allocations.some((id) => confirming.has(id))
+    yield { pin, status: unfinished.get(pin.cid) ?? (isConfirmed ? 'pinned' : 'queued') }
+  }
 }
 
 function matches(pin: Pin, { hasName, meta, before, after }: ListQuery): boolean {

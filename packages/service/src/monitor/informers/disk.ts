@@ -36,8 +36,9 @@ export function createDiskInformer(
     async measure(options) {
       const { repoSizeBytes, storageMaxBytes } = await connector.repoStat(options)
       const free = Math.max(0, storageMaxBytes - repoSizeBytes)
-      const { pinned = 0, pinning = 0, pin_queued: queued = 0 } = count()
-      const copyBytes = pinned === 0 ? FIRST_COPY_BYTES : Math.ceil(repoSizeBytes / pinned)
+      const { pinned = 0, cluster_error: unconfirmed = 0, pinning = 0, pin_queued: queued = 0 } = count()
+      const held = pinned + unconfirmed
+      const copyBytes = held === 0 ? FIRST_COPY_BYTES : Math.ceil(repoSizeBytes / held)
       // Failed pins are left out, because their content may never be found.
       const reserved = (pinning + queued) * copyBytes
       const metric = (name: string, bytes: number, weight: number) => ({

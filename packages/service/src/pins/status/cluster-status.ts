@@ -16,14 +16,17 @@ import type {
   StatusCounts,
   TrackerStatus
 } from '@quorate/client/api'
-import type { ClusterHealth, CopyPage, Members, Pins, PinTracker, ReplicatedPinset } from '../../ports.ts'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { ClusterHealth, CopyPage, Members, PinRecord, Pins, PinTracker, ReplicatedPinset } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { CallOptions, PeerRpc } from '../../rpc/peer-rpc.ts'
 import type { StatusPage } from '../../rpc/schemas.ts'
+import { decodePin } from '../../state/pin-codec.ts'
 import { settledStatuses } from '../../tracker/decide.ts'
 import { nextOfSettled, nextOfSilentPeer } from '../../tracker/next-step.ts'
 import { holdersIn } from '../upload/copies.ts'
 import { askAgain, listAgain } from './ask-again.ts'
+import { CopySurvey } from './copy-survey.ts'
 import {
   globalOf,
   globalOfInfo,
@@ -33,15 +36,23 @@ import {
   type PeerLabel,
   STATUS_TIMEOUT_MS,
   sumCounts,
-  synthesize
+  synthesize,
+  withGap
 } from './global-status.ts'
+import { ownCount } from './own-count.ts'
+import { chainOf, type Gap } from './shard-chain.ts'
+import { ShardedRoots } from './sharded-roots.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
 import { checkedList } from './storing-lists.ts'
 
 /** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
 const FAILED_TIMEOUT_MS = 1_000
 
+/** The statuses of sharded content that is not known to be whole. */
+const gapStatuses: readonly Gap['status'][] = ['pin_error', 'pinning', 'cluster_error']
+
 export interface ClusterStatusComponents {
+  readonly connector: Pick<IpfsConnector, 'id' | 'getBlock'>
   readonly health: ClusterHealth
   readonly members: Members
   readonly pins: Pins
@@ -80,10 +91,14 @@ interface AskedCopies {
 export class ClusterStatus {
   readonly #parts: ClusterStatusComponents
   readonly #init: ClusterStatusInit
+  /** Missing on a client. */
+  readonly #roots: ShardedRoots | undefined
 
   constructor(components: ClusterStatusComponents, init: ClusterStatusInit) {
     this.#parts = components
     this.#init = init
+    const { pins, pinset, connector } = components
+    this.#roots = pinset && new ShardedRoots({ pins, pinset, connector })
     this.#answerPeers()
   }
 
@@ -96,13 +111,23 @@ export class ClusterStatus {
 
   async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
     const withRemote = filter === undefined || filter.has('remote')
+    // A peer that is down cannot list its copies, so its pins are picked from those of the whole list.
+    const hasSilent = !local && holdersIn(this.#parts.members).some(({ status }) => status !== 'alive')
+    const sent = hasSilent && filter?.has('cluster_error') === true ? undefined : filter
     // A server knows the settled copies from the pinset, so the peers need not send them.
-    const withSettled = filter === undefined || settledStatuses.some((status) => filter.has(status))
+    const withSettled = sent === undefined || settledStatuses.some((status) => sent.has(status))
     const view = withSettled ? await this.#parts.pinset?.view() : undefined
     try {
-      const asked = { filter, index: view?.index, after }
-      const known = view === undefined ? {} : { filter, pinset: view.pages({ ...call, after }) }
-      yield* this.#globalListing(local, { ...known, withRemote, after }, call, {
+      const asked = { filter: sent, index: view?.index, after }
+      const known = view === undefined ? {} : { pinset: view.pages({ ...call, after }) }
+      // The peers list sharded content only as `sharded`.
+      const needsRoots =
+        view === undefined && sent?.has('sharded') === false && gapStatuses.some((one) => sent.has(one))
+      const sharded = {
+        roots: needsRoots ? this.#rootPages(after, call) : undefined,
+        gapOf: this.#gapFinder(local, call)
+      }
+      yield* this.#globalListing(local, { ...known, ...sharded, filter, withRemote, after }, call, {
         here: () => this.#copiesHere(asked, call),
         there: (peer, options) => this.#copiesAt(peer, asked, { timeoutMs: STATUS_TIMEOUT_MS, ...options })
       })
@@ -111,9 +136,66 @@ export class ClusterStatus {
     }
   }
 
+  /** Tells for one request whether the cluster has a copy of the content of pins. */
+  survey(call: AbortOptions): CopySurvey {
+    const { pins, connector, tracker, rpc } = this.#parts
+    const self = this.#init.id
+    const failed = this.#failed()
+    const rank = (peer: PeerIdString): number => (peer === self ? 0 : failed.has(peer) ? 2 : 1)
+    const holders = this.holders(false)
+      .map(({ id }) => id)
+      .sort((a, b) => rank(a) - rank(b))
+    const statusAt = async (peer: PeerIdString, cid: CidString): Promise<PinInfo> => {
+      if (peer === self) return await tracker.status(cid, call)
+      const timeoutMs = failed.has(peer) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
+      return await askAgain(
+        () => rpc.call(peer, rpcMethods.tracker.status, { cid }, { ...call, timeoutMs }),
+        timeoutMs,
+        call
+      )
+    }
+    return new CopySurvey({ pins, connector, holders, statusAt, countAt: (peer) => this.#countAt(peer, call) }, call)
+  }
+
+  /** @param local - asks no other peer, and so finds only the shards that the pinset lacks */
+  #gapFinder(local: boolean, call: AbortOptions): (root: Pin) => Promise<Gap | undefined> {
+    if (local) return async (root) => (await chainOf(root, this.#parts, call)).gap
+    const survey = this.survey(call)
+    return (root) => survey.gapOf(root)
+  }
+
+  /** The roots of sharded content. A client asks a server. If none answers, its lists show that anyway. */
+  async *#rootPages(after: string | undefined, call: AbortOptions): AsyncGenerator<readonly PinRecord[]> {
+    if (this.#roots !== undefined) return yield* this.#roots.pages(after)
+    const members = this.#parts.members.list()
+    if (members.some(({ id, storing }) => id === this.#init.id && storing !== undefined)) return
+    let last = after
+    for (const { id: server } of members.filter(({ role, status }) => role === 'server' && status === 'alive')) {
+      const asked = { filter: new Set<TrackerStatus>(['sharded']), after: last }
+      try {
+        for await (const { copies } of this.#copiesAt(server, asked, { ...call, timeoutMs: STATUS_TIMEOUT_MS })) {
+          const page = copies.flatMap(({ id, record }) =>
+            record !== undefined && id > (last ?? '') ? [{ id, record }] : []
+          )
+          last = page.at(-1)?.id ?? last
+          yield page
+        }
+        return
+      } catch {
+        call.signal?.throwIfAborted()
+      }
+    }
+  }
+
   /** @param asked - `index`: the caller has the pinset as of this log index */
   async *#copiesHere({ filter, index, after }: AskedCopies, call: AbortOptions): AsyncGenerator<CopyPage> {
     const { tracker, pinset } = this.#parts
+    if (this.#roots !== undefined && filter?.size === 1 && filter.has('sharded')) {
+      const copy = synthesize(tracker.label(), 'sharded', '', 0, nextOfSettled('sharded'))
+      for await (const page of this.#roots.pages(after))
+        yield { copies: page.map((root) => ({ ...root, copy, timestampMs: decodePin(root.record).pin.timestampMs })) }
+      return
+    }
     const isKnown = index !== undefined && (await pinset?.reaches(index, call)) === true
     if (isKnown) yield { copies: [], others: tracker.label() }
     const options = { ...call, after }
@@ -133,16 +215,9 @@ export class ClusterStatus {
   }
 
   async count({ local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalStatusCount> {
-    const { pins, rpc, tracker } = this.#parts
-    const failed = this.#failed()
-    const countOf = async (peer: PeerIdString): Promise<StatusCounts> => {
-      if (peer === this.#init.id) return tracker.count()
-      // A call would first try to connect, and take seconds.
-      if (failed.has(peer)) throw new Error('the peer does not answer')
-      return await rpc.call(peer, rpcMethods.tracker.count, null, { ...call, timeoutMs: STATUS_TIMEOUT_MS })
-    }
+    const { pins } = this.#parts
     const counted = this.holders(local).map(async ({ id, peername }) => {
-      const answer = await countOf(id).then(
+      const answer = await this.#countAt(id, call).then(
         (copies) => ({ copies, error: '' }),
         (error: unknown) => ({ copies: {}, error: errorMessage(error) })
       )
@@ -155,6 +230,14 @@ export class ClusterStatus {
       copies: sumCounts(peers.map(([, { copies }]) => copies)),
       peerMap: Object.fromEntries(peers)
     }
+  }
+
+  async #countAt(peer: PeerIdString, call: AbortOptions): Promise<StatusCounts> {
+    const { tracker, connector, rpc } = this.#parts
+    if (peer === this.#init.id) return await ownCount({ tracker, connector, roots: this.#roots }, call)
+    // A call would first try to connect, and take seconds.
+    if (this.#failed().has(peer)) throw new Error('the peer does not answer')
+    return await rpc.call(peer, rpcMethods.tracker.count, null, { ...call, timeoutMs: STATUS_TIMEOUT_MS })
   }
 
   async recover(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
@@ -187,7 +270,9 @@ export class ClusterStatus {
     const now = Date.now()
     if (local) {
       const info = await ask.here()
-      return globalOfInfo(info, { [this.#init.id]: shortOf(info) })
+      const root = info.status === 'sharded' ? await this.#parts.pins.get(cid) : undefined
+      const gap = root?.type === 'meta-pin' ? await this.#gapFinder(true, call)(root) : undefined
+      return globalOfInfo(info, { [this.#init.id]: withGap(shortOf(info), gap) })
     }
     const pin = await this.#parts.pins.get(cid)
     const signal = call.signal ?? AbortSignal.timeout(2 * STATUS_TIMEOUT_MS)
@@ -208,9 +293,11 @@ export class ClusterStatus {
         return await this.#unknownCopy(label, error, pin, silence)
       }
     }
-    const entries = await Promise.all(
-      this.holders(false).map(async (label) => [label.id, markedAs(label, await copy(label))] as const)
-    )
+    const [gap, ...copies] = await Promise.all([
+      pin?.type === 'meta-pin' ? this.survey(call).gapOf(pin) : undefined,
+      ...this.holders(false).map(async (label) => [label.id, markedAs(label, await copy(label))] as const)
+    ])
+    const entries = copies.map(([id, found]) => [id, withGap(found, gap)] as const)
     return globalOf(cid, pin, Object.fromEntries(entries), now)
   }
 
@@ -279,7 +366,7 @@ export class ClusterStatus {
     rpc.handle(rpcMethods.tracker.status, ({ cid, isAwaited }, { signal }) =>
       tracker.status(cid, { signal, isAwaited })
     )
-    rpc.handle(rpcMethods.tracker.count, async () => tracker.count())
+    rpc.handle(rpcMethods.tracker.count, (_request, { signal }) => this.#countAt(this.#init.id, { signal }))
     rpc.handle(rpcMethods.tracker.recover, ({ cid }, { signal }) => tracker.recover(cid, { signal }))
     rpc.handleStream(rpcMethods.tracker.statusAll, ({ filter }, { signal }) =>
       tracker.statusAll(filter === undefined ? undefined : new Set(filter), { signal })

@@ -18,9 +18,10 @@ import type {
 } from '@quorate/client/api'
 import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '../../ports.ts'
 import { decodePin } from '../../state/pin-codec.ts'
-import { settledStatus } from '../../tracker/decide.ts'
+import { concerns, settledStatus } from '../../tracker/decide.ts'
 import { mergePages } from '../../tracker/merge.ts'
 import { nextOfSettled } from '../../tracker/next-step.ts'
+import type { Gap } from './shard-chain.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */
 export const STATUS_TIMEOUT_MS = 5_000
@@ -58,6 +59,12 @@ export function synthesize(
 /** Marks the copy of a member that only stores, and gives it the name that the cluster has recorded. */
 export const markedAs = ({ peername, storing }: PeerLabel, copy: PinInfoShort): PinInfoShort =>
   storing === undefined ? copy : { ...copy, peername, storing }
+
+/** What a peer shows for the root of sharded content that is not known to be whole. A peer that has its own work or problem shows that. */
+export const withGap = (copy: PinInfoShort, gap: Gap | undefined): PinInfoShort =>
+  gap === undefined || (copy.status !== 'sharded' && copy.status !== 'remote')
+    ? copy
+    : { ...copy, status: gap.status, error: gap.reason, next: gap.next }
 
 /** Creates the status of a CID from its pin, which may be missing, and the status of each peer. */
 export function globalOf(
@@ -111,6 +118,10 @@ export interface MergeOptions {
   readonly describeFailure: (peer: PeerLabel, error: unknown, pin: Pin) => PinInfoShort | Promise<PinInfoShort>
   /** The pinset, for peers that leave out the settled copies. */
   readonly pinset?: AsyncIterable<readonly PinRecord[]>
+  /** The roots of sharded content, if neither the pinset nor the lists have them. Those with a gap are shown. */
+  readonly roots?: AsyncIterable<readonly PinRecord[]> | undefined
+  /** Why sharded content is not known to be whole. @default it always is */
+  readonly gapOf?: (root: Pin) => Promise<Gap | undefined>
   /** The ID of a pin. It and those before it are left out, even if a peer sends them. */
   readonly after?: string | undefined
   /** Undefined for all. */
@@ -133,7 +144,7 @@ const copyAt = ({ copy, timestampMs }: UnsettledCopy): PinInfoShort => ({
 })
 
 /** The copy of a pin that `peer` leaves out of its list. */
-function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel): PinInfoShort {
+function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel): PinInfoShort {
   const status = settledStatus(pin, peer)
   return synthesize(label, status, '', pin.timestampMs, nextOfSettled(status))
 }
@@ -145,7 +156,7 @@ function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel): PinInfoSho
  */
 export async function* mergeListings(
   listings: readonly Listing[],
-  { describeFailure, pinset = noPins(), after = '', filter, withRemote = false }: MergeOptions
+  { describeFailure, pinset = noPins(), roots = noPins(), gapOf, after = '', filter, withRemote = false }: MergeOptions
 ): AsyncGenerator<readonly GlobalPinInfo[]> {
   const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
   const storing = listings.filter(({ label }) => label.storing !== undefined)
@@ -163,32 +174,35 @@ export async function* mergeListings(
       failures.set(label, error)
     }
   }
-  for await (const page of mergePages([pinset, ...listings.map(untilFailure)])) {
+  for await (const page of mergePages([pinset, roots, ...listings.map(untilFailure)])) {
     if (failures.size === listings.length) break
     let infos: GlobalPinInfo[] = []
-    for (const [stored, ...row] of page) {
+    for (const [stored, root, ...row] of page) {
       if (infos.length === PINS_AT_ONCE) {
         yield infos
         infos = []
       }
-      const first = stored ?? row.find((listed) => listed !== undefined)
+      const first = stored ?? root ?? row.find((listed) => listed !== undefined)
       if (first!.id <= after) continue
-      const record = stored?.record ?? row.find((listed) => listed?.record !== undefined)?.record
+      const record = (stored ?? root)?.record ?? row.find((listed) => listed?.record !== undefined)?.record
       // It was pinned after the pinset was read.
       if (record === undefined) continue
       const { pin } = decodePin(record)
+      const gap = pin.type === 'meta-pin' ? await gapOf?.(pin) : undefined
       const peerMap: Record<PeerIdString, PinInfoShort> = {}
       let isListed = false
       for (const [at, { label }] of listings.entries()) {
         const listed = row[at]
-        const settled = stored && others.get(label)
+        const settled = (stored && others.get(label)) ?? (gap && !failures.has(label) ? label : undefined)
         if (listed !== undefined || settled !== undefined) {
-          const copy = listed === undefined ? settledCopy(pin, label.id, settled!) : copyAt(listed)
+          const copy = withGap(listed === undefined ? settledCopy(pin, label.id, settled!) : copyAt(listed), gap)
           if (!isWanted(copy.status)) continue
           peerMap[label.id] = copy
           isListed = true
-        } else if (failures.has(label)) peerMap[label.id] = await describeFailure(label, failures.get(label), pin)
-        else if (withRemote && pin.allocations.length > 0 && !pin.allocations.includes(label.id))
+        } else if (failures.has(label)) {
+          peerMap[label.id] = await describeFailure(label, failures.get(label), pin)
+          isListed ||= isWanted('cluster_error') && concerns(pin, label.id)
+        } else if (withRemote && pin.allocations.length > 0 && !pin.allocations.includes(label.id))
           peerMap[label.id] = synthesize(label, 'remote', '', pin.timestampMs, nextOfSettled('remote'))
       }
       for (const { label } of storing) if (label.id in peerMap) peerMap[label.id] = markedAs(label, peerMap[label.id]!)

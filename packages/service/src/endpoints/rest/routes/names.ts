@@ -9,7 +9,7 @@ import type { RouteServer } from '../route-server.ts'
 
 export function nameRoutes(server: RouteServer, names: OwnNames): void {
   server.stream(routes.names, async function* ({ signal }) {
-    yield* await names.list({ signal })
+    yield* await names.list({ signal, withContent: true })
   })
   server.object(routes.nameCreate, ({ params, query, signal }) => names.create(params.name, { ...query, signal }))
   server.object(routes.nameRemove, ({ params, signal }) => names.remove(params.name, { signal }))

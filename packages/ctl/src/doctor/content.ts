@@ -1,0 +1,63 @@
+/** Judges what the peers count of their copies, and the content of the cluster's names. */
+
+import type { Facts } from './facts.ts'
+import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
+
+const MAX_NAME_FINDINGS = 10
+const SEE_FAILURES = 'see all: quorate-ctl status --filter error'
+
+const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`
+
+/** Copies that have failed, or that no IPFS node confirms. Alerts come seconds later, and have nothing about sharded content. */
+export function lackingCopies({ count, failedPins = [], alerts }: Facts): Finding[] {
+  const unconfirmed = Object.entries(count?.peerMap ?? {}).flatMap(([id, { peername, copies: counts }]) =>
+    counts.cluster_error
+      ? problem(
+          'pins',
+          `${peername || id} cannot confirm ${copies(counts.cluster_error)}: its IPFS node does not answer, or was not compared with the pinset yet`,
+          'see its log, and the line ipfs above'
+        )
+      : []
+  )
+  const named = failedPins.flatMap(({ cid, name, peerMap }) => {
+    const copy = Object.values(peerMap).find(({ status }) => status === 'pin_error')
+    if (copy === undefined) return []
+    const advice = copy.next === '' ? SEE_FAILURES : `${copy.next}; ${SEE_FAILURES}`
+    return problem('pins', `${name === '' ? cid : `${name} (${cid})`} fails on ${copy.peername}: ${copy.error}`, advice)
+  })
+  const failed = count?.copies.pin_error ?? 0
+  const isTold = failed === 0 || named.length > 0 || alerts.some(({ name }) => name === 'pin_errors')
+  return [...unconfirmed, ...named, ...(isTold ? [] : [problem('pins', `${copies(failed)} failed`, SEE_FAILURES)])]
+}
+
+/** What `doctor` says if it has found no problem with the pins. */
+export function pinsText({ count }: Facts): string {
+  const pending = (count?.copies.pinning ?? 0) + (count?.copies.pin_queued ?? 0)
+  if (pending === 0) return 'no pin fails, is stuck or lacks copies'
+  return `no pin fails or is stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
+}
+
+/** Nothing if no name has a value. */
+export function nameContents({ agent, names = [], failures }: Facts): Finding[] {
+  if (agent.clusterId === '') return []
+  if (failures?.names !== undefined) return [unknown('names', `not checked: ${failures.names}`)]
+  const published = names.filter((name) => name.published !== undefined)
+  if (published.length === 0) return []
+  const found = published.flatMap(({ label, content }) => {
+    if (content?.state === 'kept') return []
+    if (content?.state === 'not-kept') {
+      const message = `${label} leads to content that the cluster does not keep: ${content.reason}`
+      return { label, finding: problem('names', message, content.advice) }
+    }
+    const finding = unknown(
+      'names',
+      `${label}: ${content?.reason ?? 'this peer runs an earlier release, which does not check it'}`
+    )
+    return { label, finding: { ...finding, advice: content?.advice ?? '' } }
+  })
+  if (found.length === 0) return [fine('names', `the cluster keeps the content of each name (${published.length})`)]
+  const shown = found.toSorted((a, b) => Number(a.finding.ok) - Number(b.finding.ok))
+  const others = shown.splice(MAX_NAME_FINDINGS).map(({ label }) => label)
+  const more = others.length === 0 ? [] : [unknown('names', `see quorate-ctl name ls for ${listNames(others)}`)]
+  return [...shown.map(({ finding }) => finding), ...more]
+}

@@ -1,0 +1,104 @@
+/**
+ * Finds out whether the cluster has at least one copy of the content of a pin. For sharded content, each shard needs one. A survey serves one request, and
+ * asks a silent peer only once. Created by `cluster-status.ts`.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AbortOptions } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
+import { nameOfPeer } from '../../peer-names.ts'
+import { ADD_AGAIN, type ChainComponents, chainOf, type Gap } from './shard-chain.ts'
+
+const SHARDS_AT_ONCE = 16
+/** After so many questions, a peer whose counters show only finished copies is believed without one. */
+const EXACT_QUESTIONS = 1_000
+/** A holder checks its copy again when a pin is renewed, as shards are at the end of an upload. Such a young pin is asked for again. */
+const RENEWED_MS = 5_000
+const PAUSE_MS = 100
+
+export interface CopySurveyComponents extends ChainComponents {
+  /** All members that hold pins, those first that answer soonest. */
+  readonly holders: readonly PeerIdString[]
+  readonly statusAt: (peer: PeerIdString, cid: CidString) => Promise<Pick<PinInfo, 'status' | 'error'>>
+  readonly countAt: (peer: PeerIdString) => Promise<StatusCounts>
+}
+
+export class CopySurvey {
+  readonly #parts: CopySurveyComponents
+  readonly #call: AbortOptions
+  /** Why these peers cannot tell. */
+  readonly #silent = new Map<PeerIdString, string>()
+  readonly #settled = new Map<PeerIdString, Promise<boolean>>()
+  #questions = 0
+
+  constructor(components: CopySurveyComponents, call: AbortOptions) {
+    this.#parts = components
+    this.#call = call
+  }
+
+  /** Undefined if there is a copy. */
+  async gapOf(pin: Pin): Promise<Gap | undefined> {
+    if (pin.type !== 'meta-pin') return await this.#gapOfCopies(pin, pin.cid, 'add the content again')
+    const { shards, gap } = await chainOf(pin, this.#parts, this.#call)
+    if (gap !== undefined) return gap
+    let first: Gap | undefined
+    for (let from = 0; from < shards.length; from += SHARDS_AT_ONCE) {
+      const some = shards.slice(from, from + SHARDS_AT_ONCE)
+      const gaps = await Promise.all(some.map((shard) => this.#gapOfCopies(shard, `its shard ${shard.cid}`, ADD_AGAIN)))
+      const lost = gaps.find((found) => found?.status === 'pin_error')
+      if (lost !== undefined) return lost
+      first ??= gaps.find((found) => found !== undefined)
+    }
+    return first
+  }
+
+  /** @param what - names the pin in a message */
+  async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<Gap | undefined> {
+    const { allocations, cid, timestampMs } = pin
+    const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))
+    const see = `"status ${cid}" shows its copies`
+    for (; ; await delay(PAUSE_MS, undefined, { signal: this.#call.signal })) {
+      let [unknown, failure, isPending] = ['', '', false]
+      for (const peer of holders) {
+        const { status, error } = await this.#copyAt(peer, cid)
+        if (status === 'pinned') return undefined
+        if (status === 'cluster_error') unknown ||= `${nameOfPeer(peer)}: ${error}`
+        else if (error !== '') failure ||= `${nameOfPeer(peer)}: ${error}`
+        else isPending = true
+      }
+      if (isPending && Math.abs(Date.now() - timestampMs) < RENEWED_MS && this.#questions < EXACT_QUESTIONS) continue
+      if (unknown !== '')
+        return { status: 'cluster_error', reason: `no peer confirms a copy of ${what} (${unknown})`, next: see }
+      if (isPending) return { status: 'pinning', reason: '', next: `no peer has a copy of ${what} yet; ${see}` }
+      const reason = `no peer has a copy of ${what} (${failure || 'its holders have left the cluster'})`
+      return { status: 'pin_error', reason, next: `${see}. If it is lost, ${remedy}` }
+    }
+  }
+
+  async #copyAt(peer: PeerIdString, cid: CidString): Promise<Pick<PinInfo, 'status' | 'error'>> {
+    if (!this.#silent.has(peer)) {
+      if (++this.#questions > EXACT_QUESTIONS && (await this.#isSettled(peer))) return { status: 'pinned', error: '' }
+      try {
+        const copy = await this.#parts.statusAt(peer, cid)
+        if (copy.status !== 'cluster_error') return copy
+        this.#silent.set(peer, copy.error)
+      } catch (error) {
+        this.#call.signal?.throwIfAborted()
+        this.#silent.set(peer, errorMessage(error))
+      }
+    }
+    return { status: 'cluster_error', error: this.#silent.get(peer)! }
+  }
+
+  #isSettled(peer: PeerIdString): Promise<boolean> {
+    const isSettled =
+      this.#settled.get(peer) ??
+      this.#parts.countAt(peer).then(
+        (counts) => Object.entries(counts).every(([status, count]) => status === 'pinned' || count === 0),
+        () => false
+      )
+    this.#settled.set(peer, isSettled)
+    return isSettled
+  }
+}
