@@ -152,6 +152,8 @@ class DurableTracker implements LocalPinTracker {
   #lostChanges = false
   /** The run of the IPFS node in which a comparison last succeeded. */
   #reconciledRun: unknown
+  /** The run of the IPFS node that the counters describe: undefined for Kubo, and `null` before the first comparison. */
+  #countedRun: object | undefined | null = null
   #cancelCompare: (() => void) | undefined
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
@@ -367,8 +369,10 @@ class DurableTracker implements LocalPinTracker {
       running.filter((operation) => operation.kind === kind && (phase ?? operation.phase) === operation.phase).length
     const waiting = (kind: OperationKind, phase: Operation['phase']): number =>
       Math.max(0, store.operationCount(kind, phase) - count(kind, phase))
+    const isObserved = runner.ipfsError === undefined && this.#countedRun === this.#components.connector.embedded?.run()
+    const settled = store.heldCount - store.count
     return {
-      pinned: store.heldCount - store.count,
+      ...(isObserved || settled === 0 ? { pinned: settled } : { pinned: 0, cluster_error: settled }),
       pinning: count('pin'),
       pin_queued: waiting('pin', 'queued'),
       pin_error: waiting('pin', 'error'),
@@ -592,6 +596,8 @@ class DurableTracker implements LocalPinTracker {
         signal
       )
       this.#reconciledRun = run
+      // The node may have started during the comparison, which has waited for it.
+      this.#countedRun = run ?? connector.embedded?.run()
       if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
         this.#components.onProblemsChanged?.()
