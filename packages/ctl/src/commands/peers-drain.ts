@@ -5,8 +5,8 @@ import type { Command } from '../command-table.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
 
-const layoutDrain = ({ allocated, kept, stuck }: DrainProgress): string =>
-  `${allocated} pins to move, ${kept} copies kept until others are confirmed${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}`
+const layoutDrain = ({ allocated, kept, stuck, removed = 0 }: DrainProgress): string =>
+  `${allocated} pins to move, ${kept} copies kept until others are confirmed${removed === 0 ? '' : ` (${removed} of removed pins)`}${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}`
 
 export const peersDrain: Command = {
   options: { cancel: { type: 'boolean', describe: 'End the draining, so that the member can hold pins again' } },
@@ -18,14 +18,17 @@ export const peersDrain: Command = {
       await client.peerUndrain(peer, { signal })
       return
     }
-    let [stuck, allocated] = [0, 0]
+    let [stuck, allocated, removed] = [0, 0, 0]
     for await (const progress of client.peerDrain(peer, { signal })) {
-      ;({ stuck, allocated } = progress)
+      ;({ stuck, allocated, removed = 0 } = progress)
       await context.print(drainProgressCodec, progress, layoutDrain)
     }
     if (stuck > 0)
       throw new CtlError(
-        `${stuck} pins stay on ${peer}: no other peer can take them. Add a peer, or lower their replication factor`
+        `${stuck} pins stay on ${peer}: no other peer can take them. Add a peer, or lower their replication factor` +
+          (removed === 0
+            ? ''
+            : `. ${removed} of them are in the trash, which keeps their content: "pin purge" gives it up`)
       )
     if (allocated > 0)
       await context.warn(

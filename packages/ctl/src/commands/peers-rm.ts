@@ -19,7 +19,10 @@ export const peersRm: Command = {
     let member: PeerInfo | undefined
     for await (const info of client.peers({ signal })) if (info.id === peer) member = info
     // A member that answers gives its pins to others first.
-    if (member !== undefined && member.error !== '') await warnOfOnlyCopies(context, peer, printable(name))
+    if (member !== undefined && member.error !== '') {
+      await warnOfOnlyCopies(context, peer, printable(name))
+      await warnOfKeptContent(context, peer, printable(name))
+    }
     await client.peerRemove(peer, { signal })
     if (member === undefined) await context.warn(`${peer} was not a member of this cluster`)
   }
@@ -46,5 +49,32 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
   await context.warn(
     `${name} does not answer, and no other peer that answers has a copy of ${count} ${count === 1 ? 'pin' : 'pins'}: ${list}. ` +
       `Keep the folder of ${name}, because it may have the only copy. Let it join again, or restore a backup`
+  )
+}
+
+/** No status shows the content that the trash keeps, but the first report of a drain counts it. */
+async function warnOfKeptContent(context: Context, peer: string, name: string): Promise<void> {
+  const { client, signal } = context
+  let count = 0
+  try {
+    let isAnyKept = false
+    for await (const { keptUntilMs = 0 } of client.removedPins({ signal })) {
+      isAnyKept = keptUntilMs > Date.now()
+      if (isAnyKept) break
+    }
+    for await (const { removed = 0 } of isAnyKept ? client.peerDrain(peer, { signal }) : []) {
+      count = removed
+      break
+    }
+  } catch (error) {
+    signal.throwIfAborted()
+    // The cluster has no trash yet.
+    if (['not-ready', 'route-not-found'].includes((error as { code?: string }).code ?? '')) return
+    return await context.warn(`cannot check whether ${name} keeps the content of a removed pin: ${errorMessage(error)}`)
+  }
+  if (count === 0) return
+  await context.warn(
+    `${name} does not answer, and no other peer that answers keeps the content of ${count} removed ${count === 1 ? 'pin' : 'pins'}. ` +
+      `Keep the folder of ${name}, because "pin restore" may need it`
   )
 }

@@ -13,6 +13,7 @@ import {
 import type { PeerDirectory } from '../members/peer-directory.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { watchDrain } from '../pins/placement/drain.ts'
+import type { HandOver } from '../pins/placement/hand-over.ts'
 import { type RebalanceComponents, rebalance } from '../pins/placement/rebalance.ts'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
 import type { Members, PeersApi, Pins, Servers } from '../ports.ts'
@@ -49,6 +50,8 @@ export interface PeerOperationsInit {
   readonly isRemoved?: (() => boolean) | undefined
   /** Why no pin may be moved at the moment. @default never */
   readonly pausedFor?: (() => string | undefined) | undefined
+  /** Begins the last step of a drain. @default there is none */
+  readonly handOver?: ((peer: PeerIdString, isDown: boolean) => HandOver) | undefined
 }
 
 export class PeerOperations implements PeersApi {
@@ -83,11 +86,15 @@ export class PeerOperations implements PeersApi {
     const storing = members.list().find(({ id }) => id === peer)?.storing
     if (members.ids().length > 1 && storing !== 'uncounted' && (await this.#answers(peer, options))) {
       try {
-        for await (const { stuck } of this.drain(peer, options)) {
+        for await (const { stuck, removed = 0 } of this.drain(peer, options)) {
           if (stuck === 0) continue
+          const trash =
+            removed === 0
+              ? ''
+              : `. ${removed} of them are in the trash, which keeps their content: "pin purge" gives it up`
           throw new ApiError(
             'peer-needed',
-            `cannot remove ${nameOfPeer(peer)}: ${stuck} pins have no copy elsewhere, and no other peer can hold them`
+            `cannot remove ${nameOfPeer(peer)}: ${stuck} pins have no copy elsewhere, and no other peer can hold them${trash}`
           )
         }
       } catch (error) {
@@ -145,7 +152,8 @@ export class PeerOperations implements PeersApi {
         pins,
         // A peer that is down removes its copies once it is back.
         keptCopies: async (call) => (isDown ? 0 : await this.#parts.holders.keptCopies(peer, call)),
-        statuses: (call) => this.#parts.status.all({ local: false, filter: undefined }, call)
+        statuses: (call) => this.#parts.status.all({ local: false, filter: undefined }, call),
+        handOver: this.#init.handOver?.(peer, isDown)
       },
       peer,
       options

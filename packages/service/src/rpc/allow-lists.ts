@@ -27,6 +27,7 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     pins.changes,
     pins.refresh,
     tracker.status,
+    tracker.check,
     monitor.push
   )
 }

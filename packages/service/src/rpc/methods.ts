@@ -61,11 +61,33 @@ export const MAX_CIDS = 1024
 /** In one answer of `Ipfs.largest`. */
 export const MAX_LARGEST = 4096
 
+/** In one call about the content of removed pins. */
+export const MAX_ROOTS = 512
+
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
 const which = z.string()
 const label = z.string()
 const pinMode = z.enum(['recursive', 'direct'])
 const measuredPin = z.object({ cid, mode: pinMode, bytes: count })
+const roots = z.array(z.object({ cid, mode: pinMode })).max(MAX_ROOTS)
+const checkRequest = z.object({
+  cid,
+  mode: pinMode,
+  /**
+   * `move`: another copy is about to go. `upload`: the content is added again. `shard`: it is added, and need not be read unless the peer has noticed that it
+   * had blocks of it. `removed`: the peer is to take over content of the trash. `peek`: it reads nothing.
+   */
+  reason: z.enum(['move', 'upload', 'shard', 'removed', 'peek']),
+  /** A check or a fetch counts if it has ended within this time before the call. */
+  withinMs: count
+})
+/** `checking` and `fetching`: ask again. `unread`: the peer has the pin, and was not to read it. `detail`: why the copy is not intact. */
+const checkAnswer = z.object({
+  state: z.enum(['intact', 'checking', 'fetching', 'failed', 'unread']),
+  detail: z.string().max(1024)
+})
+export type CheckRequest = z.infer<typeof checkRequest>
+export type CheckAnswer = z.infer<typeof checkAnswer>
 const contentState = z.enum(contentStates)
 const asker = z.string().optional()
 const seriesPin = z.object({ pin: encoded, index: count })
@@ -247,7 +269,9 @@ export const rpcMethods = {
       z.object({ cid, options: pinOptions, stamp, again: z.boolean(), after }),
       z.object({ pin: pinRecord, index: count })
     ),
-    /** One command for all. Returns the reason of each refusal, by the position of the request. */
+    /** Who needs a CID, in the JSON of `pinClaimsCodec`. */
+    claims: unary('Pins.claims', 'member', z.object({ cid, after }), z.object({ json: z.string() })),
+    /** One command for all. Returns the reason of each refusal, by the position of the request. `isUpload`: the claims are those of an upload. */
     pinMany: unary(
       'Pins.pinMany',
       'member',
@@ -255,6 +279,7 @@ export const rpcMethods = {
         requests: z
           .array(z.object({ cid, options: pinOptions, part: pinPart.optional(), stated: statedOptions.optional() }))
           .max(MAX_PINS_AT_ONCE),
+        isUpload: z.boolean().optional(),
         stamp,
         after
       }),
@@ -266,7 +291,7 @@ export const rpcMethods = {
     unpin: unary(
       'Pins.unpin',
       'member',
-      z.object({ cid, stamp, after, by: z.string().optional() }),
+      z.object({ cid, stamp, after, by: z.string().optional(), isUpload: z.boolean().optional() }),
       z.object({ pin: pinRecord, index: count })
     ),
     /** Protects a pin against removal, or removes the protection. */
@@ -315,7 +340,9 @@ export const rpcMethods = {
         })
       )
     ),
-    purge: stream('Trash.purge', 'member', trashRequest, z.array(encoded))
+    purge: stream('Trash.purge', 'member', trashRequest, z.array(encoded)),
+    /** The entries whose content is kept, with shards, and with those that were pinned again. */
+    kept: stream('Trash.kept', 'member', nothing, z.array(roots))
   },
   /** The operations of `Servers`, for clients. */
   servers: {
@@ -473,6 +500,8 @@ export const rpcMethods = {
     ),
     /** Queues the unpins of kept content whose entries were purged from the trash. */
     releaseKept: unary('Tracker.releaseKept', 'member', nothing, nothing),
+    /** Reads the copy of the called peer, and repairs it if it is damaged (`tracker/copy-checks.ts`). */
+    check: unary('Tracker.check', 'member', checkRequest, checkAnswer),
     recover: unary('Tracker.recover', 'member', z.object({ cid }), pinInfo),
     recoverAll: stream('Tracker.recoverAll', 'member', nothing, z.array(listedPinInfo))
   },
@@ -537,8 +566,8 @@ export const rpcMethods = {
     checkContent: unary(
       'Ipfs.checkContent',
       'member',
-      z.object({ roots: z.array(z.object({ cid, mode: pinMode })).max(512) }),
-      z.object({ states: z.array(contentState).max(512) })
+      z.object({ roots }),
+      z.object({ states: z.array(contentState).max(MAX_ROOTS) })
     ),
     /** The measured sizes of pins that the called peer holds; null for unknown ones (`api/sizes.ts`). */
     sizes: unary(

@@ -54,6 +54,8 @@ export interface Operation {
   readonly stalled: boolean
   /** The error of the last failed attempt; empty if there was none. */
   readonly error: string
+  /** A check has found a damaged block, so the pin that the IPFS node lists is not enough. */
+  readonly isRepair?: boolean
 }
 
 /**
@@ -72,7 +74,8 @@ export function queuedOperation(kind: OperationKind, pin: Pin, nowMs: number, pr
     changedAtMs: nowMs,
     dueAtMs: nowMs,
     stalled: false,
-    error: carried?.error ?? ''
+    error: carried?.error ?? '',
+    ...(carried?.isRepair === true && { isRepair: true })
   }
 }
 
@@ -140,6 +143,7 @@ export function sameWork(a: Operation, b: Operation): boolean {
     a.kind === b.kind &&
     (a.kind === 'unpin' ||
       (a.pin.mode === b.pin.mode &&
+        a.isRepair === b.isRepair &&
         a.pin.pinUpdate === b.pin.pinUpdate &&
         PARTS_UNTIL in a.pin.metadata === PARTS_UNTIL in b.pin.metadata &&
         a.pin.origins.length === b.pin.origins.length &&
@@ -159,7 +163,8 @@ const OPERATION_VERSION = 1
 export function encodeOperation(operation: Operation): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(OPERATION_VERSION)
-  writer.u8((operation.kind === 'unpin' ? 1 : 0) | (operation.phase === 'error' ? 2 : 0) | (operation.stalled ? 4 : 0))
+  const { kind, phase, stalled, isRepair } = operation
+  writer.u8((kind === 'unpin' ? 1 : 0) | (phase === 'error' ? 2 : 0) | (stalled ? 4 : 0) | (isRepair ? 8 : 0))
   writer.varint(operation.attempts)
   writer.varint(Math.max(0, Math.floor(operation.changedAtMs)))
   writer.varint(Math.max(0, Math.floor(operation.dueAtMs)))
@@ -177,6 +182,7 @@ export function decodeOperation(bytes: Uint8Array): Operation {
     kind: (flags & 1) === 0 ? 'pin' : 'unpin',
     phase: (flags & 2) === 0 ? 'queued' : 'error',
     stalled: (flags & 4) !== 0,
+    ...((flags & 8) !== 0 && { isRepair: true }),
     attempts: reader.varint(),
     changedAtMs: reader.varint(),
     dueAtMs: reader.varint(),

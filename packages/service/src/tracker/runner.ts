@@ -18,11 +18,12 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, StalledPin } from '@quorate/client/api'
-import type { IpfsConnector, PinProgress } from '@quorate/ipfs'
+import type { IpfsConnector, PinProgress, PinRoot } from '@quorate/ipfs'
 import type { Kept, KeptLookUp } from '../ports.ts'
 import { MIRRORED_FROM } from '../state/mirror-markers.ts'
 import { awaitsParts } from '../state/part-markers.ts'
 import type { TrackerClock } from './clock.ts'
+import type { KuboRepair } from './kubo-repair.ts'
 import type { Attempt } from './next-step.ts'
 import {
   failedOperation,
@@ -71,6 +72,7 @@ interface Run {
   search?: string
   /** See `PinProgress`. */
   isWaiting?: boolean | undefined
+  unreadBlocks?: number | undefined
   ended: EndReason | undefined
   /** The IPFS node was left as it is, because it keeps removed content. */
   kept?: Kept | undefined
@@ -78,6 +80,13 @@ interface Run {
   settling: boolean
   cancelTimer: () => void
 }
+
+/**
+ * Returns why a copy must stay for now, or for how long; undefined if it may be removed.
+ *
+ * @param waitedMs - since the removal was queued
+ */
+export type ReasonToKeep = (cid: CidString, signal: AbortSignal, waitedMs: number) => Promise<string | Kept | undefined>
 
 export interface RunnerComponents {
   readonly store: OperationStore
@@ -90,8 +99,10 @@ export interface RunnerComponents {
   readonly onIpfsBack: () => void
   /** Called when a pin is completed. */
   readonly onPinned: (id: string) => void
-  /** Returns why a copy must stay for now, or for how long; undefined if it may be removed. */
-  readonly reasonToKeep: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  /** Called before that if the pin has fetched or read each of its blocks. */
+  readonly onFetched: (root: PinRoot) => void
+  readonly reasonToKeep: ReasonToKeep
+  readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
   /** Adds a remedy to the message of a failure. */
   readonly advise: (message: string) => string
@@ -438,6 +449,7 @@ export class Runner {
   #progressed(run: Run, progress: PinProgress): void {
     if (progress.search !== undefined) run.search = progress.search
     run.isWaiting = progress.isWaiting
+    run.unreadBlocks = progress.unreadBlocks
     if (progress.blocks <= run.blocks && progress.bytes <= run.bytes) return
     run.blocks = Math.max(run.blocks, progress.blocks)
     run.bytes = Math.max(run.bytes, progress.bytes)
@@ -540,6 +552,8 @@ export class Runner {
     const { signal } = run.controller
     if (kind === 'unpin') return await this.#unpin(run)
     if (pin.mode === 'direct' && (await this.#staysRecursive(run))) return
+    if (run.operation.isRepair === true)
+      await this.#components.repairInKubo(pin, signal, (progress) => this.#progressed(run, progress))
     await connector.pin(pin.cid, {
       signal,
       mode: pin.mode,
@@ -549,12 +563,13 @@ export class Runner {
       pinnedAtMs: pin.timestampMs,
       onProgress: (progress) => this.#progressed(run, progress)
     })
+    if (run.unreadBlocks === 0) this.#components.onFetched(pin)
   }
 
   async #unpin(run: Run): Promise<void> {
     const { cid } = run.operation.pin
     const { signal } = run.controller
-    const reason = await this.#components.reasonToKeep(cid, signal)
+    const reason = await this.#components.reasonToKeep(cid, signal, Math.abs(this.#now() - run.operation.changedAtMs))
     if (typeof reason === 'string') throw new CopyNeededError(reason)
     run.kept = reason
     if (reason === undefined) await this.#components.connector.unpin(cid, { signal })

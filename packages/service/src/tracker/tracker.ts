@@ -3,7 +3,8 @@
  * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
  *
  * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,
- * `runner.ts` runs the operations, `reconcile.ts` finds missed changes, `kept-copies.ts` releases removed content, and `status.ts` reports.
+ * `runner.ts` runs the operations, `reconcile.ts` finds missed changes, `kept-copies.ts` releases removed content,
+ * `copy-checks.ts` reads copies for other peers, and `status.ts` reports.
  *
  * Consensus never waits for the tracker's disk. Changes wait in a queue in memory with a limit. If a crash or the limit loses some of them, the
  * next comparison with the IPFS node finds them.
@@ -27,7 +28,6 @@ import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
-  Kept,
   KeptLookUp,
   ListedCopy,
   PageOptions,
@@ -37,18 +37,22 @@ import type {
   StatusOptions,
   UnsettledCopy
 } from '../ports.ts'
+import type { CheckAnswer, CheckRequest } from '../rpc/methods.ts'
 import { cidFromBytes } from '../state/pin-codec.ts'
 import { noteDamage, openRenewable } from '../state/renewable-store.ts'
 import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
+import { CopyChecks } from './copy-checks.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
 import { KeptCopies } from './kept-copies.ts'
+import { createKuboRepair } from './kubo-repair.ts'
 import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
+import { ownCopies } from './own-copies.ts'
 import { reconcile } from './reconcile.ts'
-import { isUnavailable, Runner } from './runner.ts'
+import { isUnavailable, type ReasonToKeep, Runner } from './runner.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 
 /** Limit of changes in one batch on disk. */
@@ -76,7 +80,7 @@ export interface TrackerComponents {
   /** The ID of the IPFS node, if known. It is part of each status. */
   readonly ipfsId?: () => IpfsId | undefined
   /** Called before a copy is removed. Returns why it must stay for now, or for how long. @default it may always be removed */
-  readonly reasonToKeep?: (cid: CidString, signal: AbortSignal) => Promise<string | Kept | undefined>
+  readonly reasonToKeep?: ReasonToKeep
   /** @default no removed content is kept */
   readonly lookUp?: KeptLookUp
   /** Adds a remedy to the message of a failed pin. @default none */
@@ -97,8 +101,12 @@ export interface LocalPinTracker extends PinTracker {
   follow(listener: (copy: CopyChange) => void): () => void
   /** Compares the pinset with the IPFS node now. */
   compare(): void
-  /** The removed pins whose content the IPFS node keeps, many at a time. */
+  /** The removed pins whose content the IPFS node keeps, and those whose removal is pending, many at a time. */
   keptPins(signal: AbortSignal): AsyncIterable<readonly PinRoot[]>
+  /** Reads this peer's copy, and repairs it if it is damaged. Answers within a few seconds. @param isStoring - the caller only stores */
+  check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer>
+  /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
+  holds(cid: CidString): Promise<boolean>
   /** Queues the unpins of removed content whose entries were purged from the trash. */
   releaseKept(): Promise<void>
   /** The number of pins that are queued, running or waiting for a retry. Reported by the `pinqueue` informer. */
@@ -123,6 +131,7 @@ interface Parts {
   readonly availability: AvailabilityProbe
   readonly status: StatusReader
   readonly kept: KeptCopies
+  readonly checks: CopyChecks
 }
 
 class DurableTracker implements LocalPinTracker {
@@ -182,7 +191,8 @@ class DurableTracker implements LocalPinTracker {
     }
     const now = (): number => this.#clock.now()
     const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
-    const runner = new Runner(
+    const repairInKubo = createKuboRepair(connector)
+    const runner: Runner = new Runner(
       {
         store,
         connector,
@@ -191,6 +201,8 @@ class DurableTracker implements LocalPinTracker {
         random: this.#components.random ?? Math.random,
         onIpfsBack: () => this.#compare(),
         onPinned: (id) => this.#listings.pinned(id),
+        onFetched: (root) => checks.fetched(root),
+        repairInKubo,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
         lookUp,
         advise: this.#components.advise ?? ((message) => message)
@@ -217,7 +229,20 @@ class DurableTracker implements LocalPinTracker {
       runner.poke()
     }
     const stopping = this.#stopping.signal
-    const kept = new KeptCopies({ peerId, store, lookUp, write, clock: this.#clock, logger, stopping })
+    const shared = { peerId, store, lookUp, write, clock: this.#clock, logger, stopping }
+    const kept = new KeptCopies(shared)
+    const checks = new CopyChecks({
+      ...shared,
+      ...ownCopies({
+        ...shared,
+        connector,
+        pinset,
+        repairInKubo,
+        status: (cid, options) => this.status(cid, options),
+        recover: (cid, options) => this.recover(cid, options)
+      }),
+      knowsFetches: connector.embedded !== undefined
+    })
     let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
       if (hasFailed !== store.failedPinCount > 0) {
@@ -229,7 +254,7 @@ class DurableTracker implements LocalPinTracker {
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
-    this.#parts = { store, runner, availability, status, kept }
+    this.#parts = { store, runner, availability, status, kept, checks }
     runner.start()
     void kept.releaseAll()
     availability.start()
@@ -246,6 +271,7 @@ class DurableTracker implements LocalPinTracker {
     await this.#draining
     this.#cancelCompare?.()
     await this.#comparing
+    await parts.checks.stop()
     await parts.kept.stop()
     await parts.availability.stop()
     await parts.runner.stop()
@@ -276,8 +302,24 @@ class DurableTracker implements LocalPinTracker {
   }
 
   async *keptPins(signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
-    for await (const page of this.#started().store.kept(signal))
+    const { store } = this.#started()
+    // A comparison finds the pins that were removed while this peer was down.
+    await this.#comparing
+    await this.#caughtUp()
+    // These come first, because an unpin that ends meanwhile leaves a note.
+    for await (const page of store.operations({ signal }))
+      yield page.flatMap(({ operation: { kind, pin } }) => (kind === 'unpin' ? [{ cid: pin.cid, mode: pin.mode }] : []))
+    for await (const page of store.kept(signal))
       yield page.map(({ id, mode }) => ({ cid: cidFromBytes(Buffer.from(id, 'hex')), mode }))
+  }
+
+  async check(request: CheckRequest, isStoring: boolean, options: AbortOptions): Promise<CheckAnswer> {
+    return await this.#started().checks.check(request, isStoring, options)
+  }
+
+  async holds(cid: CidString): Promise<boolean> {
+    const [entry] = await this.#started().store.entries([idOf(cid)])
+    return entry?.held === true
   }
 
   async releaseKept(): Promise<void> {

@@ -20,6 +20,7 @@ import { DAG_CBOR } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { type ClusterPeerInit, createClusterPeer } from '../../src/api/cluster-peer.ts'
 import type { PeerDirectory } from '../../src/members/peer-directory.ts'
+import type { CopyCalls } from '../../src/pins/placement/checked-copy.ts'
 import { type AllocatePin, LocalPins, type LocalPinsComponents } from '../../src/pins/requests/local-pins.ts'
 import { listedCopyOf, packPage } from '../../src/pins/status/status-pages.ts'
 import { Copies } from '../../src/pins/upload/copies.ts'
@@ -161,7 +162,17 @@ function setUp({
       names: {} as ReturnType<typeof createClusterPeer>['names'],
       series: {} as Parameters<typeof createClusterPeer>[0]['series'],
       mover: () => assert.fail('not used'),
-      copies: new Copies({ ...parts, rpc: rpc.asPeerRpc, ipfsNodeOf, logger: silent }, 'a'),
+      copies: new Copies(
+        {
+          ...parts,
+          lookUp: async () => ({ pin: undefined, kept: undefined }),
+          calls: {} as CopyCalls,
+          rpc: rpc.asPeerRpc,
+          ipfsNodeOf,
+          logger: silent
+        },
+        'a'
+      ),
       servers: { ...servers } as Servers,
       health: {
         report: async () => ({ alerts: [], names: [], metrics: [] })

@@ -170,6 +170,7 @@ export async function openServerParts(
       servers: server.servers,
       pins: server.pins,
       trash,
+      trashPages: (options) => server.stored.trashPages(options),
       ownPins: server.ownPins,
       backupState: server.backupState,
       names: server.ownNames,

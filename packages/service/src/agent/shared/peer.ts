@@ -26,9 +26,13 @@ import type { MetricStore } from '../../monitor/metric-store.ts'
 import { limitStoringMetric } from '../../monitor/storing-metrics.ts'
 import type { Network } from '../../network/network.ts'
 import { knowNames } from '../../peer-names.ts'
-import { reasonToKeep } from '../../pins/placement/copies-confirmed.ts'
+import {
+  type CopiesConfirmedComponents,
+  reasonToAwaitCheck,
+  reasonToKeep
+} from '../../pins/placement/copies-confirmed.ts'
+import { HandOver } from '../../pins/placement/hand-over.ts'
 import { createWantedPins, noteCluster } from '../../pins/placement/wanted-pins.ts'
-import { checkContent } from '../../pins/trash/check-content.ts'
 import { withSpaceAdvice } from '../../pins/trash/space-advice.ts'
 import { Copies } from '../../pins/upload/copies.ts'
 import type {
@@ -52,6 +56,7 @@ import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { SeriesParts } from '../../version-ports.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
+import { type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
@@ -83,6 +88,7 @@ export interface PeerSources {
   readonly pausedFor?: () => string | undefined
   readonly pins: Pins
   readonly trash: Trash
+  readonly trashPages?: CopyCallsComponents['trashPages']
   readonly series: SeriesParts
   readonly names: ClusterPeer['names']
   /** The pins that the tracker compares with the IPFS node. */
@@ -130,25 +136,25 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     return rights === 'full' ? undefined : rights
   }
   let isCaughtUp = false
+  /** Whether the tracker has got the changes that were committed before this peer started. */
+  let isFollowed = false
   const caughtUp = async (options: AbortOptions): Promise<void> => {
     if (!isCaughtUp) await pins.refresh('linearizable', options)
     isCaughtUp = true
   }
   const folders = folderLayout(config.folder)
-  const keepsCopy = async (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
+  const { lookUp } = trash
+  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
+  const keepsUnless = async (
+    unchecked: CopiesConfirmedComponents['unchecked'],
+    cid: CidString,
+    signal: AbortSignal
+  ): Promise<string | Kept | undefined> =>
     sources.pausedFor?.() ??
-    (await reasonToKeep(
-      {
-        id,
-        holdsPins,
-        lookUp: trash.lookUp,
-        caughtUp,
-        storingOf,
-        statusAt: (peer, cid, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
-      },
-      cid,
-      signal
-    ))
+    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
+  // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
+  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
+    keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
   connector.embedded?.setOwner({
     missingPins: createWantedPins({
       id,
@@ -158,7 +164,11 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       pinset: pins,
       caughtUp,
       reasonToKeep: keepsCopy,
-      keptPins: (signal) => tracker.keptPins(signal)
+      async *keptPins(signal) {
+        if (!isFollowed) await pins.allFollowed({ signal })
+        isFollowed = true
+        yield* tracker.keptPins(signal)
+      }
     }),
     onPinsLost: () => tracker.compare()
   })
@@ -172,7 +182,10 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       folder: folders.tracker,
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),
-      reasonToKeep: keepsCopy,
+      reasonToKeep: (cid, signal, waitedMs) => {
+        const sinceMs = performance.now() - waitedMs
+        return keepsUnless((pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal), cid, signal)
+      },
       lookUp: async (cid, options = {}) => {
         await caughtUp(options)
         return await trash.lookUp(cid, options)
@@ -192,9 +205,6 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
     await tracker.releaseKept()
     return null
   })
-  rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
-    states: await checkContent(connector, roots, { signal })
-  }))
   const exchange = new MetricsExchange(
     {
       rpc,
@@ -231,7 +241,10 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
   })
   const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
   const blockerTo = checks.blockerTo.bind(checks)
-  const copies = new Copies({ members, pins, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') }, id)
+  const copies = new Copies(
+    { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
+    id
+  )
   const workers = new Workers()
   const api = createClusterPeer(
     {
@@ -261,6 +274,8 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       version,
       isRemoved: sources.isRemoved,
       pausedFor: sources.pausedFor,
+      handOver: (peer, isDown) =>
+        new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
       ...advice,
       followerMode: config.cluster.followerMode,
       onlyStores: () => storingOf(id) !== undefined,

@@ -1,13 +1,15 @@
 /**
- * Decides whether this peer may remove its copy of a pin that was unpinned, or moved to other peers. It must wait until they have their copies, because
- * its own may be the only one. With `cluster.keep_removed`, it also keeps removed content, whether or not the pin was allocated to it. The tracker calls this before each removal.
+ * Decides whether this peer may remove its copy of a pin that was unpinned, or moved to other peers. It must wait until they have their copies, and one
+ * of them has checked its own, because this may be the only intact one (decision 0062).
+ * With `cluster.keep_removed`, it also keeps removed content, whether or not the pin was allocated to it. The tracker calls this before each removal.
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PeerIdString, PinInfo, StoringCopies } from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { nameOfPeer } from '../../peer-names.ts'
-import type { Kept, KeptLookUp } from '../../ports.ts'
+import type { Kept, KeptLookUp, Members } from '../../ports.ts'
 import { concerns } from '../../tracker/decide.ts'
+import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
@@ -20,13 +22,14 @@ export interface CopiesConfirmedComponents {
   readonly caughtUp: (options: AbortOptions) => Promise<void>
   /** See `Member`. @default no member only stores */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
-  /** The status of a pin at another peer. */
-  readonly statusAt: (peer: PeerIdString, cid: CidString, options: AbortOptions) => Promise<Pick<PinInfo, 'status'>>
+  readonly statusAt: CopyCalls['statusAt']
+  /** Called last, when all holders say that they have the pin. Returns why their word is not enough yet. */
+  readonly unchecked: (pin: Pin, signal: AbortSignal) => Promise<string | undefined>
 }
 
 /** @returns why the copy must stay for now, or for how long; undefined if it may be removed */
 export async function reasonToKeep(
-  { id, holdsPins, lookUp, caughtUp, statusAt, storingOf = () => undefined }: CopiesConfirmedComponents,
+  { id, holdsPins, lookUp, caughtUp, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
   cid: CidString,
   signal: AbortSignal
 ): Promise<string | Kept | undefined> {
@@ -55,6 +58,29 @@ export async function reasonToKeep(
   )
   const unconfirmed = missing.filter((peer) => peer !== undefined)
   return unconfirmed.length === 0
-    ? undefined
+    ? await unchecked(pin, signal)
     : `this copy is kept until these peers have pinned theirs: ${unconfirmed.map(nameOfPeer).join(', ')}`
+}
+
+/**
+ * `unchecked` for a copy that this peer is about to remove.
+ *
+ * @param sinceMs - by `performance.now()`: when the removal was queued
+ */
+export async function reasonToAwaitCheck(
+  { id, members, ...calls }: CopyCalls & { readonly id: PeerIdString; readonly members: Members },
+  pin: Pin,
+  sinceMs: number,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
+  // A client that holds no pins any more drops those that every peer holds.
+  const holders = others
+    .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
+    .map((member) => member.id)
+  const isStoring = members.list().some((member) => member.id === id && member.storing !== undefined)
+  // The word of one storing member replaces that of another.
+  if (isStoring && holders.length === 0) return undefined
+  const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs }, { signal })
+  return open && `this copy is kept until another peer has checked its own. ${open.reason}`
 }

@@ -1,13 +1,15 @@
 /**
  * Reports the progress while a peer is drained. The leader moves the pins (`repair.ts`), and the peer removes its copies once the other peers have
- * theirs. This file only counts what remains, so it can be interrupted and repeated. Called by `api/peers.ts`.
+ * theirs. This file counts what remains, and then lets `hand-over.ts` deal with the content that does not move. It can be interrupted and repeated.
+ * Called by `api/peers.ts`.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
-import type { DrainProgress, GlobalPinInfo, PeerIdString, TrackerStatus } from '@quorate/client/api'
+import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '../../ports.ts'
 import { holdersIn } from '../upload/copies.ts'
+import { type HandOver, HELD } from './hand-over.ts'
 
 const INTERVAL_MS = 500
 /** The pause is this many times as long as the count before it, so that counting many pins takes at most a tenth of the time. */
@@ -15,8 +17,6 @@ const PAUSE_PER_COUNT = 9
 /** If nothing has changed for this time, the other peers may be unable to hold the remaining pins. */
 const STUCK_AFTER_MS = 10_000
 
-/** A peer with one of these has the content. */
-const HELD: ReadonlySet<TrackerStatus | undefined> = new Set(['pinned', 'unpin_queued', 'unpinning', 'unpin_error'])
 /** A peer with one of these does not get the content soon. */
 const FAILED: ReadonlySet<TrackerStatus | undefined> = new Set(['pin_error', 'cluster_error'])
 
@@ -27,14 +27,16 @@ export interface DrainComponents {
   readonly keptCopies: (options: AbortOptions) => Promise<number>
   /** All pins with their copies at all peers. */
   readonly statuses: (options: AbortOptions) => AsyncIterable<readonly GlobalPinInfo[]>
+  readonly handOver?: Pick<HandOver, 'countRemoved' | 'confirmPins' | 'passRemoved'> | undefined
 }
 
 /** Ends when no other peer needs the copies of this one, or can take them. In the second case `stuck` counts those without another copy. */
 export async function* watchDrain(
-  { members, pins, keptCopies, statuses }: DrainComponents,
+  { members, pins, keptCopies, statuses, handOver }: DrainComponents,
   peer: PeerIdString,
   options: AbortOptions
 ): AsyncGenerator<DrainProgress> {
+  const removed = (await handOver?.countRemoved(options)) ?? 0
   let fewest = Number.POSITIVE_INFINITY
   let fewestAtMs = performance.now()
   for (;;) {
@@ -52,7 +54,7 @@ export async function* watchDrain(
       fewestAtMs = performance.now()
     }
     const stopped = performance.now() - fewestAtMs >= STUCK_AFTER_MS
-    let needed = { copying: 0, failed: 0 }
+    let needed: Needed = { copying: 0, failed: 0, moved: new Set() }
     // Nothing moves the pins that every peer holds, but the others may still be copying them from this one.
     if (stopped || (left === 0 && everywhere > 0)) {
       // A member that is drained too may leave before the others have copied its pins.
@@ -63,13 +65,67 @@ export async function* watchDrain(
       )
       needed = await countNeeded(statuses(options), peer, new Set(others.map(({ id }) => id)))
     }
-    const { copying, failed } = needed
+    const { copying, failed, moved } = needed
     const ended = copying === 0 && (stopped || left + failed === 0)
     const countedMs = performance.now() - beganMs
-    yield { allocated, kept: Math.max(kept, copying + failed), stuck: ended ? failed : 0 }
+    const last = { allocated, kept: Math.max(kept, copying + failed), stuck: ended ? failed : 0 }
+    if (ended && handOver !== undefined)
+      return yield* finish(handOver, last, { moved, unchecked: allocated + everywhere + moved.size, removed }, options)
+    yield withRemoved(last, removed)
     if (ended) return
     await delay(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), undefined, options)
   }
+}
+
+const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
+  removed === 0 ? progress : { ...progress, kept: progress.kept + removed, removed }
+
+/** Reports the progress of `handOver`. @param last - the result of the moves */
+async function* finish(
+  handOver: NonNullable<DrainComponents['handOver']>,
+  last: DrainProgress,
+  { moved, unchecked, removed }: { moved: ReadonlySet<CidString>; unchecked: number; removed: number },
+  options: AbortOptions
+): AsyncGenerator<DrainProgress> {
+  const abandoned = new AbortController()
+  const call = { signal: AbortSignal.any([abandoned.signal, ...(options.signal ? [options.signal] : [])]) }
+  let [stuckPins, stuckRemoved, isDone] = [last.stuck, 0, false]
+  let wake = (): void => undefined
+  const work = async (): Promise<void> => {
+    // Pins that are stuck already would be counted twice.
+    if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
+    // This comes last, because a pin may be removed while it moves.
+    await handOver.passRemoved((isSafe) => (isSafe ? removed-- : stuckRemoved++), call)
+  }
+  const working = work().finally(() => {
+    isDone = true
+    wake()
+  })
+  working.catch(() => undefined)
+  const timer = setInterval(() => wake(), INTERVAL_MS)
+  try {
+    if (removed > 0) yield withRemoved({ ...last, stuck: 0 }, removed)
+    while (!isDone) {
+      await new Promise<void>((resolve) => {
+        wake = resolve
+      })
+      const kept = Math.max(unchecked, removed > 0 ? 0 : 1)
+      if (!isDone) yield withRemoved({ allocated: last.allocated, kept, stuck: 0 }, Math.max(0, removed))
+    }
+    await working
+    const kept = Math.max(last.kept, stuckPins)
+    yield withRemoved({ allocated: last.allocated, kept, stuck: stuckPins + stuckRemoved }, stuckRemoved)
+  } finally {
+    clearInterval(timer)
+    abandoned.abort()
+  }
+}
+
+interface Needed {
+  readonly copying: number
+  readonly failed: number
+  /** Pins that other peers have, and whose copies the peer keeps until one of those is checked. */
+  readonly moved: ReadonlySet<CidString>
 }
 
 /** Counts the copies of a peer that `others` still need: those that they are copying, and those that none of them has or can get. */
@@ -77,11 +133,12 @@ async function countNeeded(
   pages: AsyncIterable<readonly GlobalPinInfo[]>,
   peer: PeerIdString,
   others: ReadonlySet<PeerIdString>
-): Promise<{ copying: number; failed: number }> {
+): Promise<Needed> {
+  const moved = new Set<CidString>()
   let copying = 0
   let failed = 0
   for await (const page of pages) {
-    for (const { allocations, peerMap } of page) {
+    for (const { cid, allocations, peerMap } of page) {
       const own = peerMap[peer]?.status
       const holders = allocations.length === 0 ? [...others] : allocations.filter((id) => others.has(id))
       // A peer that is down may have the only copy.
@@ -90,10 +147,11 @@ async function countNeeded(
       // A peer that does not list the pin has not read the change yet.
       const isCopying = statuses.some((status) => status !== 'pinned' && !FAILED.has(status))
       const isMoved = own !== 'pinned'
-      if (statuses.includes('pinned') && !(isMoved && isCopying)) continue
-      if (isCopying) copying++
+      if (statuses.includes('pinned') && !(isMoved && isCopying)) {
+        if (isMoved) moved.add(cid)
+      } else if (isCopying) copying++
       else failed++
     }
   }
-  return { copying, failed }
+  return { copying, failed, moved }
 }

@@ -7,6 +7,7 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import {
   type AddOptions,
+  type CidString,
   NotEnoughAllocationsError,
   type PeerIdString,
   type Pin,
@@ -15,11 +16,14 @@ import {
 } from '@quorate/client/api'
 import type { BlockCopies } from '@quorate/ipfs'
 import { nameOfPeer } from '../../peer-names.ts'
-import type { CopyStatus, Member, Members, Pins, PinTracker } from '../../ports.ts'
+import type { CopyStatus, KeptLookUp, Member, Members, Pins, PinTracker } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { PARTS_UNTIL } from '../../state/part-markers.ts'
+import type { CopyCalls, Question } from '../placement/checked-copy.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../status/global-status.ts'
+import { repairCopy } from './repair-copies.ts'
 
 /** How long `add` waits for more copies if the other peers are unreachable or fail. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 5000
@@ -31,6 +35,9 @@ const STALL_MS = 60_000
 const SUSPECT_MS = 2000
 const CHECK_AGAIN_MS = 15_000
 const MAX_CAUSES = 5
+const CONCURRENT_REPAIRS = 16
+/** On a client, each is a call to a server. */
+const LOOKUPS_AT_ONCE = 32
 const FIRST_PAUSE_MS = 4
 const LONGEST_PAUSE_MS = 250
 /** Made once, because an error with the place where it was made costs as much as a call to another peer. */
@@ -48,6 +55,8 @@ export interface CopyPlan {
 export interface CopiesComponents {
   readonly members: Members
   readonly pins: Pins
+  readonly lookUp: KeptLookUp
+  readonly calls: CopyCalls
   readonly tracker: PinTracker
   readonly rpc: PeerRpc
   /** The ID of a member's IPFS node; undefined if unknown. */
@@ -92,6 +101,7 @@ export class Copies {
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members, blockerTo, logger } = this.#components
     const { cid } = pin
+    const sinceMs = performance.now()
     const count = leastCopies(pin, members)
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
     const holders = holdersOf(pin, holderIds(members)).filter((peer) => storing.get(peer) !== 'uncounted')
@@ -108,6 +118,13 @@ export class Copies {
     // Storing members may claim copies that they do not have, so their word alone is not enough.
     const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
     if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
+    if (pin.type === 'shard-pin') {
+      // The blocks of a shard are not sent along, so a holder may have used damaged ones that it had. It reads nothing if it has fetched all.
+      const done = holders.filter((peer) => peer !== this.#self && !missing.has(peer))
+      const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
+      for (const [peer, cause] of damaged) missing.set(peer, () => cause)
+      copies = Math.max(0, copies - damaged.size)
+    }
     // With enough copies, the others are usually on their way. Only those of peers that are down are worth a report.
     const causes =
       copies < count
@@ -124,6 +141,88 @@ export class Copies {
     if (copies < count)
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
     return copies < count || causes.length > 0 ? { copies, wanted: Math.max(count, holders.length), causes } : undefined
+  }
+
+  /**
+   * Call this before the roots of an upload are pinned, and its result after `wait`, while this peer still has the blocks. That repairs the copies of the
+   * roots that the cluster had before, and returns at once for new content.
+   */
+  async repairer(roots: readonly CidString[], call: AbortOptions): Promise<() => Promise<Shortfall | undefined>> {
+    const sinceMs = performance.now()
+    const known = this.#known(roots, call)
+    // One round of reads is ahead of the commit, so the upload need not wait for it. If it is not, the holders only read once more.
+    if (roots.length > LOOKUPS_AT_ONCE) await known
+    else known.catch(() => undefined)
+    return async () => {
+      const pins = this.#withShards(await known)
+      const repairs = Array.from({ length: (await known).length > 0 ? CONCURRENT_REPAIRS : 0 }, async () => {
+        let shortfall: Shortfall | undefined
+        for await (const pin of pins) shortfall = worse(shortfall, await this.#repair(pin, sinceMs, call))
+        return shortfall
+      })
+      return (await Promise.all(repairs)).reduce(worse, undefined)
+    }
+  }
+
+  async #known(roots: readonly CidString[], call: AbortOptions): Promise<readonly CidString[]> {
+    const known: CidString[] = []
+    for (let at = 0; at < roots.length; at += LOOKUPS_AT_ONCE) {
+      const some = roots.slice(at, at + LOOKUPS_AT_ONCE)
+      const found = await Promise.all(some.map((cid) => this.#components.lookUp(cid, call)))
+      const isKnown = found.map(({ pin, kept }) => (pin ? !(PARTS_UNTIL in pin.metadata) : kept !== undefined))
+      known.push(...some.filter((_cid, position) => isKnown[position]))
+    }
+    return known
+  }
+
+  /** The pins that have the blocks of these roots. */
+  async *#withShards(roots: readonly CidString[]): AsyncGenerator<Pin> {
+    for (const root of roots) {
+      for (let next: CidString | undefined = root; next !== undefined; ) {
+        const pin: Pin | undefined = await this.#components.pins.get(next)
+        if (pin !== undefined && pin.type !== 'meta-pin' && !(PARTS_UNTIL in pin.metadata)) yield pin
+        next = pin?.type === 'meta-pin' || pin?.type === 'shard-pin' ? pin.reference : undefined
+      }
+    }
+  }
+
+  async #repair(pin: Pin, sinceMs: number, call: AbortOptions): Promise<Shortfall | undefined> {
+    const { members } = this.#components
+    const holders = holdersOf(pin, holderIds(members))
+    // `wait` reports those that are down.
+    const alive = members.list().flatMap(({ id, status }) => (status === 'alive' && holders.includes(id) ? [id] : []))
+    const damaged = await this.#repairAt(alive, { cid: pin.cid, mode: pin.mode, reason: 'upload', sinceMs }, call)
+    if (damaged.size === 0) return undefined
+    const causes = [...damaged]
+      .slice(0, MAX_CAUSES)
+      .map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause}`)
+    return { copies: alive.length - damaged.size, wanted: holders.length, causes }
+  }
+
+  /** @returns why a peer has no intact copy, by peer */
+  async #repairAt(
+    peers: readonly PeerIdString[],
+    question: Question,
+    call: AbortOptions
+  ): Promise<ReadonlyMap<PeerIdString, string>> {
+    const { members, calls } = this.#components
+    const statusOf = copyStatusOf(question.cid, this.#self, this.#components)
+    const damaged = new Map<PeerIdString, string>()
+    const repairs = peers.map(async (peer) => {
+      const awaitCopy = async (signal: AbortSignal): Promise<string | undefined> => {
+        let cause: (() => string) | undefined
+        const onStatus: AwaitCopiesInit['onStatus'] = (_peer, latest) => {
+          cause = latest
+        }
+        const copies = await awaitCopies({ holders: [peer], count: 1, statusOf, onStatus, signal })
+        return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
+      }
+      const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+      const cause = await repairCopy({ calls, peer, isStoring, question, awaitCopy }, call)
+      if (cause !== undefined) damaged.set(peer, cause)
+    })
+    await Promise.all(repairs)
+    return damaged
   }
 }
 

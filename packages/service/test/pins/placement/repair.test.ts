@@ -127,6 +127,7 @@ describe('the copy of a pin that was moved away', () => {
         holdsPins,
         lookUp: async () => ({ pin, kept: undefined }),
         caughtUp,
+        unchecked: async () => undefined,
         ...others,
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
       },

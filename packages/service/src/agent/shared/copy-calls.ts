@@ -1,0 +1,91 @@
+/** Connects the checks of copies with the calls between peers: answers them, and makes them at any member. Called by `peer.ts`. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { PeerIdString, StoringCopies } from '@quorate/client/api'
+import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
+import { CHECK_MS, checkContent } from '../../pins/trash/check-content.ts'
+import type { Members, Pins, TrashEntry } from '../../ports.ts'
+import { MAX_ROOTS, rpcMethods } from '../../rpc/methods.ts'
+import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { covers } from '../../tracker/decide.ts'
+import type { LocalPinTracker } from '../../tracker/tracker.ts'
+
+/** A server may read a long trash before it has something to say. */
+const TRASH_SILENCE_MS = 120_000
+
+export interface CopyCallsComponents {
+  readonly id: PeerIdString
+  readonly rpc: PeerRpc
+  readonly members: Members
+  readonly pins: Pick<Pins, 'refresh'>
+  readonly connector: IpfsConnector
+  readonly tracker: () => LocalPinTracker
+  readonly storingOf: (peer: PeerIdString) => StoringCopies | undefined
+  /** All entries of the trash. Missing on a client. */
+  readonly trashPages?: ((options: AbortOptions) => AsyncIterable<readonly TrashEntry[]>) | undefined
+}
+
+export type AllCopyCalls = Omit<HandOverComponents, 'members' | 'pins' | 'lookUp' | 'logger'>
+
+export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
+  const { id, rpc, pins, connector, tracker, storingOf, trashPages } = parts
+  const check: AllCopyCalls['checkAt'] = async (caller, request, options) => {
+    // The entry of the trash may be newer than this peer's state.
+    if (request.reason === 'removed' && storingOf(caller) === undefined) await pins.refresh('linearizable', options)
+    return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
+  }
+  rpc.handle(rpcMethods.tracker.check, (request, { peer, signal }) => check(peer, request, { signal }))
+  rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
+    states: await checkContent(connector, roots, { signal })
+  }))
+  if (trashPages !== undefined)
+    rpc.handleStream(rpcMethods.trash.kept, (_request, { signal }) => keptRoots(parts, { signal }), 0)
+  return {
+    checkAt: (peer, request, options) =>
+      peer === id ? check(id, request, options) : rpc.call(peer, rpcMethods.tracker.check, request, options),
+    statusAt: (peer, cid, options) =>
+      peer === id ? tracker().status(cid, options) : rpc.call(peer, rpcMethods.tracker.status, { cid }, options),
+    keptRoots: (options) => keptRoots(parts, options),
+    async contentAt(peer, roots, options) {
+      if (peer === id) return await checkContent(connector, roots, options)
+      const call = { ...options, timeoutMs: 2 * CHECK_MS }
+      return (await rpc.call(peer, rpcMethods.ipfs.checkContent, { roots: [...roots] }, call)).states
+    },
+    async pinnedAt(peer, roots, options) {
+      if (peer !== id) {
+        const request = { cids: roots.map(({ cid }) => cid), retry: false }
+        const letters = await rpc.call(peer, rpcMethods.ipfs.pinned, request, options)
+        return roots.map(({ mode }, at) => letters[at] === 'r' || letters[at] === mode[0])
+      }
+      const pinned: boolean[] = []
+      for (const root of roots) pinned.push(covers((await connector.pinLsCid(root.cid, options)) ?? 'absent', root))
+      return pinned
+    }
+  }
+}
+
+/** A client asks a server. It gets nothing if all that answer run a release without the call. */
+async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<PinRoot[]> {
+  const { rpc, members, pins, trashPages } = parts
+  if (trashPages !== undefined) {
+    await pins.refresh('linearizable', options)
+    for await (const page of trashPages(options)) {
+      const roots = page
+        .filter(({ pin, keptUntilMs = 0 }) => pin.type !== 'meta-pin' && keptUntilMs > Date.now())
+        .map(({ pin: { cid, mode } }) => ({ cid, mode }))
+      while (roots.length > 0) yield roots.splice(0, MAX_ROOTS)
+    }
+    return
+  }
+  let failure: unknown
+  for (const { id, role, status } of members.list()) {
+    if (role !== 'server' || status !== 'alive') continue
+    try {
+      return yield* rpc.stream(id, rpcMethods.trash.kept, null, { ...options, timeoutMs: TRASH_SILENCE_MS })
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== 'forbidden') failure = error
+    }
+  }
+  if (failure !== undefined) throw failure
+}
