@@ -80,6 +80,11 @@ export interface PinCheck {
   readonly detail: string
 }
 
+export interface RepoGcOptions extends AbortOptions {
+  /** The word of an operator, without which the embedded node collects nothing while it has blocks of unknown origin. Kubo never waits for it. */
+  readonly collectUnknown?: boolean | undefined
+}
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
@@ -170,7 +175,7 @@ export interface IpfsConnector extends Startable {
   /** The bytes of a UnixFS file. */
   cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array>
   /** Deletes all blocks that no pin needs, and yields their CIDs. */
-  repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
+  repoGc(options?: RepoGcOptions): AsyncIterable<{ cid: CidString }>
   repoStat(options?: AbortOptions): Promise<RepoStat>
   /**
    * Looks an IPNS name up in the DHT and at the routers. A private node finds nothing.

@@ -7,7 +7,7 @@
 export * from './connector.ts'
 export * from './deadline.ts'
 export * from './embedded/routing/public-network.ts'
-export * from './embedded/store/lost-pins-note.ts'
+export { lostPinsNoteIn, noteCluster } from './embedded/store/folder-notes.ts'
 export * from './errors.ts'
 export * from './kubo/auth-secret.ts'
 export * from './kubo/endpoint.ts'

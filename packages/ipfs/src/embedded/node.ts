@@ -40,17 +40,18 @@ import { Announcer } from './routing/announcer.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
+import { DeletionGate } from './store/deletion-gate.ts'
 import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
+import { noteLostPins } from './store/folder-notes.ts'
 import { Garbage } from './store/garbage.ts'
 import { IndexRebuild } from './store/index-rebuild.ts'
-import { noteDamagedIndex, noteLostPins, openIndex } from './store/open-index.ts'
+import { noteDamagedIndex, openIndex } from './store/open-index.ts'
 import type { Place } from './store/pack-format.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { StoredSizes } from './store/pin-sizes.ts'
 import { type PinLine, PinStore, pinLine } from './store/pin-store.ts'
-import { proveComplete } from './store/proof.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
@@ -94,6 +95,7 @@ export class EmbeddedNode {
   readonly #blocks: BlockStore
   readonly #served: ServedBlocks
   readonly #pins: PinStore
+  readonly #gate: DeletionGate
   readonly #garbage: Garbage
   readonly #collector: Collector
   readonly #scrubber: Scrubber
@@ -125,14 +127,34 @@ export class EmbeddedNode {
     this.#served = new ServedBlocks(this.#blocks)
     this.#pins = new PinStore({ database: this.#database, blocks: this.#blocks })
     this.sizes = new StoredSizes({ database: this.#database, blocks: this.#blocks, pins: this.#pins })
-    this.#garbage = new Garbage(
+    this.#upkeep = new Upkeep(
       {
         blocks: this.#blocks,
         pins: this.#pins,
-        restore: (cid, signal) => this.#restore(cid, signal),
-        missingPins: (signal) =>
-          proveComplete({ blocks: this.#blocks, disks: this.#disks, upkeep: this.#upkeep, owner }, init.folder, signal)
+        logger,
+        onIndexDamaged: () => {
+          logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
+          return noteLostPins(init.folder)
+        },
+        rebuild: this.#rebuild,
+        onFound: (cid) => this.#network?.exchange.found(cid, () => this.#blocks.get(cid)),
+        onPinsLost: () => owner.onPinsLost(),
+        settleDuplicates: () => this.#disks.settleDuplicates(),
+        onUnusable: (error) => this.noteFailure(error)
       },
+      this.#stopped.signal
+    )
+    this.#gate = new DeletionGate(
+      {
+        blocks: this.#blocks,
+        pins: this.#pins,
+        upkeep: this.#upkeep,
+        missingPins: (signal) => owner.missingPins(signal)
+      },
+      init.folder
+    )
+    this.#garbage = new Garbage(
+      { blocks: this.#blocks, gate: this.#gate, restore: (cid, signal) => this.#restore(cid, signal) },
       { folder: init.folder }
     )
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
@@ -151,23 +173,6 @@ export class EmbeddedNode {
       pushTo: (nodes, uploadId) => this.#net.pushTo(nodes, uploadId),
       onReleased: () => this.#collector.noteGarbage()
     })
-    this.#upkeep = new Upkeep(
-      {
-        blocks: this.#blocks,
-        pins: this.#pins,
-        logger,
-        onIndexDamaged: () => {
-          logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
-          return noteLostPins(init.folder)
-        },
-        rebuild: this.#rebuild,
-        onFound: (cid) => this.#network?.exchange.found(cid, () => this.#blocks.get(cid)),
-        onPinsLost: () => owner.onPinsLost(),
-        settleDuplicates: () => this.#disks.settleDuplicates(),
-        onUnusable: (error) => this.noteFailure(error)
-      },
-      this.#stopped.signal
-    )
     this.#disks = new Disks(
       {
         blocks: this.#blocks,
@@ -383,14 +388,9 @@ export class EmbeddedNode {
     return requirePin(check, mode, this.#pins.get(root))
   }
 
-  /** For each pin, whether blocks of it may be here although the node does not have it as a complete pin. */
-  async lacks(pins: readonly PinRoot[]): Promise<readonly boolean[]> {
-    const modes = await this.#pins.getMany(pins.map(({ cid }) => cid))
-    return pins.map(({ cid: text, mode }, at) => {
-      if (modes[at] === 'recursive' || modes[at] === mode) return false
-      const cid = parseCid(text)
-      return inlineBytes(cid) !== undefined || this.#blocks.has(cid) || this.#pins.isIncomplete(cid)
-    })
+  /** See `DeletionGate.lacks`. */
+  lacks(pins: readonly PinRoot[]): Promise<readonly boolean[]> {
+    return this.#gate.lacks(pins)
   }
 
   async findNear(cids: readonly CidString[]): Promise<readonly CidString[]> {
@@ -450,8 +450,8 @@ export class EmbeddedNode {
     return (await resolvePath(path, (block, readSignal) => this.#read(block, readSignal), signal)).toString()
   }
 
-  repoGc(signal: AbortSignal): AsyncGenerator<{ cid: CidString }> {
-    return this.#collector.collect(signal)
+  repoGc(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<{ cid: CidString }> {
+    return this.#collector.collect(signal, collectsUnknown)
   }
 
   repoStat(): RepoStat {

@@ -56,6 +56,8 @@ export function packChange(pack: number, bytes?: number): Change {
 export class BlockIndex {
   /** The highest number that a pack has had. A number is not used again, because locations in a lost pack would point into the new one. */
   lastPack = 0
+  /** `lastPack` as it was on disk at the start. */
+  lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
   #sum = 0
 
@@ -67,6 +69,7 @@ export class BlockIndex {
     const totals = decodeTotals(this.get(TOTALS_KEY))
     this.#sum = totals?.sum ?? 0
     this.lastPack = totals?.lastPack ?? 0
+    this.lastPackAtStart = this.lastPack
   }
 
   get(key: string): Uint8Array | undefined {

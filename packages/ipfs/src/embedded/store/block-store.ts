@@ -2,12 +2,7 @@
  * Stores the blocks of the embedded node. Many blocks share a file, called a pack (`pack-format.ts`), and LevelDB stores the location of each block. Called by
  * `node.ts` and `garbage.ts`.
  *
- * Two rules hold for the whole node (`docs/decisions/0039-proof-before-deleting.md`):
- *
- * 1. **Deleting needs proof.** No block is deleted unless the list of pins is known to be complete. Every start begins without that proof. A collection waits
- *    until the index agrees with the packs (`store-check.ts`), and compares the list with the pins that the owner wants (`PinOwner`).
- * 2. **`pinned` means that the bytes are there**, as far as the node can know without reading them all. A block counts as stored only while its pack is
- *    long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
+ * A block counts as stored only while its pack is long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
  *
  * Why packs: with one file for each block, each block needs its own fsync
  * (`docs/decisions/0025-blocks-in-packs.md`).
@@ -17,7 +12,7 @@
  * disk without its blocks, and concurrent writes share two syncs. After a crash, the end of a pack may contain bytes without a location.
  * The next start adds them to the index as garbage, and begins a new pack.
  *
- * **Deleting** removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
+ * **Deleting** needs a permit of `deletion-gate.ts`, and removes locations. `sweep.ts` frees the space by copying the remaining blocks of a pack into the newest one.
  *
  * **Reading** is synchronous for two reasons. Reading a block takes less time than a round trip to the thread pool. And garbage collection
  * must check and delete a block in one step. Downloads and the block server only `locate` blocks here (`pack-reader.ts`).
@@ -32,12 +27,14 @@ import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { COPY_SHARE } from './compaction.ts'
+import type { DeletionPermit } from './deletion-gate.ts'
 import { isReadFailure } from './disk-faults.ts'
 import { LeafNotes } from './leaf-notes.ts'
 import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
 import { PackFiles, type PlaceOnDisk } from './pack-files.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
+import { PackOrigin } from './pack-origin.ts'
 import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
@@ -105,6 +102,7 @@ export class BlockStore {
   readonly packs: PackFiles
   readonly leaves: LeafNotes
   readonly tables: PackTables
+  readonly origin: PackOrigin
   readonly pace = new Pace()
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
@@ -138,6 +136,7 @@ export class BlockStore {
     this.packs = new PackFiles(join(init.folder, 'packs'), () => this.#lose())
     this.leaves = new LeafNotes(this.index, () => this.#gather())
     this.tables = new PackTables(init.folder, this.packs, this.index)
+    this.origin = new PackOrigin(init.folder)
     this.#onLoss = init.onLoss
     this.#onRemoval = init.onRemoval
     this.#database = init.database.db
@@ -281,11 +280,12 @@ export class BlockStore {
   }
 
   /**
-   * Deletes all blocks for which `isNeeded` returns false, yields their multihashes, then frees their space. Calls `isNeeded` and deletes
+   * Deletes all blocks that the permit allows, yields their multihashes, then frees their space. Asks the permit and deletes
    * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
    */
-  sweep(isNeeded: (multihash: Uint8Array) => boolean, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  sweep(permit: DeletionPermit, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const store: SweptStore = {
+      permit,
       index: this.index,
       packs: this.packs,
       tables: this.tables,
@@ -296,12 +296,12 @@ export class BlockStore {
       placeOnDisk: (key) => (this.#unwritten(key) === undefined ? this.#find(key) : undefined),
       rewrite: (key, bytes) => this.#add(key, bytes),
       forget: (key, place) => this.forget(key, place),
-      delete: (key) => this.#delete(key),
+      delete: (key) => this.#delete(key, permit),
       beginPack: () => this.#beginPack(),
       isKept: (pack) => this.#kept.has(pack),
-      removePack: (pack) => this.#remove(pack)
+      removePack: (pack) => this.#remove(pack, permit)
     }
-    return sweep(store, isNeeded, signal)
+    return sweep(store, signal)
   }
 
   /** The multihashes of all blocks on disk. */
@@ -393,8 +393,8 @@ export class BlockStore {
   }
 
   /** Returns false if the block is not on disk, or if it is being written again, because then a caller wants it. */
-  #delete(key: string): boolean {
-    this.packs.assertDeleting()
+  #delete(key: string, permit: DeletionPermit): boolean {
+    permit.assertValid()
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
     this.#next.deleted.add(key)
     this.#onRemoval?.()
@@ -404,8 +404,8 @@ export class BlockStore {
 
   // --- packs ----------------------------------------------------------------------------------------------------------------
 
-  #remove(pack: number): void {
-    this.packs.remove(pack)
+  #remove(pack: number, permit: DeletionPermit): void {
+    this.packs.remove(pack, permit)
     this.#onRemoval?.()
     this.#next.notes.push(packChange(pack), tableChange(pack))
     this.#gather()
@@ -432,6 +432,8 @@ export class BlockStore {
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
+    // Not between the next two steps, because a sweep relies on `lastPack` and `#newest` changing together.
+    await this.origin.claimUpTo(this.index.lastPack + 1)
     const number = ++this.index.lastPack
     const pack = this.packs.create(number, (path) => new PackWriter(number, path))
     this.#newest = pack

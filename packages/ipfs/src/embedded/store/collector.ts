@@ -1,4 +1,4 @@
-/** Decides when garbage is collected: on request, and when the repository is nearly full. `garbage.ts` decides what is deleted. */
+/** Decides when garbage is collected: on request, and when the repository is nearly full. `deletion-gate.ts` decides what is deleted. */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
@@ -103,10 +103,10 @@ export class Collector implements BackgroundWorker {
   }
 
   /** Yields each deleted block. */
-  async *collect(signal: AbortSignal): AsyncGenerator<{ cid: string }> {
+  async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<{ cid: string }> {
     this.#mayHaveGarbage = false
     try {
-      for await (const cid of this.#parts.garbage.collect(signal)) yield { cid: cid.toString() }
+      for await (const cid of this.#parts.garbage.collect(signal, collectsUnknown)) yield { cid: cid.toString() }
       this.#bytesAfterCollection = this.#parts.repoStat().repoSizeBytes
       this.#collectFailure = undefined
     } catch (error) {

@@ -174,7 +174,8 @@ async function moveInSteps(store: SweptStore, needed: PackList, folder: string, 
       for (const entry of step) move(store, entry)
       await store.commit(mark)
       // A pack that has lost its end must not grow.
-      if (isRemovable(store, pack) && end < (store.packs.sizes.get(pack) ?? 0)) store.packs.truncate(pack, end)
+      if (isRemovable(store, pack) && end < (store.packs.sizes.get(pack) ?? 0))
+        store.packs.truncate(pack, end, store.permit)
     }
     await withRoom(folder, bytes, moveStep, { frees: true })
   }

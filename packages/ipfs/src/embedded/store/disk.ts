@@ -79,11 +79,11 @@ export class Disk {
   }
 
   /**
-   * Resolves to the text of the marker. Fills it first if it is empty.
+   * Resolves to the text of the marker. Undefined if it is empty.
    *
    * @throws {Error} that says why the folder must not be used
    */
-  async readMarker(storeId: string): Promise<string> {
+  async readMarker(storeId: string): Promise<string | undefined> {
     const path = join(this.folder, MARKER)
     const text = await readFile(path, 'utf8').catch((cause: unknown) => {
       throw new Error(this.#explain(cause), { cause })
@@ -91,8 +91,13 @@ export class Disk {
     if (text.startsWith(`${storeId} `)) return text
     if (text.trim() !== '')
       throw new Error(`it belongs to another IPFS node. If that node is gone, empty the file ${path}`)
+    return undefined
+  }
+
+  /** Resolves to the text of the marker. */
+  async fillMarker(storeId: string): Promise<string> {
     const marker = `${storeId} ${randomUUID()}\n`
-    await replaceFile(path, marker, { mode: 0o600 })
+    await replaceFile(join(this.folder, MARKER), marker, { mode: 0o600 })
     return marker
   }
 

@@ -15,6 +15,7 @@ import { IpfsRequestError } from '../../errors.ts'
 import { packChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
 import { Disk, MARKER } from './disk.ts'
+import { readNote } from './folder-notes.ts'
 import { packNumber } from './pack-files.ts'
 import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
 
@@ -45,7 +46,7 @@ export class Disks {
   #storeId: Promise<string> | undefined
   /** At most one for each disk, so that a hanging disk takes only one thread of the pool. */
   readonly #looks = new Map<Disk, { readonly ended: Promise<void>; readonly beganMs: number }>()
-  /** Packs whose number another disk has too. */
+  /** Packs whose number another disk has too, or has had. */
   readonly #duplicates: { readonly pack: number; readonly disk: Disk }[] = []
   /** Why a disk could not be drained, and when. */
   readonly #drainFailures = new WeakMap<Disk, { readonly text: string; readonly atMs: number }>()
@@ -64,11 +65,14 @@ export class Disks {
 
   /** Call it after the store is opened, and before it is checked. */
   async start(list: readonly DiskInit[]): Promise<void> {
-    const { index, packs } = this.#parts.blocks
+    const { index, packs, origin } = this.#parts.blocks
+    await origin.open(index.lastPackAtStart)
+    await origin.examine(packs.folder, packs.catalog.last)
     await this.set(list)
     // An index that is new or old does not know which numbers the packs on a missing disk have.
-    if (this.#missing !== undefined && index.get(packChange(packs.catalog.last).key) === undefined)
+    if (packs.missingDisk !== undefined && index.get(packChange(packs.catalog.last).key) === undefined)
       index.lastPack = Math.max(index.lastPack, packs.catalog.last + NUMBER_GAP)
+    await origin.claimUpTo(index.lastPack)
     this.#timer = setInterval(() => this.#watch(), WATCH_INTERVAL_MS).unref()
   }
 
@@ -115,21 +119,6 @@ export class Disks {
       before = this.#namesRead
       await delay(FIRST_ANSWER_MS, undefined, { signal })
     }
-  }
-
-  /**
-   * A missing disk may come back, and its blocks may link to blocks on other disks. So no garbage is collected while it may have a part of a pin.
-   *
-   * @throws if a disk is missing and `mayLackBlocks` is true
-   */
-  assertNoneNeeded(mayLackBlocks: boolean): void {
-    if (this.#missing === undefined || !mayLackBlocks) return
-    throw new Error(`the disk ${this.#missing} may have parts of pins. Mount it, or remove it from the list of disks`)
-  }
-
-  /** The folder of a disk that is not in use. */
-  get #missing(): string | undefined {
-    return this.#parts.blocks.packs.listed.find((disk) => disk.absence !== undefined)?.folder
   }
 
   /** The number of bytes that the repository may have. Undefined without a list. */
@@ -218,12 +207,13 @@ export class Disks {
   }
 
   async #attach(disk: Disk): Promise<void> {
-    const { packs, index } = this.#parts.blocks
+    const { packs, index, origin } = this.#parts.blocks
     this.#storeId ??= readStoreId(this.#idFile).catch((error: unknown) => {
       this.#storeId = undefined
       throw error
     })
-    const marker = await disk.readMarker(await this.#storeId)
+    const storeId = await this.#storeId
+    const found = await disk.readMarker(storeId)
     const { dev: device, ino: inode } = await stat(disk.folder, { bigint: true })
     const numbers: number[] = []
     for await (const { name } of await opendir(disk.folder, { bufferSize: 1024 })) {
@@ -231,6 +221,13 @@ export class Disks {
       const pack = packNumber(name)
       if (pack !== undefined) numbers.push(pack)
     }
+    const last = numbers.reduce((a, b) => Math.max(a, b), 0)
+    // Before the marker is filled, because the disk looks like one of this node afterwards.
+    if (found === undefined && numbers.length > 0) {
+      packs.diskChanges++
+      await origin.noteUnknown(`the disk ${disk.folder} had packs when it was given to this node`)
+    } else await origin.examine(disk.folder, last)
+    const marker = found ?? (await disk.fillMarker(storeId))
     const builtIn = statSync(packs.folder, { bigint: true })
     packs.builtIn.identity = { marker: '', device: builtIn.dev, inode: builtIn.ino }
     // Each pack of a folder with two names would look like a spare copy of itself.
@@ -245,12 +242,15 @@ export class Disks {
     if (reason !== undefined) throw new Error(reason)
     if (this.#signal.aborted || !packs.listed.includes(disk)) return
     disk.absence = undefined
+    index.lastPack = Math.max(index.lastPack, last)
     for (const pack of numbers) {
-      index.lastPack = Math.max(index.lastPack, pack)
-      if (packs.sizes.has(pack)) this.#duplicates.push({ pack, disk })
+      // The index may describe another pack with this number, whose disk was replaced by this one.
+      if (packs.sizes.has(pack) || (found === undefined && index.coveredBytes(pack) !== undefined))
+        this.#duplicates.push({ pack, disk })
       else packs.add(pack, disk)
     }
     if (numbers.length > 0 && this.#timer !== undefined) this.#parts.onPacksFound()
+    if (this.#timer !== undefined) await origin.claimUpTo(index.lastPack)
     if (this.#draining === undefined) await rm(join(disk.folder, UNFINISHED_COPY), { force: true })
   }
 
@@ -303,10 +303,7 @@ export class Disks {
 
 /** Reads the ID that the markers of this node have, or creates it. The key of the node would not do, because a damaged one is replaced. */
 async function readStoreId(path: string): Promise<string> {
-  const stored = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error
-    return ''
-  })
+  const stored = (await readNote(path)) ?? ''
   if (stored.trim() !== '') return stored.trim()
   const id = randomUUID()
   await replaceFile(path, `${id}\n`, { mode: 0o600 })

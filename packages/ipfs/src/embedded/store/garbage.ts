@@ -1,18 +1,14 @@
 /**
- * Garbage collection that runs while pins, uploads and reads continue. Mark and sweep: it marks every block that is reachable from a pin,
- * and deletes the unmarked ones. It also keeps four kinds of blocks that no finished pin needs yet:
- *
- * - blocks of uploads that were not released (`Hold`);
- * - blocks of unfinished pins, as far as they can be reached from the root through blocks on this node;
- * - blocks of pins that the owner wants and this node's list lacks, in the same way. The list may have lost them;
- * - every block that was requested or stored since the collection began (`touch`).
+ * Garbage collection that runs while pins, uploads and reads continue. Mark and sweep: it marks the blocks that `deletion-gate.ts` wants kept, and
+ * deletes those that the permit of the gate allows. It tracks what no finished pin needs yet: the blocks of uploads (`Hold`), the running pins, and every
+ * block that was requested or stored since the collection began (`touch`).
  *
  * Why this protects an unfinished pin: let B be a block that the pin has already visited. If the visit happened after the collection began,
  * B was touched. If it happened before, the parents of B were on disk by then, so marking reaches B from the root. `touch` and "delete if
  * not touched" are both synchronous, so they cannot interleave: a pin that visits B after its deletion finds it missing and fetches it.
  *
  * Memory is limited: pins are read one after the other, and the marks, the visited nodes and the nodes that wait to be read go to temporary files. If the disk has no room for the marks, the
- * collection makes several passes. Each pass is a whole collection, with its own proof, that deletes only the blocks in a range of hashes.
+ * collection makes several passes. Each pass is a whole collection, with its own permit, that deletes only the blocks in a range of hashes.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -23,9 +19,10 @@ import { blockKey, multihashKey, RAW } from '../../dag/cids.ts'
 import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from './block-store.ts'
+import type { DeletionGate, Survey } from './deletion-gate.ts'
 import { Marker } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
-import type { PinStore, StoredPin } from './pin-store.ts'
+import type { StoredPin } from './pin-store.ts'
 import { Scratch } from './scratch.ts'
 import { SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
@@ -50,15 +47,9 @@ export class Hold {
 
 export interface GarbageComponents {
   readonly blocks: BlockStore
-  readonly pins: PinStore
   /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
-  /**
-   * Resolves when it is known which pins are incomplete, to the pins that must be kept although `pins` does not have them as complete. They may be millions.
-   *
-   * @throws if they are not known, also in the middle of the list. Nothing is deleted then
-   */
-  readonly missingPins: (signal: AbortSignal) => Promise<AsyncIterable<StoredPin>>
+  readonly gate: DeletionGate
 }
 
 export class Garbage {
@@ -78,7 +69,11 @@ export class Garbage {
 
   /** Of the current or last collection. */
   status(): WorkerStatus {
-    return this.#activity.status()
+    const status = this.#activity.status()
+    const { blocker } = this.#components.gate
+    return blocker === undefined || status.state === 'working'
+      ? status
+      : { ...status, state: 'failing', detail: blocker }
   }
 
   hold(): Hold {
@@ -111,9 +106,9 @@ export class Garbage {
 
   /**
    * Deletes unneeded blocks and yields the CID of each. Collections run one at a time.
-   * @throws if the list of pins is not known to be complete, or if a pinned block cannot be read or fetched, because the blocks below it would be deleted
+   * @throws see `DeletionGate.permit`, also for `collectsUnknown`
    */
-  async *collect(signal: AbortSignal): AsyncGenerator<CID> {
+  async *collect(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<CID> {
     const done = await this.#one.acquire()
     try {
       signal.throwIfAborted()
@@ -121,7 +116,7 @@ export class Garbage {
       const salt = randomBytes(8).toString('hex')
       for (let start = 0, width = 1; start < 1; ) {
         try {
-          yield* this.#pass({ start, width }, salt, signal)
+          yield* this.#pass({ start, width }, salt, collectsUnknown, signal)
           start += width
         } catch (error) {
           if (!(error instanceof NoRoomForMarksError) || width <= 1 / MAX_PASSES) throw error
@@ -139,21 +134,24 @@ export class Garbage {
     }
   }
 
-  async *#pass(range: Range, salt: string, signal: AbortSignal): AsyncGenerator<CID> {
-    const { blocks, restore, missingPins } = this.#components
+  async *#pass(range: Range, salt: string, collectsUnknown: boolean, signal: AbortSignal): AsyncGenerator<CID> {
+    const { blocks, restore, gate } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
     this.#marks = marks
     try {
-      const missing = await missingPins(signal)
       const visited = new SpillingSet(scratch, markBytes / 2)
       const pending = new SpillingStack(scratch, markBytes / 8)
       const mayNote = (): boolean => scratch.hasRoom(0)
-      await this.#mark(new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal), missing)
-      const isNeeded = (multihash: Uint8Array): boolean =>
-        !marks.isUnmarked(multihashKey(multihash)) || this.#isHeld(multihash)
-      for await (const multihash of blocks.sweep(isNeeded, signal)) {
+      const marker = new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal)
+      const survey: Survey = {
+        mark: (pin, isStrict) => marker.mark(pin, isStrict).catch((cause: unknown) => withAdvice(cause, pin)),
+        running: () => [...this.#pinning.values()],
+        isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
+        isHeld: (multihash) => this.#isHeld(multihash)
+      }
+      for await (const multihash of blocks.sweep(await gate.permit(survey, collectsUnknown, signal), signal)) {
         this.#activity.advance()
         yield CID.createV1(RAW, Digest.decode(multihash))
       }
@@ -166,23 +164,12 @@ export class Garbage {
     for (const hold of this.#holds) if (hold.blocks.hasBytes(multihash)) return true
     return false
   }
+}
 
-  async #mark(marker: Marker, missing: AsyncIterable<StoredPin>): Promise<void> {
-    const { pins } = this.#components
-    const mark = (pin: StoredPin, isFinished: boolean): Promise<void> =>
-      marker.mark(pin, isFinished).catch((cause: unknown) => {
-        if (!(cause instanceof IpfsRequestError)) throw cause
-        const advice =
-          cause.code === 'no-space'
-            ? `Free some space, or unpin ${pin.cid}`
-            : `Add the content of ${pin.cid} again, or unpin it`
-        throw new IpfsRequestError(`${cause.message}. Nothing was deleted. ${advice}`, cause.code, { cause })
-      })
-    await using incomplete = pins.incompleteNow()
-    for await (const pin of missing) await mark(pin, pins.isIncomplete(pin.cid))
-    const unfinished = [...this.#pinning.values()]
-    // An incomplete pin that the owner wants was marked above. Another would never be repaired, and must not prevent every collection.
-    for await (const pin of pins.list()) await mark(pin, !incomplete.has(pin.cid))
-    for (const pin of unfinished) await mark(pin, false)
-  }
+/** Adds the remedy to the error of a pin that cannot be marked. */
+function withAdvice(cause: unknown, { cid }: StoredPin): never {
+  if (!(cause instanceof IpfsRequestError)) throw cause
+  const advice =
+    cause.code === 'no-space' ? `Free some space, or unpin ${cid}` : `Add the content of ${cid} again, or unpin it`
+  throw new IpfsRequestError(`${cause.message}. Nothing was deleted. ${advice}`, cause.code, { cause })
 }

@@ -5,5 +5,6 @@
  */
 
 export { BlockStore } from './block-store.ts'
-export { noteLostPins, openIndex } from './open-index.ts'
+export { noteLostPins } from './folder-notes.ts'
+export { openIndex } from './open-index.ts'
 export { PinStore, type StoredPin } from './pin-store.ts'

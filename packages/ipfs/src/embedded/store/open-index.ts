@@ -7,12 +7,10 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import { isDamage, openDatabase, replaceFile } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
-import { lostPinsNoteIn } from './lost-pins-note.ts'
+import { noteLostPins } from './folder-notes.ts'
 
 /** This file is there from the moment when the index is found to be damaged until it is replaced. */
 const damageNoteIn = (folder: string): string => join(folder, 'index.damaged')
-
-export const noteLostPins = (folder: string): Promise<void> => replaceFile(lostPinsNoteIn(folder), '', { mode: 0o600 })
 
 /** Has the next `openIndex` replace the index. LevelDB notices some damage only when a record is read. */
 export const noteDamagedIndex = (folder: string): Promise<void> =>

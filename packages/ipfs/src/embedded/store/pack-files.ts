@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
+import type { DeletionPermit } from './deletion-gate.ts'
 import { Disk } from './disk.ts'
 import { isReadFailure } from './disk-faults.ts'
 import { PackCatalog } from './pack-catalog.ts'
@@ -44,6 +45,8 @@ export class PackFiles {
   readonly builtIn: Disk
   /** The disks of the configuration. Without any, `builtIn` gets the new packs. */
   listed: readonly Disk[] = []
+  /** Grows when a disk with packs goes or comes. */
+  diskChanges = 0
   readonly catalog = new PackCatalog()
   /** The size of each pack, as this node has written or last seen it. */
   readonly sizes: PackSizes
@@ -54,7 +57,6 @@ export class PackFiles {
   #newestDisk: Disk | undefined
   /** The disks on which the current write has failed. */
   readonly #tried = new Set<Disk>()
-  #isDeletingStopped = false
 
   /** @param onDiskLost - called when the packs of a disk have become missing. It may be called in the middle of a read */
   constructor(folder: string, onDiskLost?: () => void) {
@@ -194,16 +196,14 @@ export class PackFiles {
 
   // --- deleting ---------------------------------------------------------------------------------------------------------------
 
-  /** @throws after `stopDeleting` */
-  truncate(pack: number, bytes: number): void {
-    if (!this.#mayChange(pack)) return
+  truncate(pack: number, bytes: number, permit: DeletionPermit): void {
+    if (!this.#mayChange(pack, permit)) return
     truncateSync(this.path(pack), bytes)
     this.setSize(pack, bytes)
   }
 
-  /** @throws after `stopDeleting` */
-  remove(pack: number): void {
-    if (!this.#mayChange(pack)) return
+  remove(pack: number, permit: DeletionPermit): void {
+    if (!this.#mayChange(pack, permit)) return
     this.closePack(pack)
     try {
       unlinkSync(this.path(pack))
@@ -213,33 +213,19 @@ export class PackFiles {
     this.setSize(pack, undefined)
   }
 
-  #mayChange(pack: number): boolean {
+  #mayChange(pack: number, permit: DeletionPermit): boolean {
     const disk = this.catalog.disk(pack)
     const isPresent = disk !== undefined && this.confirm(disk)
-    this.assertDeleting()
+    permit.assertValid()
     return isPresent
   }
 
-  /**
-   * Ends a running collection at its next deletion, because a disk has gone or come back. The collection has not seen the links in the blocks
-   * of that disk, nor which of its packs are needed.
-   */
-  stopDeleting(): void {
-    this.#isDeletingStopped = true
-  }
-
-  /** Call it when a collection begins, and the index agrees with the packs. */
-  allowDeleting(): void {
-    this.#isDeletingStopped = false
-  }
-
-  /** @throws {IpfsRequestError} after `stopDeleting` */
-  assertDeleting(): void {
-    if (this.#isDeletingStopped)
-      throw new IpfsRequestError('the collection was ended, because a disk has gone or come back meanwhile', 'failed')
-  }
-
   // --- disks ---------------------------------------------------------------------------------------------------------------
+
+  /** A listed disk that is not in use. */
+  get missingDisk(): Disk | undefined {
+    return this.listed.find((disk) => disk.absence !== undefined)
+  }
 
   /** Whether the disk is in use and still has its marker. If it has lost the marker, its packs count as missing. */
   confirm(disk: Disk): boolean {
@@ -252,7 +238,7 @@ export class PackFiles {
   drop(disk: Disk, reason: string): void {
     disk.absence = reason
     if (disk.packs === 0) return
-    this.stopDeleting()
+    this.diskChanges++
     for (const pack of this.catalog.keys(disk)) this.setSize(pack, undefined)
     this.#onDiskLost?.()
   }

@@ -69,6 +69,7 @@ export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Di
   // The crash may have come before the name of the copy was durable.
   if (isEqual) await syncFolder(kept?.folder ?? packs.folder)
   if (!isEqual) await blocks.endPack()
+  await blocks.origin.claimUpTo(index.lastPack + 2)
   if (!packs.confirm(disk)) return false
   const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
   if (holders.length === 2 && isSameFile(known, path)) throw new Error(`${known} and ${path} are the same file`)

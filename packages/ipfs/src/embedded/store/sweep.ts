@@ -4,6 +4,7 @@
 
 import type { BlockIndex } from './block-index.ts'
 import { compactPacks } from './compaction.ts'
+import type { DeletionPermit } from './deletion-gate.ts'
 import type { Pace } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, type Place } from './pack-format.ts'
@@ -32,6 +33,7 @@ class PackSums {
 
 /** What a sweep needs from the block store. Keys are those of `blockKey`. */
 export interface SweptStore {
+  readonly permit: DeletionPermit
   readonly index: BlockIndex
   readonly packs: PackFiles
   readonly tables: PackTables
@@ -56,11 +58,7 @@ export interface SweptStore {
 }
 
 /** See `BlockStore.sweep`. */
-export async function* sweep(
-  store: SweptStore,
-  isNeeded: (multihash: Uint8Array) => boolean,
-  signal: AbortSignal
-): AsyncGenerator<Uint8Array> {
+export async function* sweep(store: SweptStore, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   await store.commit()
   // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
   // locations in older packs.
@@ -75,7 +73,7 @@ export async function* sweep(
     for (const [key, place] of page) {
       if (turn.isOver) await turn.pause()
       const multihash = Buffer.from(key, 'latin1')
-      if (isNeeded(multihash) || !store.delete(key)) {
+      if (!store.permit.allows(multihash) || !store.delete(key)) {
         const recordBytes = HEADER_BYTES + multihash.length + place.bytes
         neededBytes.add(place.pack, recordBytes)
       } else {

@@ -63,7 +63,7 @@ export class Upkeep {
 
   /** Checks the store again, because a disk with packs has appeared. */
   checkAgain(): void {
-    this.#parts.blocks.packs.stopDeleting()
+    this.#parts.blocks.packs.diskChanges++
     this.#hasNewPacks = true
     if (this.doubt !== undefined) return
     this.doubt = CHECKING

@@ -22,6 +22,7 @@ import type {
   PinSizes,
   PublicReachState,
   PutBlocksOptions,
+  RepoGcOptions,
   RepoStat,
   SwarmOptions,
   SwarmRoles
@@ -446,8 +447,13 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     yield* this.#read(functions.cat, [cid], options) as AsyncIterable<Uint8Array>
   }
 
-  async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
-    yield* this.#read(functions.repoGc, [], options, this.#limits.repogcTimeoutMs) as AsyncIterable<{ cid: CidString }>
+  async *repoGc(options?: RepoGcOptions): AsyncIterable<{ cid: CidString }> {
+    yield* this.#read(
+      functions.repoGc,
+      [options?.collectUnknown],
+      options,
+      this.#limits.repogcTimeoutMs
+    ) as AsyncIterable<{ cid: CidString }>
   }
 
   async repoStat(options?: AbortOptions): Promise<RepoStat> {

@@ -119,7 +119,7 @@ const handlers = {
   locate: async ([cids]) => node.locate(cids as readonly string[]),
   readFrom: ([peer, cids], call) => node.readFrom(peer as string, cids as readonly string[], call.signal),
   cat: ([cid], call) => node.cat(cid as CidString, call.signal),
-  repoGc: (_args, call) => node.repoGc(call.signal),
+  repoGc: ([collectUnknown], call) => node.repoGc(call.signal, collectUnknown === true),
   repoStat: async () => node.repoStat(),
   disks: async () => node.disks(),
   setDisks: ([disks]) => node.setDisks(disks as readonly DiskInit[]),

@@ -24,6 +24,7 @@ import { BlockStore } from '../../../src/embedded/store/block-store.ts'
 import { checkStore } from '../../../src/embedded/store/store-check.ts'
 import { collect, multihashOf, randomBlock } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
+import { permitExcept } from './test-store.ts'
 
 const never = new AbortController().signal
 /** Linux answers reads at the beginning of this file with an I/O error, like a disk with a bad sector. */
@@ -65,8 +66,14 @@ describe('BlockStore', () => {
   /** Deletes these; returns how many were deleted. */
   const sweep = async (garbage: readonly IpfsBlock[]) => {
     const unwanted = new Set(garbage.map(({ cid }) => multihashOf(cid)))
-    return (await collect(store.sweep((multihash) => !unwanted.has(Buffer.from(multihash).toString('hex')), never)))
-      .length
+    return (
+      await collect(
+        store.sweep(
+          permitExcept((multihash) => !unwanted.has(Buffer.from(multihash).toString('hex'))),
+          never
+        )
+      )
+    ).length
   }
 
   beforeEach(async () => {
@@ -203,7 +210,11 @@ describe('BlockStore', () => {
     const block = randomBlock()
     await put(block)
     await store.commit()
-    for await (const _deleted of store.sweep(() => false, never)) assert.equal(await put(block), true)
+    for await (const _deleted of store.sweep(
+      permitExcept(() => false),
+      never
+    ))
+      assert.equal(await put(block), true)
     await store.commit()
     assertHas(block)
     await close()
@@ -216,7 +227,10 @@ describe('BlockStore', () => {
     await put(block)
     await store.commit()
     const hidden = join(folder, 'hidden')
-    for await (const _deleted of store.sweep(() => false, never)) {
+    for await (const _deleted of store.sweep(
+      permitExcept(() => false),
+      never
+    )) {
       // The next group contains the deletion and a block that has no place.
       renameSync(join(folder, 'packs'), hidden)
       await put(randomBlock())
@@ -232,7 +246,10 @@ describe('BlockStore', () => {
     const block = randomBlock()
     await put(block)
     await store.commit()
-    for await (const _deleted of store.sweep(() => false, never)) {
+    for await (const _deleted of store.sweep(
+      permitExcept(() => false),
+      never
+    )) {
       const batch = t.mock.method(database.db, 'batch', async () => {
         await put(block)
         throw new Error('the disk is full')

@@ -2,15 +2,16 @@
 
 import assert from 'node:assert/strict'
 import fs, { mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
-import { copyFile, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { copyFile, cp, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DiskInit } from '../../../src/connector.ts'
 import { EmbeddedNode } from '../../../src/embedded/node.ts'
+import { noteCluster } from '../../../src/embedded/store/folder-notes.ts'
 import { packPath } from '../../../src/embedded/store/pack-files.ts'
-import { collect, type Dag, randomDag, streamOf } from '../../blocks.ts'
+import { collect, type Dag, randomBlock, randomDag, streamOf } from '../../blocks.ts'
 import { quiet, temporaryFolder } from '../embedded-node.ts'
 
 const never = new AbortController().signal
@@ -67,7 +68,26 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   }
   const packsIn = (name: string) => readdirSync(join(root, name)).filter((file) => file.endsWith('.pack'))
   const states = () => ipfs.disks().map(({ state }) => state)
-  const gc = () => collect(ipfs.repoGc(never))
+  const gc = (collectsUnknown = false) => collect(ipfs.repoGc(never, collectsUnknown))
+  /** @param lost - paths that are deleted meanwhile */
+  const restart = async (lost: string[], ...disks: DiskInit[]) => {
+    await ipfs.stop()
+    for (const path of lost) await rm(join(root, path), { recursive: true })
+    await start(...disks)
+  }
+  /** Puts the root on the disk `a`, and the leaves on `b`. */
+  const addSplit = async (): Promise<Dag> => {
+    await start(disk('b'))
+    const dag = randomDag(3)
+    await ipfs.putBlocks(streamOf(dag.blocks.filter(({ cid }) => cid !== dag.root)), 1, never)
+    await ipfs.setDisks([disk('a'), disk('b', { capacityBytes: 1 })])
+    await ipfs.putBlocks(streamOf(dag.blocks), 2, never)
+    await pin(dag)
+    dags.push(dag)
+    for (const upload of [1, 2]) ipfs.release(upload)
+    return dag
+  }
+  const UNKNOWN = /unknown origin.*ipfs gc --local --collect-unknown/
   const unmount = (name: string) => {
     renameSync(join(root, name), join(root, `${name}.away`))
     mkdirSync(join(root, name))
@@ -145,14 +165,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   })
 
   it('keeps the blocks below those of a missing disk, and uses the disk when it is back', async () => {
-    await start(disk('b'))
-    const dag = randomDag(3)
-    await ipfs.putBlocks(streamOf(dag.blocks.filter(({ cid }) => cid !== dag.root)), 1, never)
-    await ipfs.setDisks([disk('a'), disk('b', { capacityBytes: 1 })])
-    await ipfs.putBlocks(streamOf(dag.blocks), 2, never)
-    await pin(dag)
-    dags.push(dag)
-    for (const upload of [1, 2]) ipfs.release(upload)
+    const dag = await addSplit()
     await ipfs.setDisks([disk('a'), disk('b')])
     unmount('a')
     await add()
@@ -165,6 +178,104 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     mount('a')
     await until(isReadable)
     assert.deepEqual([await gc(), await isReadable()], [[], true])
+  })
+
+  it('keeps the leaves of a pin whose root is away when the index is lost', async () => {
+    await addSplit()
+    await ipfs.stop()
+    unmount('a')
+    await restart(['node/index'], disk('a'), disk('b'))
+    await assert.rejects(gc(), /the disk .* may have parts of pins/)
+    // Neither a list without the disk, nor a restart, nor the operator's word gives up a wanted pin.
+    await restart([], disk('b'))
+    await assert.rejects(gc(true), /is missing here.*Nothing was deleted. Add the content of .* again, or unpin it/)
+    mount('a')
+    await restart([], disk('a'), disk('b'))
+    assert.deepEqual([await gc(), await isReadable()], [[], true])
+  })
+
+  it('is not held up by a pin that it never had, once its lost pins are back', async () => {
+    const dag = await addSplit()
+    await restart(['node/index'], disk('a'), disk('b'))
+    await pin(dag)
+    await gc()
+    dags.push(randomDag(1))
+    assert.deepEqual(await gc(), [])
+  })
+
+  it('collects the disk of a lost node only after the word of an operator, also when it is full', async () => {
+    await start(disk('a'))
+    const [wanted, unwanted] = [await add(), await add()]
+    const full = disk('a', { capacityBytes: Math.ceil(ipfs.repoStat().repoSizeBytes * 1.05) })
+    await writeFile(join(root, 'a', 'quorate-disk'), '')
+    dags = []
+    await restart(['node'], full)
+    await ipfs.putBlocks(streamOf([randomBlock(6)]), 1, never)
+    const row = () => ipfs.workers().find(({ name }) => name === 'collection')!
+    await until(() => row().state === 'failing')
+    assert.match(row().detail, /because the disk .*a had packs/)
+    await restart(['node/index'], disk('a', { drain: true }), disk('b'))
+    await until(() => states()[0] === 'drained')
+    await restart([], disk('b'))
+    await assert.rejects(gc(), UNKNOWN)
+    dags = [wanted, unwanted]
+    assert.ok(await isReadable())
+    dags = [wanted]
+    assert.equal((await gc(true)).length, unwanted.blocks.length + 1)
+    await restart(['node/index'], disk('b'))
+    await gc()
+    assert.ok(await isReadable())
+  })
+
+  it('does not take the packs of a foreign disk for those of the disk that it replaces', async () => {
+    await start(disk('a'))
+    await add()
+    await writeFile(join(root, 'a', 'quorate-disk'), '')
+    await restart(['node'], disk('b'))
+    const own = await add()
+    dags.pop()
+    await restart([], disk('a'))
+    await assert.rejects(gc(), UNKNOWN)
+    assert.deepEqual([await isReadable(), await ipfs.pinLsCid(own.root)], [true, undefined])
+  })
+
+  it('asks for the word if packs are copied in, or if its folder is older than its disk', async () => {
+    await start(disk('a'))
+    await add()
+    await ipfs.stop()
+    await cp(join(root, 'node'), join(root, 'older'), { recursive: true })
+    await start(disk('a'))
+    await add()
+    await ipfs.stop()
+    await cp(join(root, 'older'), join(root, 'node'), { recursive: true })
+    await restart(['node/index'], disk('a'))
+    await assert.rejects(gc(), /because .*a has packs that this node has not written/)
+    await ipfs.stop()
+    await rm(join(root, 'node'), { recursive: true })
+    await cp(join(root, 'a'), join(root, 'node/packs'), { recursive: true })
+    await start()
+    await assert.rejects(gc(), UNKNOWN)
+  })
+
+  it('needs no word for the folder of an earlier release, also without its index', async () => {
+    await addSplit()
+    for (const lost of [['node/packs.last'], ['node/packs.last', 'node/index'], ['node/index']]) {
+      await restart(lost, disk('a'), disk('b'))
+      assert.deepEqual(await gc(), [])
+    }
+  })
+
+  it('asks for the word if it has lost its pins and has served another cluster', async () => {
+    await start()
+    await add()
+    for (const cluster of ['first', 'second']) await noteCluster(join(root, 'node'), cluster)
+    const { blocks } = dags.pop()!
+    assert.deepEqual(await gc(), [])
+    await restart(['node/index'])
+    await assert.rejects(gc(), /another cluster \(first, second\).*--collect-unknown/)
+    assert.equal((await gc(true)).length, blocks.length)
+    await restart(['node/index'])
+    await gc()
   })
 
   it('writes to another disk if the name of a new pack cannot be synced', async () => {
@@ -225,7 +336,7 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
 
   for (const isCopy of [true, false]) {
     it(`loses nothing if two disks have ${isCopy ? 'equal' : 'different'} packs with one number`, async () => {
-      await start(disk('a'))
+      await start(disk('a'), disk('b', { capacityBytes: 1 }))
       await add()
       await ipfs.stop()
       await start(disk('a'))

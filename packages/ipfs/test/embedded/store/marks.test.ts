@@ -10,10 +10,12 @@ import { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../../../src/connector.ts'
 import { blockKey } from '../../../src/dag/cids.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
+import { DeletionGate } from '../../../src/embedded/store/deletion-gate.ts'
 import { Garbage, type GarbageInit } from '../../../src/embedded/store/garbage.ts'
-import { PinStore, type StoredPin } from '../../../src/embedded/store/pin-store.ts'
+import { PinStore } from '../../../src/embedded/store/pin-store.ts'
 import { Scratch, ScratchFile } from '../../../src/embedded/store/scratch.ts'
 import { SpillingStack } from '../../../src/embedded/store/spilling-stack.ts'
+import type { PinRoot } from '../../../src/types.ts'
 import { block, collect, node, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { randomOf } from './churn.ts'
@@ -33,9 +35,11 @@ async function open(t: TestContext, init: Omit<GarbageInit, 'folder'>, elsewhere
     await rm(folder, { recursive: true })
   })
   const pins = new PinStore({ database, blocks })
-  const missingPins = t.mock.fn(async (): Promise<AsyncIterable<StoredPin>> => streamOf([]))
+  const missingPins = t.mock.fn((): AsyncIterable<PinRoot> => streamOf([]))
   const restore = async (cid: CID) => elsewhere.find((other) => cid.equals(cidOf(other)))!.bytes
-  const garbage = new Garbage({ blocks, pins, restore, missingPins }, { folder, ...init })
+  const upkeep = { doubt: undefined, settledWithin: async () => undefined }
+  const gate = new DeletionGate({ blocks, pins, upkeep, missingPins }, folder)
+  const garbage = new Garbage({ blocks, gate, restore }, { folder, ...init })
   const fill = async (all: readonly IpfsBlock[], roots: readonly IpfsBlock[]) => {
     for (const each of all) await blocks.put(cidOf(each), each.bytes)
     await Promise.all(roots.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark)))
@@ -85,7 +89,7 @@ describe('a collection', () => {
         )
         assert.equal(writes > 0, disk !== 'full')
         assert.equal(passes() > 1, disk !== 'large')
-        assert.deepEqual(readdirSync(folder).sort(), ['index', 'packs'])
+        assert.deepEqual(readdirSync(folder).sort(), ['index', 'packs', 'packs.last'])
       }
     })
   }
@@ -141,7 +145,7 @@ describe('a collection', () => {
     const [pinned, missing] = [node([shared]), node([shared])]
     const { garbage, fill, missingPins } = await open(t, {}, [shared])
     await fill([leaf, pinned, missing], [pinned])
-    missingPins.mock.mockImplementation(async () => streamOf([{ cid: cidOf(missing), mode: 'recursive' }]))
+    missingPins.mock.mockImplementation(() => streamOf([{ cid: missing.cid, mode: 'recursive' }]))
     assert.deepEqual(await collect(garbage.collect(t.signal)), [])
   })
 
@@ -151,7 +155,7 @@ describe('a collection', () => {
     const pinned = node([lost])
     const { garbage, fill, pins, missingPins } = await open(t, {}, [lost])
     await fill([leaf, pinned], [pinned])
-    missingPins.mock.mockImplementation(async () => ({
+    missingPins.mock.mockImplementation(() => ({
       async *[Symbol.asyncIterator]() {
         await pins.markIncomplete(cidOf(pinned))
         yield* []

@@ -13,7 +13,7 @@ import { PackList, PackTables } from '../../../src/embedded/store/pack-tables.ts
 import { checkStore } from '../../../src/embedded/store/store-check.ts'
 import { block, collect, multihashOf, node, randomBlock } from '../../blocks.ts'
 import { randomOf } from './churn.ts'
-import { TestStore } from './test-store.ts'
+import { permitExcept, TestStore } from './test-store.ts'
 
 const never = new AbortController().signal
 const keyOf = ({ cid }: IpfsBlock): string => blockKey(CID.parse(cid))
@@ -34,7 +34,12 @@ describe('a pack with a table', { timeout: 120_000 }, () => {
   }
   const sweep = (garbage: readonly IpfsBlock[]) => {
     const unwanted = new Set(garbage.map(({ cid }) => multihashOf(cid)))
-    return collect(test.blocks.sweep((multihash) => !unwanted.has(Buffer.from(multihash).toString('hex')), never))
+    return collect(
+      test.blocks.sweep(
+        permitExcept((multihash) => !unwanted.has(Buffer.from(multihash).toString('hex'))),
+        never
+      )
+    )
   }
 
   beforeEach(async () => {

@@ -7,6 +7,7 @@ import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../../../src/connector.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
+import type { DeletionPermit } from '../../../src/embedded/store/deletion-gate.ts'
 import { PackSealer } from '../../../src/embedded/store/pack-sealer.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 
@@ -14,6 +15,13 @@ export async function until(condition: () => boolean): Promise<void> {
   for (const endMs = performance.now() + 50_000; !condition(); await delay(5))
     if (performance.now() > endMs) throw new Error(`timed out: ${condition}`)
 }
+
+/** For tests of the store alone, which has no gate. */
+export const permitExcept = (isNeeded: (multihash: Uint8Array) => boolean): DeletionPermit =>
+  ({
+    allows: (multihash: Uint8Array) => !isNeeded(multihash),
+    assertValid: () => undefined
+  }) as unknown as DeletionPermit
 
 export class TestStore {
   folder!: string
