@@ -2,10 +2,10 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, TrackerStatus } from '@quorate/client/api'
-import type { IpfsConnector, RepoStat } from '@quorate/ipfs'
+import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
 import type { Pins, PinTracker } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import type { CallOptions, PeerRpc } from '../rpc/peer-rpc.ts'
 import { dagBytes } from './dag-size.ts'
 
 /** Timeout between two batches of a garbage collection. It is long, because the IPFS node reads every pin before it removes the first block, which can take a day. The holder has its own limit, `repogc_timeout`. */
@@ -43,7 +43,7 @@ export class Holders {
     this.#answerPeers()
   }
 
-  repoStat(peer: PeerIdString, call: AbortOptions): Promise<RepoStat> {
+  repoStat(peer: PeerIdString, call: CallOptions): Promise<RepoStat> {
     const { connector, rpc } = this.#parts
     return peer === this.#init.id ? connector.repoStat(call) : rpc.call(peer, rpcMethods.ipfs.repoStat, null, call)
   }
@@ -83,13 +83,14 @@ export class Holders {
     )
   }
 
-  collectGarbage(peer: PeerIdString, call: AbortOptions): AsyncIterable<{ cid: CidString }> {
+  /** @param call - `collectUnknown` applies only to this peer */
+  collectGarbage(peer: PeerIdString, call: RepoGcOptions): AsyncIterable<{ cid: CidString }> {
     return peer === this.#init.id
       ? this.#collectHere(call)
       : this.#parts.rpc.stream(peer, rpcMethods.ipfs.repoGc, null, { ...call, timeoutMs: GC_SILENCE_MS })
   }
 
-  async *#collectHere(call: AbortOptions): AsyncGenerator<{ cid: CidString }> {
+  async *#collectHere(call: RepoGcOptions): AsyncGenerator<{ cid: CidString }> {
     try {
       yield* this.#parts.connector.repoGc(call)
     } finally {
