@@ -120,7 +120,7 @@ export class Copies {
     if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
     if (pin.type === 'shard-pin') {
       // The blocks of a shard are not sent along, so a holder may have used damaged ones that it had. It reads nothing if it has fetched all.
-      const done = holders.filter((peer) => peer !== this.#self && !missing.has(peer))
+      const done = fullMembers.filter((peer) => peer !== this.#self && !missing.has(peer))
       const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
       for (const [peer, cause] of damaged) missing.set(peer, () => cause)
       copies = Math.max(0, copies - damaged.size)

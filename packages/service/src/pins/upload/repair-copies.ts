@@ -7,8 +7,8 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { askCheck, type CopyCalls, type Question } from '../placement/checked-copy.ts'
 
-/** A repair is followed by another check. */
-const MAX_CHECKS = 3
+/** The peer may first have to learn of the pin, then to renew it, and then to repair it. Each is followed by another question. */
+const MAX_CHECKS = 5
 /** A member that only stores could claim to be reading without end. It continues without the caller. */
 const STORING_WAIT_MS = 10_000
 
