@@ -14,6 +14,7 @@ import { EventHub, type EventHubComponents } from '../../events/event-hub.ts'
 import { PeerDirectory } from '../../members/peer-directory.ts'
 import { MetricsExchange } from '../../monitor/exchange.ts'
 import { PeerHealth } from '../../monitor/health.ts'
+import { createCollectionInformer } from '../../monitor/informers/collection.ts'
 import { createDiskInformer } from '../../monitor/informers/disk.ts'
 import { createFailedDisksInformer } from '../../monitor/informers/failed-disks.ts'
 import { createPingInformer } from '../../monitor/informers/ping.ts'
@@ -337,7 +338,9 @@ function createInformers(
     ...(config.ipfsConnector.kind === 'embedded' && config.ipfsConnector.network === 'public'
       ? [createPublicReachInformer(connector, ttlMs)]
       : []),
-    ...(config.ipfsConnector.kind === 'embedded' ? [createFailedDisksInformer(connector, ttlMs)] : []),
+    ...(config.ipfsConnector.kind === 'embedded'
+      ? [createFailedDisksInformer(connector, ttlMs), createCollectionInformer(connector, ttlMs)]
+      : []),
     ...(disk === undefined ? [] : [createDiskInformer(connector, () => tracker.count(), disk)]),
     ...(tags === undefined ? [] : [createTagsInformer(tags)]),
     ...(pinqueue === undefined ? [] : [createPinqueueInformer(tracker, pinqueue)])
