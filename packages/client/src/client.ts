@@ -12,6 +12,7 @@ import type {
   ServerReach
 } from './api/agent-codec.ts'
 import type { NodeCheck } from './api/check-codec.ts'
+import type { PinClaims } from './api/claims-codec.ts'
 import { errorCodes, staleHeader } from './api/error-codes.ts'
 import { ApiError } from './api/errors.ts'
 import type { EventType, ReceivedEvent } from './api/event-codec.ts'
@@ -347,6 +348,11 @@ export class QuorateClient {
     const { namespace, path } = pathOf(content)
     const route = { ipfs: routes.unpinIpfs, ipns: routes.unpinIpns, ipld: routes.unpinIpld }[namespace]
     return await this.#send.object(route, { path }, {}, options)
+  }
+
+  /** Lists the holders that need a CID, and the names that point to it. Both are empty for an unknown CID. */
+  async claims(cid: string, options: AbortOptions = {}): Promise<PinClaims> {
+    return await this.#send.object(routes.pinClaims, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Lets nobody remove a pin until it is unprotected. @throws {PinNotFoundError} */

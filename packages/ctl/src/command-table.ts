@@ -171,6 +171,11 @@ export const commandTable: readonly CommandEntry[] = [
     load: async () => (await import('./commands/pin-search.ts')).pinSearch
   },
   {
+    name: 'pin why',
+    describe: 'Show who needs a CID: operators, versions, follows, mirrors, sharded roots, uploads, the trash',
+    load: async () => (await import('./commands/pin-why.ts')).pinWhy
+  },
+  {
     name: 'pin protect',
     describe: 'Let nobody remove a pin',
     load: async () => (await import('./commands/pin-protect.ts')).pinProtect

@@ -38,6 +38,7 @@ import type {
   PeerMetric,
   Pin,
   PinAnswer,
+  PinClaims,
   PinInfo,
   PinInfoShort,
   PinMode,
@@ -64,6 +65,7 @@ import type {
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 import type { OwnNames } from './name-ports.ts'
+import type { Claim, Holder } from './state/claims.ts'
 import type { Follows, VersionsApi } from './version-ports.ts'
 
 // --- members ----------------------------------------------------------------------------------------------------------------
@@ -172,8 +174,8 @@ export interface ReplicatedPinset {
 }
 
 export type PinsetChange =
-  /** `before`: the pin of the same CID that it replaces. */
-  | { readonly type: 'pin'; readonly pin: Pin; readonly before?: Pin }
+  /** `before`: the pin of the same CID that it replaces. `claims`: on a server, unless only the operators have one. */
+  | { readonly type: 'pin'; readonly pin: Pin; readonly before?: Pin; readonly claims?: readonly Claim[] }
   | { readonly type: 'unpin'; readonly cid: CidString; readonly pin: Pin }
   /** Changes are missing before this point, because the state was replaced or too much time has passed: compare everything. */
   | { readonly type: 'restored' }
@@ -194,6 +196,11 @@ export interface PinsetRequest extends PinRequest {
   readonly part?: PinPart | undefined
 }
 
+export interface ClaimOptions extends AbortOptions {
+  /** Whose claims the call changes. A client can only name `upload`. @default the operators */
+  readonly holder?: Holder
+}
+
 /** Reads and changes the pinset of the cluster. `pins/requests/local-pins.ts` is the one of a server. */
 export interface Pins extends PinsetReader {
   /** Validates, allocates and commits. Resolves with the pin once this node can read it. @throws {BadRequestError} beyond `pinLimits` */
@@ -204,13 +211,15 @@ export interface Pins extends PinsetReader {
    * @returns why each request was refused, in their order; undefined for each that is pinned
    * @throws {ConsensusUnavailableError} when a commit fails; some of the requests may be pinned then
    */
-  pinMany(requests: readonly PinsetRequest[], call?: AbortOptions): Promise<readonly (Error | undefined)[]>
+  pinMany(requests: readonly PinsetRequest[], call?: ClaimOptions): Promise<readonly (Error | undefined)[]>
   /** Finds pins by name and metadata. `statuses` is ignored, because only the trackers know them. */
   search(query: PinSearch, call?: AbortOptions): Promise<PinPage>
   /** Validates and allocates a pin of content that is not there yet. Commits nothing; the CID is empty. */
   plan(options: PinOptions, call?: AbortOptions): Promise<Pin>
-  /** @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
-  unpin(cid: CidString, call?: RemovalOptions): Promise<Pin>
+  /** Who needs a CID. */
+  claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
+  /** Ends the claim of `holder`, or else all. @returns the pin as it was. @throws {PinNotFoundError} @throws {ApiError} `pin-protected` */
+  unpin(cid: CidString, call?: RemovalOptions & ClaimOptions): Promise<Pin>
   /** Protects a pin against removal, or removes the protection. @returns the pin. @throws {PinNotFoundError} */
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   /**
@@ -597,6 +606,7 @@ export interface PinsApi {
   protect(cid: CidString, isProtected: boolean, call?: AbortOptions): Promise<Pin>
   allocation(cid: CidString, consistency: ReadConsistency, call?: AbortOptions): Promise<{ pin: Pin; stale: boolean }>
   allocations(consistency: ReadConsistency, call?: AbortOptions): AsyncIterable<Pin>
+  claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
   searchPins(query: PinSearch, call?: AbortOptions): Promise<PinPage>
   status(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo>
   /** Yields many at a time, because a list can be long. */

@@ -20,6 +20,7 @@ export {
 } from './backup-codec.ts'
 export * from './block-frames.ts'
 export * from './check-codec.ts'
+export * from './claims-codec.ts'
 export * from './durations.ts'
 export * from './error-codes.ts'
 export * from './errors.ts'

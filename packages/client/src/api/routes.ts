@@ -49,6 +49,7 @@ import {
   storedCodec
 } from './backup-codec.ts'
 import { type NodeCheck, nodeCheckCodec } from './check-codec.ts'
+import { type PinClaims, pinClaimsCodec } from './claims-codec.ts'
 import { type ClusterEvent, clusterEventCodec } from './event-codec.ts'
 import {
   type Alert,
@@ -240,6 +241,8 @@ export interface Routes extends NameRoutes, VersionRoutes, SizeRoutes {
   readonly pinIpld: PinPath
   /** Returns the removed pin. */
   readonly unpin: Route<CidParams, None, undefined, ObjectAnswer<Pin>>
+  /** Who needs a CID. Not part of IPFS Cluster's API. */
+  readonly pinClaims: Route<CidParams, None, undefined, ObjectAnswer<PinClaims>>
   /** Lets nobody remove the pin. Not part of IPFS Cluster's API. */
   readonly protect: Route<CidParams, None, undefined, ObjectAnswer<Pin>>
   /** Lets the pin be removed again. Not part of IPFS Cluster's API. */
@@ -499,6 +502,14 @@ export const routes: Routes = {
   pinIpns: pinPath('ipns'),
   pinIpld: pinPath('ipld'),
   unpin: { ...plain, role: 'pin', method: 'DELETE', path: '/pins/:cid', params: cidParams, answer: objectOf(pinCodec) },
+  pinClaims: {
+    ...plain,
+    role: 'read',
+    method: 'GET',
+    path: '/pins/:cid/claims',
+    params: cidParams,
+    answer: objectOf(pinClaimsCodec)
+  },
   protect: {
     ...plain,
     role: 'pin',

@@ -172,6 +172,7 @@ export const examples = {
   unpinIpfs: pin,
   unpinIpns: pin,
   unpinIpld: pin,
+  pinClaims: { cid: pin.cid, claims: [{ holder: 'version', id: 'www', pin }], names: ['www'] },
   protect: pin,
   unprotect: pin,
   nameVersions: versions,

@@ -150,6 +150,10 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   pinIpns: { meaning: 'The same for a path below `/ipns/`. The name is a key or a domain.', parameters: pinParameters },
   pinIpld: { meaning: 'The same for a path below `/ipld/`.', parameters: pinParameters },
   unpin: { meaning: 'Unpins a CID and returns the removed pin.', parameters: none },
+  pinClaims: {
+    meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.',
+    parameters: none
+  },
   protect: {
     meaning: '[Protects](#protected-pins) a pin against removal. Not part of IPFS Cluster’s API.',
     parameters: none

@@ -1,15 +1,46 @@
-/** `pin rm`: removes content from the pinset. */
+/** `pin rm`: removes content from the pinset, and says what else has ended with it. */
 
+import { type PinClaims, parseContentPath } from '@quorate/client'
 import type { Command } from '../command-table.ts'
+import type { Context } from '../context.ts'
+import { printable } from '../layout.ts'
 import { finishChange, waitFlags } from '../pin-flags.ts'
 import { readContent } from './pin-add.ts'
+import { describeHolder } from './pin-why.ts'
+
+/** Undefined if the peer does not tell, like IPFS Cluster and earlier releases. */
+const claimsOf = ({ client, signal }: Context, cid: string): Promise<PinClaims | undefined> =>
+  client.claims(cid, { signal }).catch(() => undefined)
+
+async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims): Promise<void> {
+  for (const claim of claims) {
+    if (claim.holder === 'mirror')
+      await context.warn(`${describeHolder(claim)} copies it again, unless it is removed there`)
+    if (claim.holder === 'version' || claim.holder === 'follow')
+      await context.warn(`this has also ended ${describeHolder(claim)}`)
+  }
+  for (const name of names) {
+    await context.warn(
+      printable(
+        `the name ${name} points to this content, which has no pin any more. ` +
+          `Bring it back with "quorate-ctl pin restore ${cid}", or run "quorate-ctl name rollback ${name}"`
+      )
+    )
+  }
+}
 
 export const pinRm: Command = {
   options: waitFlags,
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   inSeveralDatacenters: true,
   run: async (args, context) => {
-    const pin = await context.client.unpin(readContent(args.operands[0] ?? ''), { signal: context.signal })
+    const path = readContent(args.operands[0] ?? '')
+    const { namespace, root, segments } = parseContentPath(path)
+    // The CID at the end of a path is known only afterwards, when the claims have ended.
+    const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
+    const pin = await context.client.unpin(path, { signal: context.signal })
+    const claims = before ?? (await claimsOf(context, pin.cid))
+    if (claims !== undefined) await warnOfOthers(context, claims)
     await finishChange(args, context, pin, 'unpinned')
   }
 }

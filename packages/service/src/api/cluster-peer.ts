@@ -89,7 +89,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       }
     },
     names: guardNames(components.names, nameContents, refuseFollower),
-    pins: new PinOperations({ pins, status, sharded, connector, refuseFollower, advised }),
+    pins: new PinOperations({ pins, status, connector, refuseFollower, advised }),
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
     content: {

@@ -17,7 +17,7 @@ import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { AddCall, ContentApi, Pins } from '../ports.ts'
-import { PARTS_UNTIL } from '../state/part-markers.ts'
+import { PARTS_UNTIL } from '../state/marks.ts'
 import { resolvePath } from './resolve-path.ts'
 
 /** An IPFS node that has answered is not asked again for this time before an upload. */
@@ -104,6 +104,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
           let shortfall: Shortfall | undefined
           try {
             const { root, others } = step.value
+            const repair = plan && root !== '' ? await copies.repairer([...others, root], call) : undefined
             if (plan !== undefined && pinRoot !== undefined) {
               if (others.length > 0)
                 throw new InvalidPinError(
@@ -113,6 +114,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
             } else if (plan !== undefined && car !== undefined)
               shortfall = await this.#pinCar(root === '' ? [] : [...others, root], car, plan, call)
             else if (plan !== undefined) shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
+            shortfall = worse(shortfall, await repair?.())
           } finally {
             step.value.release()
           }

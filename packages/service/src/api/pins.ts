@@ -8,6 +8,7 @@ import {
   type GlobalStatusCount,
   type Pin,
   type PinAnswer,
+  type PinClaims,
   PinNotFoundError,
   type PinOptions,
   type PinPage,
@@ -15,9 +16,7 @@ import {
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'
-import { rootOf } from '../pins/requests/pin-request.ts'
 import type { ClusterStatus, StatusQuery } from '../pins/status/cluster-status.ts'
-import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { PinLine, Pins, PinsApi, ReadConsistency, RemovalOptions } from '../ports.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
@@ -32,7 +31,6 @@ const PINS_PER_TURN = 32
 export interface PinOperationsComponents {
   readonly pins: Pins
   readonly status: ClusterStatus
-  readonly sharded: ShardedUploads
   readonly connector: Pick<IpfsConnector, 'resolve'>
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
@@ -71,12 +69,7 @@ export class PinOperations implements PinsApi {
 
   async unpin(cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
     this.#parts.refuseFollower()
-    const { pins } = this.#parts
-    const part = await pins.get(cid)
-    if (part?.type === 'shard-pin' && rootOf(part) === undefined) await this.#parts.sharded.refuseNeeded(part, call)
-    const pin = await pins.unpin(cid, call)
-    if (pin.type === 'meta-pin') await this.#parts.sharded.removeShards(pin, call)
-    return pin
+    return await this.#parts.pins.unpin(cid, call)
   }
 
   async unpinPath(path: string, call: RemovalOptions = {}): Promise<Pin> {
@@ -97,6 +90,11 @@ export class PinOperations implements PinsApi {
     const pin = await this.#parts.pins.get(cid)
     if (pin === undefined) throw new PinNotFoundError()
     return { pin, stale }
+  }
+
+  async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
+    await this.#parts.pins.refresh('default', call)
+    return await this.#parts.pins.claims(cid, call)
   }
 
   async *allocations(consistency: ReadConsistency, call: AbortOptions = {}): AsyncIterable<Pin> {

@@ -6,7 +6,7 @@
  * reads an older state. It numbers its writes in a session that belongs to it alone, so a write that it repeats at another server is applied once.
  */
 
-import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
 import type { Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
@@ -21,6 +21,7 @@ import type { BackupState, ClusterPeer, Members, PeerMonitor, Servers, Trash } f
 import { rpcMethods } from '../rpc/methods.ts'
 import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
+import { UPLOAD } from '../state/claims.ts'
 import type { OpResult, PeerRecord } from '../state/ops.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
@@ -192,6 +193,10 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     const page = await pins.search({ ...query, after: query.after, statuses: undefined }, { signal })
     return { pins: page.pins.map(encodePin), next: page.next }
   })
+  rpc.handle(rpcMethods.pins.claims, async ({ cid, after }, { signal }) => {
+    await caughtUp(after, signal)
+    return { json: JSON.stringify(pinClaimsCodec.encode(await pins.claims(cid, { signal }))) }
+  })
   rpc.handle(rpcMethods.pins.plan, async ({ options, after }, { signal }) => {
     await caughtUp(after, signal)
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options)
@@ -204,10 +209,14 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     const stored = again ? await pins.get(cid) : undefined
     return { pin: encodePin(stored ?? pin), index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.pinMany, async ({ requests, stamp, after }, context) => {
+  rpc.handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp, after }, context) => {
     await caughtUp(after, context.signal)
     await checkSession(stamp, context)
-    const results = await pins.pinMany(requests, { signal: context.signal, stamp })
+    const results = await pins.pinMany(requests, {
+      signal: context.signal,
+      stamp,
+      ...(isUpload && { holder: UPLOAD })
+    })
     const refusals = results.flatMap((error, at) =>
       error === undefined
         ? []
@@ -215,10 +224,11 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     )
     return { refusals, index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after, by }, context) => {
+  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after, by, isUpload }, context) => {
     await caughtUp(after, context.signal)
     await checkSession(stamp, context)
-    const pin = await pins.unpin(cid, { signal: context.signal, stamp, by: by ?? `peer ${nameOfPeer(context.peer)}` })
+    const call = { signal: context.signal, stamp, by: by ?? `peer ${nameOfPeer(context.peer)}` }
+    const pin = await pins.unpin(cid, isUpload ? { ...call, holder: UPLOAD } : call)
     return { pin: encodePin(pin), index: raft.status().appliedIndex }
   })
   rpc.handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp, after }, context) => {

@@ -12,13 +12,16 @@ import {
   ConsensusUnavailableError,
   type PeerIdString,
   type Pin,
+  type PinClaims,
   type PinOptions,
   type PinPage,
-  type PinSearch
+  type PinSearch,
+  pinClaimsCodec
 } from '@quorate/client/api'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import type { WriteSession } from '../consensus/write-session.ts'
 import type {
+  ClaimOptions,
   PinRecord,
   PinRecordReader,
   Pins,
@@ -31,6 +34,7 @@ import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
+import { UPLOAD } from '../state/claims.ts'
 import { decodePin, readPinKey } from '../state/pin-codec.ts'
 import { asApiError, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
 
@@ -129,14 +133,15 @@ export class RemotePins implements Pins {
     return decodePin(pin).pin
   }
 
-  async pinMany(requests: readonly PinsetRequest[], call: AbortOptions = {}): Promise<readonly (Error | undefined)[]> {
+  async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
+    const isUpload = call.holder === UPLOAD
     const { rpc, seen } = this.#parts
     const results: (Error | undefined)[] = []
     // In turn, because a later request may be about the same CID.
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
       const { refusals } = await this.#write('pin', call, (server, stamp, _again, limits) =>
-        rpc.call(server, rpcMethods.pins.pinMany, { requests: some, stamp, after: seen.index }, limits)
+        rpc.call(server, rpcMethods.pins.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
       )
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       results.push(...some.map((_, at) => errors.get(at)))
@@ -160,10 +165,19 @@ export class RemotePins implements Pins {
     return { ...options, ...planned, cid: '', type: 'pin', maxDepth: -1, reference: undefined, timestampMs: Date.now() }
   }
 
-  async unpin(cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
+  async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
+    const { link, rpc, seen } = this.#parts
+    const { json } = await link.ask('read the claims', call, (server, signal) =>
+      rpc.call(server, rpcMethods.pins.claims, { cid, after: seen.index }, { signal })
+    )
+    return pinClaimsCodec.decode(JSON.parse(json))
+  }
+
+  async unpin(cid: CidString, call: RemovalOptions & ClaimOptions = {}): Promise<Pin> {
+    const isUpload = call.holder === UPLOAD
     const { rpc, seen } = this.#parts
     const { pin } = await this.#write('unpin', call, (server, stamp, _again, limits) =>
-      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index, by: call.by }, limits)
+      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)
     )
     return decodePin(pin).pin
   }

@@ -10,10 +10,11 @@ export const FEATURE_LEVELS = {
   storingMembers: 5,
   trash: 6,
   revokedTokens: 6,
-  names: 7
+  names: 7,
+  claims: 8
 } as const
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
 
 /** The highest level that this version knows. */
-export const SUPPORTED_LEVEL = 7
+export const SUPPORTED_LEVEL = 8

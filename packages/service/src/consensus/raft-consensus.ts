@@ -15,6 +15,7 @@ import {
   type CidString,
   ConsensusUnavailableError,
   checkPin,
+  InvalidPinError,
   NoLeaderError,
   type PeerIdString,
   type Pin,
@@ -32,8 +33,10 @@ import type { Removal, RemovalOptions, StoredToken } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
+import { OPERATORS } from '../state/claims.ts'
 import {
   batchLimits,
+  type ClaimScope,
   checkCommand,
   encodeOperation,
   type Operation,
@@ -41,9 +44,9 @@ import {
   type PeerRecord,
   splitBatch
 } from '../state/ops.ts'
-import { decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
+import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
-import type { SeriesWrite } from '../state/series.ts'
+import { holderOf, type SeriesWrite } from '../state/series.ts'
 import { FEATURE_LEVELS, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
@@ -78,7 +81,10 @@ export interface WriteOptions extends AbortOptions {
   readonly stamp?: SessionStamp
 }
 
-export interface PinsWriteOptions extends WriteOptions {
+/** Below feature level 8 the scope is left out, and the write changes the whole pin. */
+export type UnpinOptions = WriteOptions & RemovalOptions & Partial<ClaimScope>
+
+export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
   /** The CIDs were not pinned when the caller looked. A pin that another caller has added since then stays as it is. */
   readonly onlyNew?: boolean
 }
@@ -185,9 +191,13 @@ export class RaftConsensus {
     const isConditional =
       options.onlyNew === true && this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
     const condition = isConditional ? { untilMs: 0 } : {}
-    const { result } = await this.#commit(() => ({ kind: 'batch', pins: records(), unpins: [], ...condition }), options)
+    const { result } = await this.#commit(
+      () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#scope(options), ...condition }),
+      options
+    )
     // `RESULT_GONE`: an earlier attempt was applied. Its result is not needed for a pin.
     if (result.ok || result.code === 'RESULT_GONE') return
+    if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
     const [first, ...others] = records()
     if (first === undefined) return
     const more = others.length === 0 ? '' : ` and ${others.length} more`
@@ -208,30 +218,36 @@ export class RaftConsensus {
   }
 
   /** @returns the removed pin. @throws {PinNotFoundError} */
-  async logUnpin(cid: CidString, options: WriteOptions & RemovalOptions = {}): Promise<Pin> {
-    const { result } = await this.#commit(() => ({ kind: 'unpin', cid, removal: this.#removal(options) }), options)
+  async logUnpin(cid: CidString, options: UnpinOptions = {}): Promise<Pin> {
+    const { result } = await this.#commit(() => ({ kind: 'unpin', cid, ...this.#ending(options) }), options)
     if (result.ok && result.kind === 'unpin') return result.pin
     if (!result.ok && result.code === 'PIN_NOT_FOUND') throw new PinNotFoundError()
     if (!result.ok && result.code === 'PIN_PROTECTED') throw new ApiError('pin-protected', result.message)
+    if (!result.ok && result.code === 'PIN_NEEDED') throw new InvalidPinError(result.message)
     throw new Error(`Cannot unpin ${cid}: ${result.ok ? 'the result is that of another operation' : result.message}`)
   }
 
+  /** Ends the claims of one holder, with as few commands as possible. Those that are missing or cannot be removed are left out. */
+  async logUnpins(cids: readonly CidString[], options: UnpinOptions): Promise<void> {
+    for (const unpins of splitBatch(cids.map(cidToBytes)))
+      await this.#commit(() => ({ kind: 'batch', pins: [], unpins, ...this.#ending(options) }), options)
+  }
+
   /**
-   * Removes a pin that is not needed any more, unless it has changed. Without this condition, a caller's request to keep the pin would be lost if it is
+   * Removes a claim that is not needed any more, unless it has changed. Without this condition, a caller's request to keep the pin would be lost if it is
    * committed just before.
    *
    * @returns whether it was removed
    */
-  async logUnpinUnchanged(pin: Pin, options: RemovalOptions = {}): Promise<boolean> {
+  async logUnpinUnchanged(pin: Pin, options: UnpinOptions = {}): Promise<boolean> {
     // A member of an older version would apply the log differently.
     const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalUnpins
     const { result } = await this.commit(
-      isKnown ? { kind: 'unpin-unchanged', pin, removal: this.#removal(options) } : { kind: 'unpin', cid: pin.cid },
+      isKnown ? { kind: 'unpin-unchanged', pin, ...this.#ending(options) } : { kind: 'unpin', cid: pin.cid },
       options
     )
     if (result.ok || result.code === 'RESULT_GONE') return true
-    if (result.code === 'PIN_CHANGED' || result.code === 'PIN_NOT_FOUND' || result.code === 'PIN_PROTECTED')
-      return false
+    if (['PIN_CHANGED', 'PIN_NOT_FOUND', 'PIN_PROTECTED', 'PIN_NEEDED'].includes(result.code)) return false
     throw new Error(`Cannot unpin ${pin.cid}: ${result.message}`)
   }
 
@@ -241,7 +257,9 @@ export class RaftConsensus {
     const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
     const removal = batch.unpins.length === 0 ? undefined : this.#removal(options)
     await this.commit(
-      isKnown ? { ...batch, removal } : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
+      isKnown
+        ? { ...batch, removal, scope: this.#scope({}) }
+        : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
       options
     )
   }
@@ -251,7 +269,21 @@ export class RaftConsensus {
     if (this.#components.raft.status().level < FEATURE_LEVELS.names)
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
-    return (await this.#commit(() => ({ ...write, removal: this.#removal(options) }), options)).result
+    const ending = { ...options, holder: holderOf(write.series) }
+    return (await this.#commit(() => ({ ...write, ...this.#ending(ending) }), options)).result
+  }
+
+  /** False while a member does not know claims, because it would apply the log differently. */
+  hasClaims(): boolean {
+    return this.#components.raft.status().level >= FEATURE_LEVELS.claims
+  }
+
+  #scope({ holder = OPERATORS, replaces, reference }: Partial<ClaimScope>): ClaimScope | undefined {
+    return this.hasClaims() ? { holder, replaces, reference } : undefined
+  }
+
+  #ending(options: UnpinOptions): { scope: ClaimScope | undefined; removal: Removal | undefined } {
+    return { scope: this.#scope(options), removal: this.#removal(options) }
   }
 
   /** False while a member does not know the trash, because it would apply the log differently. */

@@ -15,8 +15,8 @@ import type { Pin } from '@quorate/client/api'
 import { syncAll } from '../data-folder/move-folder.ts'
 import { scan } from './level-store.ts'
 import { batchLimits, type Operation } from './ops.ts'
-import { pinKey } from './pin-batch.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
+import { pinKey } from './pin-writes.ts'
 import { PIN_PREFIX, StateStore, type StoreWrite } from './state-store.ts'
 
 /** The number of pins in one write to the database. */

@@ -21,6 +21,35 @@ const PLAIN = {
 /** The result of a command that can be part of a session. */
 export type SessionResult = Exclude<OpResult, { readonly kind: 'session-open' }>
 
+/** What applying a command returns. `record`: the bytes of the pin that an unpin has removed. */
+export interface Performed {
+  readonly result: SessionResult
+  readonly record?: Uint8Array
+}
+
+export const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
+
+/** How a command ended, as part of the digest. These values must never change, because peers of different releases compare digests. */
+export const OUTCOME = {
+  error: 0,
+  pin: 1,
+  unpin: 2,
+  'peer-record': 3,
+  'peer-forget': 4,
+  'session-open': 5,
+  /** The session already had a result, which was returned again. */
+  repeated: 6,
+  /** Added after the outcomes of the individual changes. */
+  batch: 7,
+  token: 8,
+  /** Added before the outcome of the unpin. */
+  trashed: 9,
+  purged: 10,
+  revoked: 11,
+  name: 12,
+  series: 13
+} as const
+
 /** @param record - for a successful unpin: the bytes of the removed pin */
 export function encodeResult(result: SessionResult, record: Uint8Array | undefined): Uint8Array {
   if (result.ok && result.kind !== 'unpin') return PLAIN[result.kind]

@@ -2,7 +2,7 @@
  * Defines the commands in the log and their results. `consensus/` proposes them, and `pinset-state.ts` applies them.
  *
  * A command has a version byte, a kind byte and the data of its kind. A command in a session has a version byte, the kind "in a session",
- * the stamp, and then the kind byte and the data of the actual command. The kind "with a removal" precedes a command in the same way. A command that this release cannot read gets a result like any
+ * the stamp, and then the kind byte and the data of the actual command. The kinds "with a scope" and "with a removal" precede a command in the same way, in this order. A command that this release cannot read gets a result like any
  * other (`MALFORMED`, `UNSUPPORTED`) and changes nothing. An exception would stop every peer at the same entry forever. Peers of different
  * releases would apply a new kind differently, so a new kind may be proposed only once every member knows it.
  */
@@ -20,9 +20,11 @@ import {
 import type { SessionStamp } from '@quorate/raft'
 import type { Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
+import { type Holder, idIn } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
 import { readSeriesWrite, type SeriesWrite, writeSeriesWrite } from './series.ts'
+import { readHolder } from './stored-claims.ts'
 import { decodeName, encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
@@ -46,8 +48,22 @@ export interface PeerRecord {
 type PinRecord = Uint8Array
 type CidBytes = Uint8Array
 
-/** The pins that the command removes go to the trash. Only for groups of feature level 6. */
-interface WithRemoval {
+/** Whose claims a command changes. */
+export interface ClaimScope {
+  readonly holder: Holder
+  /** The new claims take the place of those of this holder. */
+  readonly replaces?: Holder | undefined
+  /** A root gives up a shard only if the root is not pinned, or has this last shard. */
+  readonly reference?: CidString | undefined
+}
+
+interface WithScope {
+  /** Only for groups of feature level 8. */
+  readonly scope?: ClaimScope | undefined
+}
+
+interface WithRemoval extends WithScope {
+  /** The pins that the command removes go to the trash. Only for groups of feature level 6. */
   readonly removal?: Removal | undefined
 }
 
@@ -58,10 +74,10 @@ export interface PurgedEntry {
 }
 
 export type Operation =
-  /** Adds or replaces a pin. */
-  | { readonly kind: 'pin'; readonly pin: Pin }
+  /** Adds or replaces a claim. */
+  | ({ readonly kind: 'pin'; readonly pin: Pin } & WithScope)
   | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
-  /** Removes a pin, unless it has changed. Only for groups of feature level 3. */
+  /** Removes a claim, unless it has changed. Only for groups of feature level 3. */
   | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
   /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. */
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
@@ -148,6 +164,10 @@ export type OpErrorCode =
   | 'PIN_CHANGED'
   /** The pin to remove is protected. */
   | 'PIN_PROTECTED'
+  /** A sharded root needs the pin to remove. */
+  | 'PIN_NEEDED'
+  /** The claims of the CID would take too many bytes. */
+  | 'TOO_MANY_CLAIMS'
   /** There is no record of the peer. */
   | 'PEER_NOT_FOUND'
   /** A storing member cannot get other rights, nor can a client become one. */
@@ -205,7 +225,8 @@ const KIND = {
   nameCreate: 21,
   nameUpdate: 22,
   nameRemove: 23,
-  seriesWrite: 24
+  seriesWrite: 24,
+  withScope: 25
 } as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
@@ -265,6 +286,7 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     writer.varint(stamp.sequence)
     writer.varint(stamp.answeredThrough)
   }
+  if ('scope' in operation && operation.scope !== undefined) writeScope(writer.u8(KIND.withScope), operation.scope)
   if ('removal' in operation && operation.removal !== undefined) {
     writer.u8(KIND.withRemoval)
     writeRemoval(writer, operation.removal)
@@ -398,6 +420,23 @@ const REMOVING_KINDS: readonly number[] = [
   KIND.seriesWrite
 ]
 
+const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING_KINDS]
+
+function writeScope(writer: ByteWriter, { holder, replaces = holder, reference = '' }: ClaimScope): void {
+  for (const text of [holder, replaces, reference]) writer.string(text)
+}
+
+function readScope(reader: ByteReader): ClaimScope {
+  const [holder, replaces, reference] = [readHolder(reader), readHolder(reader), reader.string()]
+  const root = idIn(holder, 'root')
+  try {
+    if (root !== undefined) cidToBytes(root)
+  } catch (cause) {
+    throw new MalformedError(`${JSON.stringify(root?.slice(0, 80))} is not the CID of a root`, { cause })
+  }
+  return { holder, ...(replaces !== holder && { replaces }), ...(reference !== '' && { reference }) }
+}
+
 function decodeInSession(reader: ByteReader): DecodedOperation {
   const kind = reader.u8()
   if (kind === KIND.sessionOpen || kind === KIND.clientJoin) {
@@ -408,6 +447,12 @@ function decodeInSession(reader: ByteReader): DecodedOperation {
 
 function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
   switch (kind) {
+    case KIND.withScope: {
+      const scope = readScope(reader)
+      const inner = reader.u8()
+      if (!SCOPED_KINDS.includes(inner)) throw new MalformedError(`a command of kind ${inner} changes no claims`)
+      return { ...decodeKind(inner, reader), scope }
+    }
     case KIND.withRemoval: {
       const removal = readRemoval(reader)
       const inner = reader.u8()

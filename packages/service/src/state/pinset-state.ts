@@ -27,13 +27,15 @@ import type {
   TrashEntry
 } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
+import type { ClaimedPin } from './claims.ts'
 import { SnapshotUnreadableError } from './errors.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { type LevelSnapshot, scan, scanPages } from './level-store.ts'
 import { decodeOperation, decodePeerRecord, type OpResult, type PeerRecord } from './ops.ts'
-import { PinBatch, pinKey, trashKey } from './pin-batch.ts'
+import { PinBatch } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
 import { searchPins } from './pin-search.ts'
+import { pinKey, trashKey } from './pin-writes.ts'
 import { decodeEntry } from './removed-pin.ts'
 import { decodeSeries, type Series } from './series.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
@@ -50,6 +52,7 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
+import { decodeClaims, hasClaims, recordIn } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
 
 /** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
@@ -75,6 +78,9 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<PinsetView>
+  claims(cid: CidString): Promise<ClaimedPin | undefined>
+  /** The same as `list`, with the claims. */
+  listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
   withEntry(cid: CidString): Promise<PinAndEntry>
   /** All entries of the trash, also those that a pin hides, in the order of `list`. */
   trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
@@ -226,6 +232,21 @@ class LevelPinsetState implements PinsetState {
   // --- PinRecordReader
 
   async get(cid: CidString): Promise<Pin | undefined> {
+    const stored = await this.#stored(cid)
+    return stored && decodePin(recordIn(stored)).pin
+  }
+
+  async claims(cid: CidString): Promise<ClaimedPin | undefined> {
+    const stored = await this.#stored(cid)
+    return stored && decodeClaims(stored, this.#series)
+  }
+
+  async *listClaims(options: AbortOptions = {}): AsyncGenerator<ClaimedPin> {
+    for await (const page of this.#storedPages(PIN_PREFIX, options))
+      for (const [, stored] of page) yield decodeClaims(stored, this.#series)
+  }
+
+  async #stored(cid: CidString): Promise<Uint8Array | undefined> {
     let key: string
     try {
       key = pinKey(cidToBytes(cid))
@@ -234,8 +255,7 @@ class LevelPinsetState implements PinsetState {
     }
     const done = this.#store.use()
     try {
-      const record = await this.#store.get(key)
-      return record === undefined ? undefined : decodePin(record).pin
+      return await this.#store.get(key)
     } finally {
       done()
     }
@@ -276,7 +296,7 @@ class LevelPinsetState implements PinsetState {
     try {
       // In this order, because a batch may be written between the reads: if the pin is gone, its entry is there.
       const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
-      return { pin: record && decodePin(record).pin, entry: entry && decodeEntry(entry) }
+      return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
     } finally {
       done()
     }
@@ -284,13 +304,17 @@ class LevelPinsetState implements PinsetState {
 
   async *trashPages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
     const range = after === undefined ? options : { ...options, after: TRASH_PREFIX + after }
-    for await (const page of this.#pages(range, TRASH_PREFIX)) yield page.map(([, entry]) => decodeEntry(entry))
+    for await (const page of this.#storedPages(TRASH_PREFIX, range)) yield page.map(([, entry]) => decodeEntry(entry))
   }
 
-  async *#pages(
-    options: AbortOptions & { readonly after?: string },
-    prefix = PIN_PREFIX
-  ): AsyncGenerator<[key: string, record: Uint8Array][]> {
+  async *#pages(options: Range): AsyncGenerator<[key: string, record: Uint8Array][]> {
+    for await (const page of this.#storedPages(PIN_PREFIX, options)) {
+      for (const entry of page) entry[1] = recordIn(entry[1])
+      yield page
+    }
+  }
+
+  async *#storedPages(prefix: string, options: Range): AsyncGenerator<[key: string, record: Uint8Array][]> {
     const store = this.#store
     const done = store.use()
     try {
@@ -345,13 +369,13 @@ class LevelPinsetState implements PinsetState {
     const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions, this.#names, this.#series)
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
-    const { pinCount, digest } = batch
-    await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount, digest })
+    const { pins, digest } = batch
+    await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount: pins.pinCount, digest })
     this.#peers = batch.peers
     this.#tokens = batch.tokens
-    this.#series = batch.series
+    this.#series = pins.series
     this.#setNames(batch.names)
-    for (const { change, index } of batch.changes) this.#onChange(change, index)
+    for (const { change, index } of pins.changes) this.#onChange(change, index)
     return results
   }
 
@@ -435,11 +459,13 @@ class LevelPinsetState implements PinsetState {
   }
 }
 
+type Range = AbortOptions & { readonly after?: string }
+
 const afterKey = (id: string | undefined): { after?: string } => (id === undefined ? {} : { after: PIN_PREFIX + id })
 
 const toRecord = ([key, record]: [key: string, record: Uint8Array]): PinRecord => ({
   id: key.slice(PIN_PREFIX.length),
-  record
+  record: recordIn(record)
 })
 
 async function* records(store: StateStore, snapshot: LevelSnapshot, signal: AbortSignal): AsyncGenerator<StoredRecord> {
@@ -508,7 +534,8 @@ class Filling {
         this.digest = record.digest
         break
       case 'pin':
-        this.#write(pinKey(decodePin(record.value).cidBytes), record.value)
+        if (hasClaims(record.value)) decodeClaims(record.value, new Map())
+        this.#write(pinKey(decodePin(recordIn(record.value)).cidBytes), record.value)
         this.pinCount++
         break
       case 'peer':

@@ -1,5 +1,5 @@
 /**
- * An entry of the trash: a removed pin, with the time of its removal and who asked for it (decision 0051). `pin-batch.ts` writes the entries.
+ * An entry of the trash: a removed pin, with the time of its removal and who asked for it (decision 0051). `pin-writes.ts` writes the entries.
  *
  * A new pin of the same CID does not delete the entry, but hides it while it keeps as much content. So no sequence of pins and unpins releases content
  * that the peers must keep.

@@ -1,27 +1,18 @@
 /**
  * A series is content that is replaced from time to time: the versions of a name, or a pin that follows a name. This file defines its stored record and
- * the rules of the state machine for it (decision 0056). `pin-batch.ts` applies them.
+ * the rules of the state machine for it (decision 0056). `pin-writes.ts` applies them.
  *
- * Every CID in `versions` and `pending` is pinned: a write adds the pin, and an unpin takes the CID out of every series.
+ * Every CID in `versions` and `pending` has a claim of the series: a write adds the claim, and the CID leaves the series when the claim ends.
  */
 
+import { hash } from 'node:crypto'
 import { type ByteReader, type ByteWriter, errorMessage, MalformedError } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
+import type { Holder } from './claims.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
-
-/** The key in the metadata of a pin that a series has made, and may remove. Every request of a caller for the pin deletes the key. */
-export const MANAGED_BY = 'managed-by-quorate'
-
-export const isManaged = (pin: Pick<Pin, 'metadata'>): boolean => pin.metadata[MANAGED_BY] !== undefined
-
-export function unmanaged(metadata: Pin['metadata']): Pin['metadata'] {
-  if (metadata[MANAGED_BY] === undefined) return metadata
-  const { [MANAGED_BY]: _marker, ...others } = metadata
-  return others
-}
 
 export interface Series {
   /** The key of a name of the cluster, or the canonical `/ipns/…` path that is followed. */
@@ -36,7 +27,7 @@ export interface Series {
   readonly versions: readonly { number: number; cid: CidString; atMs: number; by: string }[]
   /** Pinned, and waiting for their copies. */
   readonly pending: readonly { cid: CidString; atMs: number }[]
-  /** Not needed any more. A write unpins them, and keeps only those here to which a name points. */
+  /** Not needed any more. A write ends their claims, and keeps only those here to which a name points. */
   readonly retired: readonly CidString[]
   readonly follow?: FollowState | undefined
 }
@@ -100,7 +91,7 @@ export function decodeSeries(bytes: Uint8Array): Series {
     throw new MalformedError(`a series has version ${bytes[0]}, and this release reads version ${RECORD_VERSION}`)
   try {
     const series = parse(JSON.parse(Buffer.from(bytes.subarray(1)).toString()))
-    for (const cid of [...cidsOf(series), ...series.retired]) cidToBytes(cid)
+    for (const cid of listedBy(series)) cidToBytes(cid)
     return series
   } catch (error) {
     throw new MalformedError(`a series is invalid: ${errorMessage(error).slice(0, 200)}`)
@@ -110,19 +101,33 @@ export function decodeSeries(bytes: Uint8Array): Series {
 /** The content that a series needs. */
 export const cidsOf = ({ versions, pending }: Series): CidString[] => [...versions, ...pending].map(({ cid }) => cid)
 
+/** The content that a series may have a claim on. */
+export const listedBy = (series: Series): CidString[] => [...cidsOf(series), ...series.retired]
+
 /** Such a series is not stored. */
-export const isEmpty = (series: Series): boolean => cidsOf(series).length + series.retired.length === 0
+export const isEmpty = (series: Series): boolean => listedBy(series).length === 0
 
-const neededCache = new WeakMap<ReadonlyMap<string, Series>, ReadonlySet<CidString>>()
+/** A hash, because the path of a follow may be long, and each of its claims names the holder. */
+export const holderOf = ({ id }: Pick<Series, 'id'>): Holder => `series:${hash('sha256', id).slice(0, 32)}`
 
-/** The content that any series needs. Cached, because each unpin asks. @param all - must not change afterwards */
-export function neededByAny(all: ReadonlyMap<string, Series>): ReadonlySet<CidString> {
-  let needed = neededCache.get(all)
-  if (needed === undefined) {
-    needed = new Set([...all.values()].flatMap(cidsOf))
-    neededCache.set(all, needed)
+const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString, readonly Series[]>>()
+
+/** The series that list a CID, sorted by ID. Cached, because each unpin asks. @param all - must not change afterwards */
+export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): readonly Series[] {
+  let byCid = listings.get(all)
+  if (byCid === undefined) {
+    const lists = new Map<CidString, Series[]>()
+    // The order of the map depends on when it was loaded, and the digest must not.
+    for (const series of [...all.values()].sort((a, b) => (a.id < b.id ? -1 : 1))) {
+      for (const listed of new Set(listedBy(series))) {
+        if (!lists.has(listed)) lists.set(listed, [])
+        lists.get(listed)!.push(series)
+      }
+    }
+    byCid = lists
+    listings.set(all, byCid)
   }
-  return needed
+  return byCid.get(cid) ?? []
 }
 
 /** The series after a pin was removed. A follow ends with its pin, and gives up its successor. */
@@ -152,7 +157,7 @@ export interface SeriesWrite {
   readonly kind: 'series-write'
   /** Replaces the series, unless that has another revision. */
   readonly series: Series
-  /** Added unless its CID is pinned. */
+  /** The claim of the series. Without a scope, it is added only if its CID is not pinned. */
   readonly pin?: Pin | undefined
   /** As in a `name-update`. */
   readonly name?: StoredName | undefined

@@ -4,7 +4,7 @@
  *
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
- *   /p/<hex of the CID>            a pin record (`pin-codec.ts`). Hex keeps the order of the bytes
+ *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex keeps the order of the bytes
  *   /r/<peer id>                   a peer record
  *   /s/<session>[/<page>]          a session of a writer and its results (`SessionTable` of `@quorate/raft`)
  *   /t/<token id>                  an access token (`access-token.ts`)

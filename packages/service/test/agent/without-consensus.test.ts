@@ -46,6 +46,10 @@ class MemoryPins extends FakePinset implements Pins {
     throw new Error('not used')
   }
 
+  claims(): Promise<never> {
+    throw new Error('not used')
+  }
+
   plan(): Promise<never> {
     throw new Error('not used')
   }

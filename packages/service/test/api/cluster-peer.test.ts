@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { encode } from '@ipld/dag-cbor'
 import {
   ConsensusUnavailableError,
   defaultAddOptions,
@@ -16,8 +15,6 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { DAG_CBOR } from '@quorate/ipfs/dag'
-import { CID } from 'multiformats/cid'
 import { type ClusterPeerInit, createClusterPeer } from '../../src/api/cluster-peer.ts'
 import type { PeerDirectory } from '../../src/members/peer-directory.ts'
 import type { CopyCalls } from '../../src/pins/placement/checked-copy.ts'
@@ -121,6 +118,13 @@ function setUp({
   const state = {
     get: async (cid: string) => pins.find((pin) => pin.cid === cid),
     list: () => listOf(...pins),
+    async claims(cid: string) {
+      const pin = await state.get(cid)
+      return pin && { pin, claims: [{ holder: 'operators' as const, pin }] }
+    },
+    withEntry: () => assert.fail('not used'),
+    names: () => new Map(),
+    series: () => new Map(),
     count: () => pins.length,
     search: async () => ({ pins, next: undefined })
   }
@@ -138,9 +142,11 @@ function setUp({
           logUnpin: async (cid) => (await state.get(cid)) ?? Promise.reject(new PinNotFoundError()),
           logProtection: async () => undefined,
           readBarrier: async () => undefined,
+          hasClaims: () => true,
           ...consensus
         },
         state,
+        shards: {} as LocalPinsComponents['shards'],
         changes: new ChangeFeed(0),
         allocate: allocate ?? (() => ['b', 'c'])
       },
@@ -325,27 +331,6 @@ describe('a pin', () => {
     assert.equal((await peer.pins.pinPath(`/ipfs/${cidA}/a`, defaultPinOptions)).cid, cidB)
     assert.equal((await peer.pins.pinPath('/ipns/example.org', defaultPinOptions)).cid, cidB)
     assert.deepEqual(resolved, [`/ipfs/${cidA}/a`, '/ipns/example.org'])
-  })
-
-  it('of a shard cannot be unpinned while its root is there', async () => {
-    const shard = pinOf(cidA, { type: 'shard-pin', metadata: { 'shard-of': cidB } })
-    const { peer } = setUp({ pins: [shard, pinOf(cidB, { type: 'meta-pin' })] })
-    await assert.rejects(peer.pins.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
-    assert.equal((await setUp({ pins: [shard] }).peer.pins.unpin(cidA)).cid, cidA)
-  })
-
-  it('of a shard that IPFS Cluster has made cannot be unpinned while its root is there', async () => {
-    const list = encode({ 0: CID.parse(cidA) })
-    const listCid = CID.createV1(DAG_CBOR, CID.parse(cidA).multihash).toString()
-    const shard = pinOf(cidA, { type: 'shard-pin' })
-    const pins = [
-      shard,
-      pinOf(listCid, { type: 'clusterdag-pin', reference: cidB }),
-      pinOf(cidB, { type: 'meta-pin', reference: listCid })
-    ]
-    const { peer } = setUp({ pins, connector: { getBlock: async () => list } })
-    await assert.rejects(peer.pins.unpin(cidA), { name: 'InvalidPinError', message: new RegExp(`${cidB} needs it`) })
-    assert.equal((await setUp({ pins: [shard] }).peer.pins.unpin(cidA)).cid, cidA)
   })
 
   it('is rejected by a follower, like every write', async () => {

@@ -62,7 +62,7 @@ class Cluster {
     }
     assert.equal(this.#clients.size, 0, 'clients still wait after the last fault')
     assert.deepEqual(this.#errors, [])
-    const log = this.#state.changes.flatMap(({ change, index }) =>
+    const log = this.#state.pins.changes.flatMap(({ change, index }) =>
       change.type === 'pin' ? [[index, change.pin.cid] as const] : []
     )
     const indexes = new Map(log.map(([index, cid]) => [cid, index]))

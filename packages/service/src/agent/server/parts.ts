@@ -80,6 +80,7 @@ export async function openServerParts(
       signal: control.signal,
       onEnd,
       nameRouting: nameRoutingOf(config, ipfs.connector),
+      connector: ipfs.connector,
       pausedFor,
       allocate: (request) => candidates.allocate(request)
     })
@@ -124,7 +125,8 @@ export async function openServerParts(
       raft: server.raft,
       monitor,
       datacenters: agent.datacenters,
-      unpinUnchanged: (pin, options) => server.consensus.logUnpinUnchanged(pin, { ...options, by: 'mirror' }),
+      state: server.stored,
+      consensus: server.consensus,
       logger: logger('mirrors')
     },
     config.cluster.mirrors
@@ -139,6 +141,7 @@ export async function openServerParts(
   let tracker: LocalPinTracker | undefined
   const trash = new LocalTrash({
     state: server.stored,
+    shards: server.shards,
     consensus: server.consensus,
     pins: server.pins,
     allocate: (request) => candidates.allocate(request),

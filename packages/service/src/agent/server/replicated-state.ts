@@ -29,6 +29,7 @@ import { knowNames } from '../../peer-names.ts'
 import { LocalBackupState } from '../../pins/backup/local-state.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
+import { ShardClaims, type ShardClaimsComponents } from '../../pins/shards/shard-claims.ts'
 import { OldEntries } from '../../pins/trash/old-entries.ts'
 import type { AccessTokens, BackupState, PinRecordReader, Pins, ReplicatedPinset, Servers } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
@@ -59,6 +60,8 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly allocate: AllocatePin
   /** Undefined on a private node. */
   readonly nameRouting: NameRouting | undefined
+  /** Reads the shard lists of IPFS Cluster. */
+  readonly connector: ShardClaimsComponents['connector']
   /** Why no pin may expire at the moment. */
   readonly pausedFor: () => string | undefined
 }
@@ -71,7 +74,8 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly pinset: ReplicatedPinset
   readonly backupState: BackupState
   /** The pinset together with the trash. */
-  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'names' | 'series'>
+  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series'>
+  readonly shards: ShardClaims
   readonly tokens: AccessTokens
   readonly ownNames: LocalNames
   /** Not started yet. */
@@ -148,11 +152,14 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
     id
   )
+  const shards = new ShardClaims({ state, consensus, connector: init.connector })
+  parts.defer(changes.follow((change) => shards.onChange(change)))
   const expiry = new Expiry(
     {
       raft,
       consensus,
       pinset: state,
+      shards,
       follow: (listener) => changes.follow(listener),
       commonTime: (options) => servers.commonTime(options),
       pausedFor: init.pausedFor,
@@ -171,10 +178,13 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     config.cluster.stateSyncIntervalMs
   )
   const pins = new LocalPins(
-    { consensus, state, changes, allocate: init.allocate },
+    { consensus, state, shards, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
-  const backupState = new LocalBackupState({ raft, consensus, state, pins, allocate: init.allocate }, group.clusterId)
+  const backupState = new LocalBackupState(
+    { raft, consensus, state, pins, shards, allocate: init.allocate },
+    group.clusterId
+  )
   const { ownNames, republisher } = createOwnNames(init, { state, raft, consensus, pins, routing: init.nameRouting })
   const readiness = new Readiness(
     { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
@@ -187,6 +197,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     pins,
     ownPins: state,
     stored: state,
+    shards,
     pinset: {
       view: () => state.view(),
       reaches: async (index, { signal } = {}) => {

@@ -12,7 +12,7 @@ import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/a
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Pins, PinsetChange } from '../../ports.ts'
 import { compareCids } from '../../state/cid-order.ts'
-import { MIRRORED_FROM } from '../../state/mirror-markers.ts'
+import { MIRRORED_FROM } from '../../state/marks.ts'
 import { copyOf, joinPins, type MirrorSource, planSteps } from './plan.ts'
 
 /** Limit of changes that are committed together, and of those that wait for it. */
@@ -145,7 +145,7 @@ export class Mirror {
 
   /**
    * This datacenter has pinned the CID itself while the copy was on its way, for example because somebody has pinned it in all datacenters at once. Its own
-   * pin must not depend on the other datacenter.
+   * pin must not depend on the other datacenter. This happens only below feature level 8, where a copy replaces the pin.
    *
    * @param pin - what the mirror has replaced
    */

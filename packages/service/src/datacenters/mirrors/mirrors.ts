@@ -6,17 +6,16 @@
 import { Activity, type BackgroundWorker, type Logger, type WorkerStatus } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
-import type { Datacenters, Informer, Members, PeerMonitor, Pins } from '../../ports.ts'
+import type { Datacenters, Informer, Members, PeerMonitor } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
-import { Mirror, type MirrorComponents, type MirrorPosition } from './mirror.ts'
+import { Mirror, type MirrorPosition } from './mirror.ts'
+import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'
 import { MIRRORS_METRIC, type MirrorReport, readMirrors } from './mirrors-metric.ts'
 
 const METRIC_TTL_MS = 10_000
 
-export interface MirrorsComponents {
+export interface MirrorsComponents extends MirrorClaimsComponents {
   readonly datacenters: Pick<Datacenters, 'client'>
-  readonly pins: Pins
-  readonly unpinUnchanged: MirrorComponents['unpinUnchanged']
   readonly raft: Pick<Raft<OpResult>, 'on' | 'status'>
   readonly monitor: Pick<PeerMonitor, 'lastOf'>
   readonly members: Members
@@ -80,14 +79,13 @@ export class Mirrors implements BackgroundWorker {
 
   async #lead(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return
-    const { datacenters, pins, unpinUnchanged, logger } = this.#parts
+    const { datacenters, logger } = this.#parts
     this.#mirrors = [...this.#rules].map(
       ([from, rules]) =>
         new Mirror(
           {
             theirs: datacenters.client(from),
-            ours: pins,
-            unpinUnchanged,
+            ...claimsOfMirror(from, this.#parts),
             logger,
             onError: (reason) => this.#activity.noteError(`${from}: ${reason}`)
           },

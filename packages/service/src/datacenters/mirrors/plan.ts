@@ -2,14 +2,13 @@
  * Decides what a mirror does: which pins of another datacenter are copied to this one, and when a copy is changed or removed. Pure functions. The
  * decision about a CID depends only on its pin in both datacenters, so a change that arrives twice, late or out of date does no lasting harm.
  *
- * A copy names the datacenter that it comes from in its metadata. Only such a pin is ever changed or removed, and it is never copied further.
+ * A copy names the datacenter that it comes from in its metadata. A mirror changes only its own claims (`mirror-claims.ts`), and a copy is never copied further.
  * Therefore mirrors cannot form a loop, whatever the rules are.
  */
 
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
-import { unmanaged } from '../../state/series.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../state/marks.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
@@ -58,7 +57,7 @@ export function copyOf(
  * Returns what to do about one CID, in order.
  *
  * @param wanted - the options of the copy, from {@link copyOf}; undefined if there should be none
- * @param held - the pin in this datacenter
+ * @param held - the mirror's claim in this datacenter, or below feature level 8 the pin
  */
 export function planSteps(
   cid: CidString,

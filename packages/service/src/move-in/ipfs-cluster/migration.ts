@@ -26,7 +26,7 @@ import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 import { openPins } from '../../state/imported-pins.ts'
 import { readKey, scan } from '../../state/level-store.ts'
-import { pinKey } from '../../state/pin-batch.ts'
+import { pinKey } from '../../state/pin-writes.ts'
 import { PIN_PREFIX, type StateStore } from '../../state/state-store.ts'
 import { inBatches, type UniteTarget, unite } from './unite.ts'
 

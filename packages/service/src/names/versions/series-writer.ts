@@ -12,8 +12,9 @@ import {
 } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Pins } from '../../ports.ts'
+import { MANAGED_BY } from '../../state/marks.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { MANAGED_BY, type Series, type SeriesWrite } from '../../state/series.ts'
+import type { Series, SeriesWrite } from '../../state/series.ts'
 import type { ChangeOptions } from '../../version-ports.ts'
 
 const MAX_ATTEMPTS = 50
@@ -23,7 +24,7 @@ export type SeriesChange = Omit<SeriesWrite, 'kind'>
 
 export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
-  readonly consensus: Pick<RaftConsensus, 'logSeries' | 'withLeader' | 'readBarrier'>
+  readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
 }
 
@@ -91,6 +92,7 @@ export class SeriesWriter {
       if (write === undefined) return
       const result = await consensus.logSeries({ kind: 'series-write', ...write }, call)
       if (result.ok) return
+      if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
       // Changes can be repeated, so an unknown result is treated like a conflict.
       if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
         throw new Error(`cannot change ${write.series.id}: ${result.message}`)
@@ -99,10 +101,10 @@ export class SeriesWriter {
     }
   }
 
-  /** The pin for a write. If the content is pinned, the state machine uses it only if that pin is removed first. @throws {InvalidPinError} */
+  /** The claim for a write. Below feature level 8, a pin that exists takes its place. @throws {InvalidPinError} */
   async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow'): Promise<Pin> {
     const existing = await this.state.get(cid)
-    if (existing !== undefined) checkLasting(existing, options)
+    if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
     const pin = await this.#parts.pins.plan(options)
     return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
   }

@@ -7,20 +7,25 @@ import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { BackupState, Pins, PinsetRecords, PinsetView, StoredToken } from '../../ports.ts'
+import { type ClaimedPin, claimOf, OPERATORS } from '../../state/claims.ts'
+import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
+import { isMarked } from '../../state/stored-claims.ts'
 import { type AllocatePin, isExpired } from '../requests/local-pins.ts'
-import { isEverywhere, rootOf } from '../requests/pin-request.ts'
+import { isEverywhere } from '../requests/pin-request.ts'
+import type { ShardClaims } from '../shards/shard-claims.ts'
 
 const PINS_PER_TURN = 256
 
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly consensus: Pick<RaftConsensus, 'logPins' | 'logUnpinUnchanged' | 'restoreToken'>
-  readonly state: Pick<PinsetState, 'view' | 'get' | 'tokens'>
+  readonly consensus: Pick<RaftConsensus, 'logPins' | 'restoreToken'>
+  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens'>
   readonly pins: Pick<Pins, 'refresh'>
+  readonly shards: Pick<ShardClaims, 'isWhole'>
   readonly allocate: AllocatePin
 }
 
@@ -55,15 +60,16 @@ export class LocalBackupState implements BackupState {
 
   async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
     await this.#parts.pins.refresh('linearizable', { signal })
-    return await this.#read(cids)
+    // Content that only a version or a mirror keeps may go at any time, so a restore must not skip it.
+    return (await this.#read(cids)).map((claimed) => (isLasting(claimed) ? claimed.pin : undefined))
   }
 
   /** The state reads everything that is asked for in one turn together. */
-  async #read(cids: readonly CidString[]): Promise<readonly (Pin | undefined)[]> {
-    const found: (Pin | undefined)[] = []
+  async #read(cids: readonly CidString[]): Promise<readonly (ClaimedPin | undefined)[]> {
+    const found: (ClaimedPin | undefined)[] = []
     for (let from = 0; from < cids.length; from += PINS_PER_TURN)
       found.push(
-        ...(await Promise.all(cids.slice(from, from + PINS_PER_TURN).map((cid) => this.#parts.state.get(cid))))
+        ...(await Promise.all(cids.slice(from, from + PINS_PER_TURN).map((cid) => this.#parts.state.claims(cid))))
       )
     return found
   }
@@ -71,32 +77,41 @@ export class LocalBackupState implements BackupState {
   async restorePins(pins: readonly Pin[], signal: AbortSignal): ReturnType<BackupState['restorePins']> {
     const { consensus, state } = this.#parts
     const cids = pins.map(({ cid }) => cid)
-    const before = await this.pins(cids, signal)
+    await this.#parts.pins.refresh('linearizable', { signal })
+    const before = await this.#read(cids)
     const roots = new Set(cids)
     const records = new Map<CidString, Uint8Array>()
     const refusals = new Map<number, Error>()
     for (const [at, saved] of pins.entries()) {
       if (at % PINS_PER_TURN === 0) await threadTurns.next()
       const existing = before[at]
-      if ((existing !== undefined && !isExpired(existing)) || records.has(saved.cid)) continue
-      const root = saved.type === 'shard-pin' ? rootOf(saved) : undefined
+      const own = claimOf(existing, OPERATORS)
+      // A root that has lost shards gets those of the backup.
+      const hasOthers = saved.type === 'meta-pin' && own?.type === 'meta-pin' && own.reference !== saved.reference
+      if (hasOthers && !(await this.#parts.shards.isWhole(own, { signal })))
+        records.set(saved.cid, encodePin({ ...own, reference: saved.reference }))
+      if (isPresent(saved, existing) || records.has(saved.cid)) continue
+      const root = saved.type === 'shard-pin' ? saved.metadata[SHARD_OF] : undefined
       // The leader would remove an old shard without a root at once (`placement/expiry.ts`).
       const lacksRoot = root !== undefined && !roots.has(root) && (await state.get(root)) === undefined
       try {
         records.set(saved.cid, encodePin(this.#allocated(lacksRoot ? { ...saved, timestampMs: Date.now() } : saved)))
       } catch (error) {
         refusals.set(at, asError(error))
-        continue
       }
-      // An expired pin only waits for its removal, so it is replaced.
-      if (existing !== undefined) await consensus.logUnpinUnchanged(existing, { signal })
     }
-    await consensus.logPins([...records.values()], { signal, onlyNew: true })
+    const known = new Set(before.map((claimed) => claimed?.pin.cid))
+    for (const onlyNew of [true, false]) {
+      const some = [...records].flatMap(([cid, record]) => (known.has(cid) === onlyNew ? [] : [record]))
+      await consensus.logPins(some, { signal, onlyNew })
+    }
     // Another caller may have pinned the same CID first, with other allocations.
     return (await this.#read(cids)).map(
-      (pin, at) =>
+      (claimed, at) =>
         refusals.get(at) ??
-        (pin === undefined ? new Error('it was unpinned during the restore') : { pin, isNew: records.has(pin.cid) })
+        (claimed === undefined
+          ? new Error('it was unpinned during the restore')
+          : { pin: claimed.pin, isNew: records.has(claimed.pin.cid) })
     )
   }
 
@@ -133,6 +148,15 @@ export class LocalBackupState implements BackupState {
     return this.#parts.consensus.restoreToken(token, { signal })
   }
 }
+
+/** Whether the operators or a root keep the pin. An expired claim only waits for its removal. */
+const isLasting = (claimed: ClaimedPin | undefined): claimed is ClaimedPin =>
+  claimed?.claims.some(({ holder, pin }) => (holder === OPERATORS || holder.startsWith('root:')) && !isExpired(pin)) ===
+  true
+
+/** Whether the cluster needs no claim for a saved pin. The mark of a version or a copy says that the operators had none when it was saved. */
+const isPresent = (saved: Pin, claimed: ClaimedPin | undefined): boolean =>
+  claimed !== undefined && !isExpired(claimed.pin) && (isMarked(saved) || isLasting(claimed))
 
 /** Records delimit themselves, so different pinsets never give the same bytes to hash. */
 async function summaryOf(view: PinsetView, signal: AbortSignal) {

@@ -1,24 +1,29 @@
 /**
- * Unpins expired pins, and shards whose root is gone because their removal was interrupted. Only the leader does this, every `state_sync_interval` and when it becomes leader, so that each pin is unpinned once and
+ * Ends the claims that have expired, and those of sharded roots that are gone. Only the leader does this, every `state_sync_interval` and when it becomes leader, so that each claim is ended once and
  * no particular peer has to be running. The unpin is a normal operation in the log.
  */
 
 import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, errorMessage } from '@quorate/base'
-import type { Pin } from '@quorate/client/api'
+import type { CidString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { PinsetListener, PinsetReader } from '../../ports.ts'
+import type { PinsetListener } from '../../ports.ts'
+import { type Claim, idIn, OPERATORS } from '../../state/claims.ts'
+import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
-import { rootOf } from '../requests/pin-request.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { isPart } from '../../state/removed-pin.ts'
+import type { Needs, ShardClaims } from '../shards/shard-claims.ts'
 
 /** The root of sharded content is committed after its shards. A shard without a root is left alone for this time. */
 const ROOT_MS = 60 * 60 * 1000
 
 export interface ExpiryComponents {
   readonly raft: Raft<OpResult>
-  readonly consensus: RaftConsensus
-  readonly pinset: PinsetReader
+  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+  readonly pinset: Pick<PinsetState, 'claims' | 'listClaims' | 'count'>
+  readonly shards: Pick<ShardClaims, 'settle' | 'prepare' | 'finish' | 'isPinned'>
   /** Calls the listener with every change of the pinset. @returns stops the calls */
   readonly follow: (listener: PinsetListener) => () => void
   /**
@@ -43,6 +48,8 @@ export class Expiry implements BackgroundWorker {
   #sweeping: Promise<void> | undefined
   /** No pin expires before this time. A sweep reads every pin, which takes long in a large pinset, so most sweeps are left out. */
   #earliestMs = 0
+  /** Whether the cluster had claims at the last sweep. The first sweep with them derives the claims of sharded roots. */
+  #hadClaims = false
 
   /** @param intervalMs - `state_sync_interval` */
   constructor(components: ExpiryComponents, intervalMs: number) {
@@ -57,8 +64,10 @@ export class Expiry implements BackgroundWorker {
     })
     const unfollow = components.follow((change) => {
       if (change.type === 'restored') this.#earliestMs = 0
-      else if (change.type === 'pin') this.#expiresAt(change.pin.expireAtMs)
-      else if (change.pin.type === 'meta-pin') this.#expiresAt((components.now ?? Date.now)())
+      else if (change.type === 'pin') {
+        for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
+        if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
+      } else if (change.pin.type === 'meta-pin') this.#expiresAt((components.now ?? Date.now)())
     })
     this.#off = () => {
       offRole()
@@ -87,6 +96,7 @@ export class Expiry implements BackgroundWorker {
   #sweep(): void {
     if (this.#stopping.signal.aborted || this.#sweeping !== undefined || this.#parts.raft.status().role !== 'leader')
       return
+    if (this.#hadClaims !== this.#parts.consensus.hasClaims()) this.#earliestMs = 0
     if (this.#earliestMs > (this.#parts.now ?? Date.now)() || this.#parts.pausedFor?.() !== undefined) return
     this.#sweeping = this.#unpinExpired()
       .catch((error: unknown) => {
@@ -105,37 +115,73 @@ export class Expiry implements BackgroundWorker {
   }
 
   async #unpinExpired(): Promise<void> {
-    const { pinset, consensus, commonTime, logger } = this.#parts
+    const { pinset, consensus, commonTime, shards } = this.#parts
     const { signal } = this.#stopping
     this.#activity.begin('pins checked', pinset.count())
     let unpinned = 0
     const sweptAtMs = await commonTime({ signal })
     // Raised before the list is opened: later changes lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
-    for await (const listed of pinset.list({ signal })) {
+    this.#hadClaims = consensus.hasClaims()
+    let needs: Needs | undefined
+    for await (const listed of pinset.listClaims({ signal })) {
       this.#activity.advance()
-      if ((await this.#reasonToUnpin(listed, sweptAtMs)) === undefined) continue
-      // It may have been pinned again while the list was read.
-      const pin = await pinset.get(listed.cid)
-      const reason = pin && (await this.#reasonToUnpin(pin, sweptAtMs))
-      if (reason !== undefined && (await consensus.logUnpinUnchanged(pin!, { signal, by: 'expiry' }))) {
-        unpinned++
-        logger.info({ cid: listed.cid }, `unpinned ${reason}`)
-      }
+      // Before any shard loses a claim.
+      if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
+      if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
+      if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
+      unpinned += await this.#end(listed.pin.cid, sweptAtMs, needs)
     }
     this.#activity.finish(`${unpinned} unpinned`)
   }
 
-  async #reasonToUnpin(pin: Pin, nowMs: number): Promise<string | undefined> {
+  /** @returns how many claims were ended */
+  async #end(cid: CidString, nowMs: number, needs: Needs | undefined): Promise<number> {
+    const { pinset, consensus, shards, logger } = this.#parts
+    const call = { signal: this.#stopping.signal, by: 'expiry' }
+    const hasClaims = consensus.hasClaims()
+    // It may have been pinned again while the list was read.
+    const claimed = await pinset.claims(cid)
+    const ended = await this.#ended(claimed?.claims ?? [], nowMs, needs)
+    if (claimed === undefined || ended.length === 0) return 0
+    // Below feature level 8, only the whole pin can be removed.
+    if (!hasClaims && ended.length < claimed.claims.length) return 0
+    const former = claimed.pin.type === 'meta-pin' ? await shards.prepare(claimed.pin, call) : undefined
+    let count = 0
+    for (const { holder, reason, pin } of hasClaims ? ended : [{ ...ended[0]!, pin: claimed.pin }]) {
+      if (await consensus.logUnpinUnchanged(pin, { ...call, holder })) {
+        count++
+        logger.info({ cid, holder }, `unpinned ${reason}`)
+      } else this.#expiresAt(nowMs)
+    }
+    if (former !== undefined) await shards.finish(cid, former, call)
+    return count
+  }
+
+  async #ended(claims: readonly Claim[], nowMs: number, needs: Needs | undefined): Promise<EndedClaim[]> {
+    const ended: EndedClaim[] = []
+    for (const claim of claims) {
+      const reason = await this.#reasonToEnd(claim, nowMs, needs)
+      if (reason !== undefined) ended.push({ ...claim, reason })
+    }
+    return ended
+  }
+
+  async #reasonToEnd({ holder, pin }: Claim, nowMs: number, needs: Needs | undefined): Promise<string | undefined> {
     if (pin.protected === true) return undefined
+    // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
+    const isGiven = isPart(pin) && holder === OPERATORS
+    if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined
     if (pin.expireAtMs !== undefined && pin.expireAtMs <= nowMs)
       return `a pin that has expired at ${new Date(pin.expireAtMs).toISOString()}`
     this.#expiresAt(pin.expireAtMs)
-    const root = pin.type === 'shard-pin' ? rootOf(pin) : undefined
-    if (root === undefined || (await this.#parts.pinset.get(root)) !== undefined) return undefined
+    const root = isGiven ? pin.metadata[SHARD_OF] : idIn(holder, 'root')
+    if (root === undefined || (await this.#parts.shards.isPinned(root))) return undefined
     const lostAtMs = pin.timestampMs + ROOT_MS
     if (lostAtMs < nowMs) return 'a shard whose root is gone'
     this.#expiresAt(lostAtMs)
     return undefined
   }
 }
+
+type EndedClaim = Claim & { readonly reason: string }

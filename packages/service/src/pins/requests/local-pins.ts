@@ -1,6 +1,6 @@
 /**
  * The pinset on a server (step 3 of `docs/design/architecture.md`): validates each request, compares it with the existing pin, chooses the peers, and
- * commits the pin through consensus. Reads use the local state of the server.
+ * commits the claim through consensus. Reads use the local state of the server.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -8,35 +8,27 @@ import {
   type CidString,
   ConsensusUnavailableError,
   checkPin,
+  InvalidPinError,
   type PeerIdString,
   type Pin,
+  type PinClaims,
   PinNotFoundError,
   type PinOptions,
   type PinPage,
   type PinSearch
 } from '@quorate/client/api'
-import type { PinsWriteOptions, WriteOptions } from '../../consensus/raft-consensus.ts'
-import type {
-  PinPart,
-  Pins,
-  PinsetListener,
-  PinsetReader,
-  PinsetRequest,
-  ReadConsistency,
-  RemovalOptions
-} from '../../ports.ts'
+import type { RaftConsensus, WriteOptions } from '../../consensus/raft-consensus.ts'
+import type { ClaimOptions, Pins, PinsetListener, PinsetRequest, ReadConsistency, RemovalOptions } from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
+import { type ClaimedPin, claimOf, OPERATORS, rootHolder, UPLOAD, withClaim } from '../../state/claims.ts'
+import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
+import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
-import { isManaged } from '../../state/series.ts'
-import {
-  isEverywhere,
-  mergeOptions,
-  neededBy,
-  preparePin,
-  prepareUpdate,
-  type ReplicationDefaults,
-  rootOf
-} from './pin-request.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { isPart } from '../../state/removed-pin.ts'
+import type { ShardClaims } from '../shards/shard-claims.ts'
+import { isEverywhere, mergeOptions, preparePin, prepareUpdate, type ReplicationDefaults } from './pin-request.ts'
+import { whyKept } from './why.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */
 export type AllocatePin = (request: {
@@ -48,16 +40,12 @@ export type AllocatePin = (request: {
 }) => readonly PeerIdString[]
 
 export interface LocalPinsComponents {
-  readonly consensus: {
-    /** Resolves once the pin is committed and applied on this node. */
-    logPin(pin: Pin, options?: WriteOptions): Promise<void>
-    /** The same for many pins, as `encodePin` writes them. */
-    logPins(pins: readonly Uint8Array[], options?: PinsWriteOptions): Promise<void>
-    logUnpin(cid: CidString, options?: WriteOptions & RemovalOptions): Promise<Pin>
-    logProtection(cid: CidString, isProtected: boolean, options?: WriteOptions): Promise<void>
-    readBarrier(options?: AbortOptions): Promise<void>
-  }
-  readonly state: PinsetReader & Pick<Pins, 'search'>
+  readonly consensus: Pick<
+    RaftConsensus,
+    'logPin' | 'logPins' | 'logUnpin' | 'logProtection' | 'readBarrier' | 'hasClaims'
+  >
+  readonly state: Pick<PinsetState, 'get' | 'list' | 'count' | 'search' | 'claims' | 'withEntry' | 'names' | 'series'>
+  readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
 }
@@ -69,6 +57,16 @@ export interface LocalPinsInit {
 }
 
 export const isExpired = (pin: Pin): boolean => pin.protected !== true && (pin.expireAtMs ?? Infinity) <= Date.now()
+
+/** The holder of a shard follows from the request, because clients of earlier releases name none. */
+function scopeOf(request: PinsetRequest | undefined, holder: ClaimOptions['holder'] = OPERATORS): ClaimScope {
+  if (request?.part?.type !== 'shard-pin') return { holder }
+  const root = request.options.metadata[SHARD_OF]
+  return root === undefined ? { holder: UPLOAD } : { holder: rootHolder(root), replaces: UPLOAD }
+}
+
+/** For the further commands of a request. The number of a client's write is good for one command only. */
+const ownCall = ({ signal, by }: RemovalOptions): RemovalOptions => ({ ...(signal && { signal }), by })
 
 export class LocalPins implements Pins {
   readonly #parts: LocalPinsComponents
@@ -91,60 +89,98 @@ export class LocalPins implements Pins {
     return this.#parts.state.count()
   }
 
+  claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
+    return whyKept(cid, this.#parts, call)
+  }
+
   async pin(cid: CidString, options: PinOptions, call: WriteOptions = {}): Promise<Pin> {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
-    const existing = await state.get(cid)
+    const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.get(pinUpdate)
     const pin = this.#prepare({ cid, options }, existing, source)
     await consensus.logPin(pin, call)
-    return pin
+    const isShared = existing?.claims.some(({ holder }) => holder !== OPERATORS) === true
+    return (isShared ? await state.get(cid) : undefined) ?? pin
   }
 
-  async pinMany(requests: readonly PinsetRequest[], call: WriteOptions = {}): Promise<readonly (Error | undefined)[]> {
-    const { state, consensus } = this.#parts
+  async pinMany(
+    requests: readonly PinsetRequest[],
+    { holder: named, ...call }: WriteOptions & ClaimOptions = {}
+  ): Promise<readonly (Error | undefined)[]> {
+    const { state, consensus, shards } = this.#parts
+    const scope = scopeOf(requests[0], named)
+    const { holder } = scope
     // A pin that another peer has acknowledged must be seen here, or it would be replaced.
     if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
     // The state reads everything that is asked for in one turn together.
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
-    const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.get(cid)] as const)))
+    const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.claims(cid)] as const)))
     const records = new Map<CidString, Uint8Array>()
+    /** The roots of sharded content, and what they replace. */
+    const roots = new Map<CidString, Pin | undefined>()
     let onlyNew = true
     const refusals = requests.map((request) => {
       const { cid, options } = request
       try {
-        const source = options.pinUpdate === undefined ? undefined : pins.get(options.pinUpdate)
+        if (scopeOf(request, named).holder !== holder)
+          throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
+        const source = options.pinUpdate === undefined ? undefined : pins.get(options.pinUpdate)?.pin
         const existing = pins.get(cid)
-        const pin = this.#prepare(request, existing, source)
-        if (pin === existing) return undefined
+        const pin =
+          holder === OPERATORS || !consensus.hasClaims()
+            ? this.#prepare(request, existing, source)
+            : this.#claimOfOther(request, existing?.pin)
+        if (pin === claimOf(existing, OPERATORS)) return undefined
         onlyNew &&= existing === undefined && request.stated?.length === 0
         checkPin(pin)
         records.set(cid, encodePin(pin))
+        if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // For a later request of the same CID.
-        pins.set(cid, pin)
+        pins.set(cid, withClaim(existing, { holder, pin }))
         return undefined
       } catch (error) {
         return error instanceof Error ? error : new Error(String(error))
       }
     })
-    await consensus.logPins([...records.values()], { ...call, onlyNew })
+    const own = ownCall({ ...call, by: 'upload' })
+    const former = await Promise.all([...roots.values()].map((root) => (root ? shards.prepare(root, own) : [])))
+    await consensus.logPins([...records.values()], { ...call, ...scope, onlyNew })
+    for (const [at, cid] of [...roots.keys()].entries()) await shards.finish(cid, former[at]!, own)
     return refusals
   }
 
   /**
+   * Returns the operators' claim, and the present one itself if it stays as it is.
+   *
    * @param source - the pin that `pinUpdate` names
-   * @returns `existing` itself if it stays as it is
    */
-  #prepare({ cid, options, part, stated }: PinsetRequest, existing: Pin | undefined, source: Pin | undefined): Pin {
+  #prepare(request: PinsetRequest, claimed: ClaimedPin | undefined, source: Pin | undefined): Pin {
+    const { cid, options, stated } = request
+    const existing = claimed?.pin
     // An expired pin only waits for its removal, so it is replaced.
-    if (stated !== undefined && existing !== undefined && !isExpired(existing))
-      return stated.length === 0 && !isManaged(existing)
-        ? existing
-        : this.#merged(existing, mergeOptions(existing, options, stated))
+    if (stated !== undefined && existing !== undefined && !isExpired(existing)) {
+      const own = claimOf(claimed, OPERATORS)
+      if (own !== undefined && !isExpired(own))
+        return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated))
+      // The operators need the content for longer than a version, a mirror or an upload does.
+      const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
+      return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
+    }
     if (source !== undefined) return prepareUpdate(cid, options, source, existing, Date.now())
     // As in IPFS Cluster, a CID that is not pinned yet can be its own source.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
-    return this.#allocated(cid, options, existing, part)
+    return this.#allocated(
+      preparePin(cid, options, existing, this.#init.replication, Date.now(), request.part),
+      existing
+    )
+  }
+
+  /** The claim of a holder other than the operators does not conflict with the present pin. */
+  #claimOfOther({ cid, options, part }: PinsetRequest, existing: Pin | undefined): Pin {
+    // Clients of earlier releases give a shard the expiry of its root.
+    const lasting = part !== undefined && SHARD_OF in options.metadata ? { ...options, expireAtMs: undefined } : options
+    return this.#allocated(preparePin(cid, lasting, undefined, this.#init.replication, Date.now(), part), existing)
   }
 
   #merged(existing: Pin, options: PinOptions): Pin {
@@ -154,7 +190,7 @@ export class LocalPins implements Pins {
       pin.replicationFactorMin === existing.replicationFactorMin &&
       pin.replicationFactorMax === existing.replicationFactorMax &&
       options.userAllocations.length === 0
-    if (!keepsHolders) return this.#allocated(cid, options, existing)
+    if (!keepsHolders) return this.#allocated(pin, existing)
     const isSame = Buffer.compare(encodePin({ ...pin, allocations, timestampMs }), encodePin(existing)) === 0
     return isSame ? existing : { ...pin, allocations }
   }
@@ -164,23 +200,31 @@ export class LocalPins implements Pins {
   }
 
   async plan(options: PinOptions): Promise<Pin> {
-    return this.#allocated('', options, undefined)
+    return this.#allocated(preparePin('', options, undefined, this.#init.replication, Date.now()), undefined)
   }
 
-  #allocated(cid: CidString, options: PinOptions, existing: Pin | undefined, part?: PinPart): Pin {
-    const pin = preparePin(cid, options, existing, this.#init.replication, Date.now(), part)
+  #allocated(pin: Pin, existing: Pin | undefined): Pin {
     // No peer holds the root of sharded content: the shards have its blocks.
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
-    const { userAllocations } = options
+    const { userAllocations } = pin
     return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations })] }
   }
 
-  async unpin(cid: CidString, call: WriteOptions & RemovalOptions = {}): Promise<Pin> {
-    const { state } = this.#parts
-    const existing = await state.get(cid)
-    const root = existing && rootOf(existing)
-    if (root !== undefined && (await state.get(root))?.type === 'meta-pin') throw neededBy(root, existing!)
-    return await this.#parts.consensus.logUnpin(cid, call)
+  async unpin(cid: CidString, call: WriteOptions & RemovalOptions & ClaimOptions = {}): Promise<Pin> {
+    const { state, consensus, shards } = this.#parts
+    const own = ownCall(call)
+    const existing = await state.claims(cid)
+    // Below feature level 8, the command would remove the whole pin.
+    if (call.holder !== undefined && existing !== undefined && claimOf(existing, call.holder) === undefined)
+      throw new PinNotFoundError()
+    if (existing !== undefined && isPart(existing.pin)) {
+      await shards.free(existing, own)
+      if ((await state.get(cid)) === undefined) return existing.pin
+    }
+    const former = existing?.pin.type === 'meta-pin' ? await shards.prepare(existing.pin, own) : []
+    const pin = await consensus.logUnpin(cid, call)
+    if (pin.type === 'meta-pin') await shards.finish(cid, former, own)
+    return pin
   }
 
   async protect(cid: CidString, isProtected: boolean, call: WriteOptions = {}): Promise<Pin> {

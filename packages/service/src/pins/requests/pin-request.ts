@@ -13,9 +13,8 @@ import {
   type PinType
 } from '@quorate/client/api'
 import type { PinPart } from '../../ports.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
+import { unmanaged, withoutMarks } from '../../state/marks.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
-import { unmanaged } from '../../state/series.ts'
 
 export interface ReplicationDefaults {
   /** -1: every peer. */
@@ -86,12 +85,10 @@ export function prepareUpdate(
     throw new InvalidPinError(`pin.ExpireAt set before current time: ${new Date(options.expireAtMs).toISOString()}`)
   }
   if (existing !== undefined) checkRepin(source, existing, source.type)
-  // The source may be a copy from another datacenter. The new pin belongs to this one, so that no mirror removes it.
-  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...metadata } = unmanaged(source.metadata)
   return {
     ...source,
     cid,
-    metadata,
+    metadata: withoutMarks(source.metadata),
     pinUpdate: source.cid === cid ? source.pinUpdate : source.cid,
     name: options.name === '' ? source.name : options.name,
     expireAtMs: options.expireAtMs ?? source.expireAtMs,
@@ -137,14 +134,3 @@ export function refuseProtected({ cid, protected: isProtected }: Pin): void {
 
 /** Whether every peer holds the pin. */
 export const isEverywhere = (pin: Pick<Pin, 'replicationFactorMin'>): boolean => pin.replicationFactorMin === -1
-
-/** The key in the metadata of a shard that names the root to which it belongs. An unfinished upload has no root yet. */
-export const SHARD_OF = 'shard-of'
-
-/** For a request that would remove a part of sharded content. */
-export const neededBy = (root: CidString, part: Pin): InvalidPinError =>
-  new InvalidPinError(`cannot unpin a ${part.type}: ${root} needs it. Unpin that instead`)
-
-/** The root that needs a pin, if it is a part of sharded content. Shards that IPFS Cluster has made do not name theirs. */
-export const rootOf = ({ type, metadata, reference }: Pin): CidString | undefined =>
-  type === 'shard-pin' ? metadata[SHARD_OF] : type === 'clusterdag-pin' ? reference : undefined

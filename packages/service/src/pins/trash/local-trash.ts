@@ -14,21 +14,21 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../state/mirror-markers.ts'
+import { claimOf, type Holder, OPERATORS, rootHolder } from '../../state/claims.ts'
+import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { cidToBytes, encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart, keepsAllOf } from '../../state/removed-pin.ts'
 import type { AllocatePin } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
-import { shardsOf } from '../upload/sharded-uploads.ts'
+import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
+import { listShards, type ShardList } from '../shards/shard-list.ts'
 import { type FoundContent, type KeptContent, worstContent } from './kept-content.ts'
 
-/** How long the block that lists the shards of IPFS Cluster may take to arrive. */
-const SHARD_LIST_MS = 10_000
-
 export interface LocalTrashComponents {
-  readonly state: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get'>
+  readonly state: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims'>
+  readonly shards: Pick<ShardClaims, 'finish'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
   readonly allocate: AllocatePin
@@ -63,7 +63,7 @@ export class LocalTrash implements Trash {
     const find = this.#parts.content.finder(call)
     const unseen = new Set(selection.cids)
     for await (const page of this.#selected(selection, call)) {
-      const entries = await this.#visible(page)
+      const entries = await this.#visible(page, selection.cids.length > 0)
       for (const { pin } of entries) unseen.delete(pin.cid)
       const pins = entries.map(({ pin }) => pin)
       yield await this.#restorePins(
@@ -71,7 +71,7 @@ export class LocalTrash implements Trash {
         find,
         call
       )
-      for (const root of pins) if (root.type === 'meta-pin') yield [await this.#restoreSharded(root, find, call)]
+      for (const root of entries) if (root.pin.type === 'meta-pin') yield [await this.#restoreSharded(root, find, call)]
     }
     yield await Promise.all([...unseen].map(async (cid) => failure({ cid, name: '' }, await this.#whyNot(cid))))
   }
@@ -82,17 +82,33 @@ export class LocalTrash implements Trash {
     for await (const page of this.#selected(selection, call)) {
       const entries = await this.#visible(page)
       // Otherwise a shard could go although its root stays.
-      const purged = isAll ? [...page] : [...entries]
-      for (const { pin } of isAll ? [] : entries) {
-        if (pin.type !== 'meta-pin') continue
-        // Without the list, the shards stay until their time has come.
-        const shards = await this.#shardsOf(pin, call).catch(() => [])
-        purged.push(...(await this.#entriesOf(shards.map(({ cid }) => cid))))
-      }
+      const purged = isAll ? page : [...entries, ...(await this.#entriesOf(await this.#onlyShardsOf(entries, call)))]
       await purgeEntries(this.#parts.consensus, purged, call)
       yield entries
     }
     await this.#parts.content.releaseEverywhere(call)
+  }
+
+  /** The shards of the roots among these entries that no other root in the trash has. If a list cannot be read, they stay until their time has come. */
+  async #onlyShardsOf(entries: readonly TrashEntry[], call: AbortOptions): Promise<readonly CidString[]> {
+    const roots = new Map(entries.flatMap((entry) => (entry.pin.type === 'meta-pin' ? [[entry.pin.cid, entry]] : [])))
+    if (roots.size === 0) return []
+    const shards = new Set<CidString>()
+    try {
+      for (const root of roots.values()) for (const { cid } of await this.#partsOf(root, call)) shards.add(cid)
+      for await (const page of this.#parts.state.trashPages(call)) {
+        for (const other of page.filter(({ pin }) => pin.type === 'meta-pin' && !roots.has(pin.cid)))
+          for (const { cid } of await this.#partsOf(other, call)) shards.delete(cid)
+      }
+      return [...shards]
+    } catch {
+      call.signal?.throwIfAborted()
+      return []
+    }
+  }
+
+  async #partsOf({ pin, removedAtMs }: TrashEntry, call: AbortOptions): Promise<readonly Pin[]> {
+    return (await listShards(pin, this.#parts, { ...call, removedAtMs })).shards
   }
 
   /** @throws {ApiError} `not-ready` while a server does not know the trash */
@@ -112,10 +128,17 @@ export class LocalTrash implements Trash {
     return found.flatMap(({ entry }) => entry ?? [])
   }
 
-  /** Without pins that were added again, and without shards, which come and go with their root. */
-  async #visible(entries: readonly TrashEntry[]): Promise<readonly TrashEntry[]> {
-    const pins = await Promise.all(entries.map(({ pin }) => this.#parts.state.get(pin.cid)))
-    return entries.filter((entry, at) => !isPart(entry.pin) && !keepsAllOf(pins[at], entry.pin))
+  /**
+   * Without pins that were added again, and without shards, which come and go with their root.
+   *
+   * @param isAskedFor - with the pins that only other holders than the operators have added again
+   */
+  async #visible(entries: readonly TrashEntry[], isAskedFor = false): Promise<readonly TrashEntry[]> {
+    const found = await Promise.all(entries.map(({ pin }) => this.#parts.state.claims(pin.cid)))
+    return entries.filter(({ pin }, at) => {
+      const present = isAskedFor && found[at]?.pin.type === pin.type ? claimOf(found[at], OPERATORS) : found[at]?.pin
+      return !isPart(pin) && !keepsAllOf(present, pin)
+    })
   }
 
   async #whyNot(cid: CidString): Promise<string> {
@@ -126,7 +149,11 @@ export class LocalTrash implements Trash {
     return `it was removed at ${new Date(entry.removedAtMs).toISOString()} by ${entry.by}, which was not asked for`
   }
 
-  async #restorePins(removed: readonly Pin[], find: Find, call: AbortOptions): Promise<readonly TrashOutcome[]> {
+  async #restorePins(
+    removed: readonly Pin[],
+    find: Find,
+    call: AbortOptions & { readonly holder?: Holder }
+  ): Promise<readonly TrashOutcome[]> {
     const { state, consensus } = this.#parts
     const found = await find(removed)
     const records: Uint8Array[] = []
@@ -141,50 +168,41 @@ export class LocalTrash implements Trash {
       }
     })
     const present = await Promise.all(removed.map(({ cid }) => state.get(cid)))
-    await consensus.logPins(records, { ...call, onlyNew: present.every((pin) => pin === undefined) })
+    await consensus.logPins(records, {
+      ...call,
+      onlyNew: call.holder === undefined && present.every((pin) => pin === undefined)
+    })
     return results
   }
 
   /** The root comes last, as in an upload. If this is interrupted, it is still in the trash. */
-  async #restoreSharded(root: Pin, find: Find, call: AbortOptions): Promise<TrashOutcome> {
-    let shards: readonly Pin[]
+  async #restoreSharded({ pin: root, removedAtMs }: TrashEntry, find: Find, call: AbortOptions): Promise<TrashOutcome> {
+    let list: ShardList
     try {
-      shards = await this.#shardsOf(root, call)
+      list = await listShards(root, this.#parts, { ...call, removedAtMs })
     } catch (error) {
       call.signal?.throwIfAborted()
       return failure(root, `cannot read the list of its shards: ${errorMessage(error)}`)
     }
-    // Each shard names the one before it.
-    const isWhole = shards[0] !== undefined && shards[0].reference === undefined
-    let content: TrashOutcome['content'] = isWhole ? 'present' : 'collected'
+    const shards = list.shards.map((shard) => claimOfRoot(root, shard))
+    const asRoot = { ...call, holder: rootHolder(root.cid) }
+    let content: TrashOutcome['content'] = list.isWhole ? 'present' : 'collected'
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
-      for (const shard of await this.#restorePins(shards.slice(at, at + batchLimits.changes), find, call)) {
+      for (const shard of await this.#restorePins(shards.slice(at, at + batchLimits.changes), find, asRoot)) {
         if (shard.error !== '') return failure(root, `cannot restore its shard ${shard.cid}: ${shard.error}`)
         content = worstContent(content, shard.content)
       }
     }
     const [restored] = await this.#restorePins([root], async () => [{ content, peers: [] }], call)
+    await this.#parts.shards.finish(root.cid, [], call)
     return restored!
-  }
-
-  /** Some shards are still pinned if their removal was interrupted. */
-  #shardsOf(root: Pin, { signal }: AbortOptions): Promise<readonly Pin[]> {
-    const { state, connector } = this.#parts
-    const get = async (cid: CidString): Promise<Pin | undefined> => {
-      const { pin, entry } = await state.withEntry(cid)
-      return entry !== undefined && !keepsAllOf(pin, entry.pin) ? entry.pin : pin
-    }
-    const limited = AbortSignal.any([AbortSignal.timeout(SHARD_LIST_MS), ...(signal ? [signal] : [])])
-    return shardsOf(root, { pins: { get }, connector }, { signal: limited })
   }
 
   /** @param peers - those that have the content. @throws {NotEnoughAllocationsError} */
   #renewed(removed: Pin, peers: readonly PeerIdString[]): Pin {
     const timestampMs = Date.now()
-    // The pin belongs to this datacenter from here on. Otherwise its mirror would remove it again.
-    const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...metadata } = removed.metadata
     const expireAtMs = (removed.expireAtMs ?? 0) > timestampMs ? removed.expireAtMs : undefined
-    const pin = { ...removed, metadata, expireAtMs, timestampMs }
+    const pin = { ...removed, metadata: withoutMarks(removed.metadata), expireAtMs, timestampMs }
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
     // As current holders, they get the pin even if their disks are full.
     const existing = { ...pin, allocations: peers }

@@ -1,13 +1,20 @@
 /**
  * Keeps the parts of a DAG that comes in several CAR files. The pin of the root protects only blocks that can be reached from it, and a part may come
  * before the blocks above it. So each part gets a pin of its own, on a list of its blocks, and has copies like other content. That pin is removed when
- * an upload completes the DAG, and otherwise expires. Only the pinset remembers the parts (`state/part-markers.ts`), so they may go to any peers.
+ * an upload completes the DAG, and otherwise expires. Only the pinset remembers the parts (`state/marks.ts`), so they may go to any peers.
  * Called by `api/content.ts`.
  */
 
 import { decode, encode } from '@ipld/dag-cbor'
 import type { AbortOptions } from '@quorate/base'
-import { type CidString, defaultPinSearch, formatTime, type PinOptions, type Shortfall } from '@quorate/client/api'
+import {
+  type CidString,
+  defaultPinSearch,
+  formatTime,
+  PinNotFoundError,
+  type PinOptions,
+  type Shortfall
+} from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, ipfsDeadline } from '@quorate/ipfs'
 import {
   DAG_CBOR,
@@ -26,7 +33,8 @@ import { AddError } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Pins } from '../../ports.ts'
-import { PART_OF, PARTS_UNTIL } from '../../state/part-markers.ts'
+import { UPLOAD } from '../../state/claims.ts'
+import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
 import type { Copies, CopyPlan } from './copies.ts'
 
 /** Documented in `docs/reference/http-api.md`. */
@@ -82,7 +90,7 @@ function blockOf(value: unknown): IpfsBlock {
 
 export interface CarPartsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock' | 'embedded'>
-  readonly pins: Pick<Pins, 'pin' | 'unpin' | 'search'>
+  readonly pins: Pick<Pins, 'get' | 'pinMany' | 'unpin' | 'search'>
   readonly copies: Pick<Copies, 'wait'>
 }
 
@@ -158,7 +166,10 @@ export class CarParts {
     const stored = await connector.putBlocks(listed(), { ...call, copyTo })
     try {
       const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: Date.now() + KEEP_PART_MS }
-      return await copies.wait(await pins.pin(cid, options, call), call)
+      const [refusal] = await pins.pinMany([{ cid, options }], { ...call, holder: UPLOAD })
+      const pin = await pins.get(cid)
+      if (refusal !== undefined || pin === undefined) throw refusal ?? new PinNotFoundError()
+      return await copies.wait(pin, call)
     } finally {
       stored.release()
     }
@@ -184,11 +195,11 @@ export class CarParts {
     return kept
   }
 
-  /** Unpins the parts of DAGs that have their copies. If that fails, the pins expire. */
+  /** Ends the claims on the parts of DAGs that have their copies. If that fails, they expire. */
   async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
     try {
       for await (const part of this.#partsOf(roots, call))
-        await this.#parts.pins.unpin(part, { ...call, by: 'upload' }).catch(() => undefined)
+        await this.#parts.pins.unpin(part, { ...call, holder: UPLOAD, by: 'upload' }).catch(() => undefined)
     } catch {
       call.signal?.throwIfAborted()
     }

@@ -1,15 +1,16 @@
 /**
- * Adds content that is larger than one peer (`add` with `shard=true`), and removes it again. Called by `api/`.
+ * Adds content that is larger than one peer (`add` with `shard=true`). Called by `api/content.ts`.
  *
  * The blocks are grouped into shards, in the order in which the importer makes them. A shard is a list of blocks and a pin of its own (`shard-pin`), so each
  * shard can be on other peers. The list links to its blocks as raw bytes. With their own codecs, a pin of the list would also need all blocks
  * below them, which are in other shards. IPFS nodes store blocks by their hash, so a garbage collection keeps them.
  *
  * The root is a pin that no peer holds (`meta-pin`). It references the last shard, and each shard the one before. It is committed last. Until then, the
- * shards belong to no root, and expire after a day. An upload that is repeated within this time continues with them.
+ * upload has the claims on the shards, and they expire after a day. An upload that is repeated within this time continues with them. The server ends the
+ * claims of the root with the root (`shards/shard-claims.ts`).
  *
- * Each root has its own shards, so that it can be removed without a look at the others. If a shard with the same blocks belongs to another
- * root, a number in the list makes the difference.
+ * An upload does not take the shards of a pinned root, because a server of an earlier release removes them with that root. A number in the list makes
+ * the difference.
  */
 
 import { encode } from '@ipld/dag-cbor'
@@ -20,17 +21,16 @@ import {
   type CidString,
   InvalidPinError,
   type PeerIdString,
-  type Pin,
   PinNotFoundError,
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { Pins, PinsetRequest, RemovalOptions } from '../../ports.ts'
-import { neededBy, rootOf, SHARD_OF } from '../requests/pin-request.ts'
+import type { Pins, PinsetRequest } from '../../ports.ts'
+import { SHARD_OF } from '../../state/marks.ts'
 import { type Copies, worse } from './copies.ts'
 import { UploadedDag } from './uploaded-dag.ts'
 
@@ -44,12 +44,11 @@ const MAX_SHARD_BLOCKS = 16_384
 const UNFINISHED_MS = 24 * 60 * 60 * 1000
 /** While one shard is copied to its peers, the next one is read. */
 const CONCURRENT_COPIES = 2
-const CONCURRENT_UNPINS = 32
 
 export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
-  readonly pins: Pick<Pins, 'get' | 'list' | 'pinMany' | 'unpin'>
-  readonly copies: Pick<Copies, 'wait'>
+  readonly pins: Pick<Pins, 'get' | 'pinMany'>
+  readonly copies: Pick<Copies, 'wait' | 'repairer'>
 }
 
 export class ShardedUploads {
@@ -102,57 +101,6 @@ export class ShardedUploads {
       await upload.end()
     }
   }
-
-  /** Removes the shards of a root that was unpinned, the first one first. If this is interrupted, the leader removes the rest (`expiry.ts`). */
-  async removeShards(root: Pin, call: RemovalOptions): Promise<void> {
-    await unpinAll(await shardsOf(root, this.#parts, call), this.#parts, call)
-  }
-
-  /** For a shard that does not name its root. @throws {InvalidPinError} if a root needs it */
-  async refuseNeeded(shard: Pin, call: AbortOptions): Promise<void> {
-    for await (const pin of this.#parts.pins.list(call)) {
-      if (pin.type !== 'meta-pin') continue
-      const shards = await shardsOf(pin, this.#parts, call)
-      if (shards.some(({ cid }) => cid === shard.cid)) throw neededBy(pin.cid, shard)
-    }
-  }
-}
-
-async function unpinAll(
-  shards: readonly Pin[],
-  { pins }: Pick<ShardedUploadsComponents, 'pins'>,
-  call: RemovalOptions
-): Promise<void> {
-  for (let from = 0; from < shards.length; from += CONCURRENT_UNPINS) {
-    const removed = shards.slice(from, from + CONCURRENT_UNPINS).map(({ cid }) =>
-      pins.unpin(cid, call).catch((error: { code?: unknown }) => {
-        if (error.code !== 'pin-not-found') throw error
-      })
-    )
-    await Promise.all(removed)
-  }
-}
-
-/** The shards of a root, the first one first. */
-export async function shardsOf(
-  root: Pin,
-  { pins, connector }: { readonly pins: Pick<Pins, 'get'>; readonly connector: Pick<IpfsConnector, 'getBlock'> },
-  call: AbortOptions
-): Promise<readonly Pin[]> {
-  const shards: Pin[] = []
-  for (let next = root.reference; next !== undefined; ) {
-    const pin = await pins.get(next)
-    if (pin?.type === 'clusterdag-pin') {
-      // IPFS Cluster has made the root. A block lists its shards.
-      const links = linksOf(parseCid(next), await connector.getBlock(next, call))
-      const linked = await Promise.all(links.map((link) => pins.get(link.toString())))
-      return [...linked.filter((found) => found?.type === 'shard-pin'), pin] as Pin[]
-    }
-    if (pin?.type !== 'shard-pin') break
-    shards.push(pin)
-    next = pin.reference
-  }
-  return shards.reverse()
 }
 
 interface UploadInit {
@@ -205,7 +153,7 @@ class Upload {
 
   /** Pins the root when all shards have copies. */
   async finish(root: CidString): Promise<void> {
-    const { connector, pins } = this.#parts
+    const { connector, pins, copies } = this.#parts
     const { options, signal } = this.#init
     if (this.#open !== undefined) await this.#close(this.#open)
     await Promise.all(this.#copying)
@@ -213,28 +161,13 @@ class Upload {
     const before = await pins.get(root)
     if (before !== undefined && before.type !== 'meta-pin')
       throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
-    const replaced = before === undefined ? [] : await shardsOf(before, this.#parts, { signal })
-    await this.#pin(
-      this.#shards.map((_cid, at) =>
-        this.#shard(at, { expireAtMs: options.expireAtMs, metadata: { [SHARD_OF]: root } })
-      )
-    )
+    // The new shards of a pinned root may consist of damaged blocks that their holders had already. They are repaired while the old shards exist.
+    const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
+    if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
+    const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
+    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot)))
     await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }])
-    await this.#remove(replaced)
-  }
-
-  /** Removes the shards that the root had before. First they lose their root, because a shard that has one cannot be unpinned. */
-  async #remove(replaced: readonly Pin[]): Promise<void> {
-    await this.#pin(
-      replaced
-        .filter(({ type }) => type === 'shard-pin')
-        .map(({ cid, reference, ...pin }) => ({
-          cid,
-          options: { ...pin, ...unfinished() },
-          part: { type: 'shard-pin', reference }
-        }))
-    )
-    await unpinAll(replaced, this.#parts, { signal: this.#init.signal, by: 'upload' })
+    if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
   }
 
   /** Releases everything. */
@@ -273,13 +206,14 @@ class Upload {
     const { taken, self } = this.#init
     for (let number = 0; ; number++) {
       // The name of the peer, because only this peer knows which shards its uploads use.
-      const bytes = encode({ blocks, number, peer: self })
+      // The shard before, as text and not as a link, so that all roots that share this shard share that one too.
+      const bytes = encode({ blocks, number, peer: self, previous: this.#shards.at(-1) ?? '' })
       const digest = Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes))
       const cid = CID.createV1(DAG_CBOR, digest).toString()
       if (taken.has(cid)) continue
       taken.add(cid)
       const pin = await this.#parts.pins.get(cid)
-      const root = pin && rootOf(pin)
+      const root = pin?.metadata[SHARD_OF]
       if (root === undefined || (await this.#parts.pins.get(root))?.type !== 'meta-pin') return { cid, bytes }
       taken.delete(cid)
     }

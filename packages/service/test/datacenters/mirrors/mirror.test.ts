@@ -7,7 +7,7 @@ import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import type { PinsetListener } from '../../../src/ports.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
 import { compareCids } from '../../../src/state/cid-order.ts'
-import { MIRRORED_FROM } from '../../../src/state/mirror-markers.ts'
+import { MIRRORED_FROM } from '../../../src/state/marks.ts'
 import { silent, until } from '../../consensus/fakes.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 

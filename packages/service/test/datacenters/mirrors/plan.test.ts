@@ -6,7 +6,7 @@ import type { MirrorRule } from '../../../src/config/sections/mirror-rules.ts'
 import { copyOf, joinPins, type MirrorSource, planSteps } from '../../../src/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../src/pins/requests/pin-request.ts'
 import { compareCids } from '../../../src/state/cid-order.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../src/state/mirror-markers.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../src/state/marks.ts'
 import { collect, stream, testCid, testPin } from '../../state/fixtures.ts'
 
 const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }

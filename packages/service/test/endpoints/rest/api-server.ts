@@ -160,6 +160,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     pinPath: async () => examplePin,
     unpin: async () => examplePin,
     unpinPath: async () => examplePin,
+    claims: async (cid) => ({ cid, claims: [{ holder: 'operators', id: '', pin: examplePin }], names: [] }),
     protect: async (_cid, isProtected) => ({ ...examplePin, protected: isProtected }),
     allocation: async () => ({ pin: examplePin, stale: false }),
     allocations: () => listOf(examplePin, { ...examplePin, type: 'meta-pin' as const }),

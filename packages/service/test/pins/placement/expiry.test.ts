@@ -4,8 +4,10 @@ import type { Pin } from '@quorate/client/api'
 import { Expiry, type ExpiryComponents } from '../../../src/pins/placement/expiry.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
 import { silent, until } from '../../consensus/fakes.ts'
-import { testCid, testPin } from '../../state/fixtures.ts'
+import { stream, testCid, testPin } from '../../state/fixtures.ts'
 import { FakePinset } from '../../tracker/fakes.ts'
+
+const claimed = (pin: Pin) => ({ pin, claims: [{ holder: 'operators' as const, pin }] })
 
 /** The leader of a cluster with a clock that the test moves. */
 class Leader {
@@ -28,19 +30,21 @@ class Leader {
         }
       } as unknown as ExpiryComponents['raft'],
       consensus: {
+        hasClaims: () => true,
         logUnpinUnchanged: async ({ cid }: Pin) => {
           this.unpin(cid)
           return true
         }
       } as unknown as ExpiryComponents['consensus'],
       pinset: {
-        get: (cid) => this.#pinset.get(cid),
+        claims: async (cid) => (this.#pinset.pins.has(cid) ? claimed(this.#pinset.pins.get(cid)!) : undefined),
         count: () => this.#pinset.count(),
-        list: () => {
+        listClaims: () => {
           this.reads++
-          return this.#pinset.list()
+          return stream([...this.#pinset.pins.values()].map(claimed))
         }
       },
+      shards: {} as ExpiryComponents['shards'],
       follow: (listener) => this.#changes.follow(listener),
       commonTime: async () => this.nowMs,
       pausedFor: () => this.pause,
@@ -104,28 +108,5 @@ describe('a pin that has expired only by the clock of the leader', () => {
     leader.nowMs = 5_000
     await until(() => leader.unpinned.length === 1)
     await leader.expiry.stop()
-  })
-})
-
-describe('a shard whose root was unpinned', () => {
-  it('is unpinned too, but not before the root can have been committed', async () => {
-    const leader = new Leader()
-    leader.pin(1, { type: 'meta-pin' })
-    for (const number of [2, 3])
-      leader.pin(number, {
-        type: 'shard-pin',
-        metadata: { 'shard-of': testCid(number === 2 ? 1 : 9) },
-        timestampMs: number === 2 ? 0 : 7_200_000
-      })
-    leader.nowMs = 7_200_000
-    leader.expiry.start()
-    await until(() => leader.ticks > 10)
-    assert.deepEqual(leader.unpinned, [])
-    leader.unpin(testCid(1))
-    await until(() => leader.unpinned.length === 2)
-    leader.nowMs = 2 * 7_200_000
-    await until(() => leader.unpinned.length === 3)
-    await leader.expiry.stop()
-    assert.deepEqual(leader.unpinned, [testCid(1), testCid(2), testCid(3)])
   })
 })

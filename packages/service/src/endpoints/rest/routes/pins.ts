@@ -26,6 +26,7 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
     server.object(route, ({ params, signal, by }) => peer.pins.unpinPath(params.path, { signal, by }))
   }
 
+  server.object(routes.pinClaims, ({ params, signal }) => peer.pins.claims(params.cid, { signal }))
   server.object(routes.protect, ({ params, signal }) => peer.pins.protect(params.cid, true, { signal }))
   server.object(routes.unprotect, ({ params, signal }) => peer.pins.protect(params.cid, false, { signal }))
 

@@ -1,0 +1,52 @@
+/** `pin why`: shows who needs a CID. Not a command of `ipfs-cluster-ctl`. */
+
+import { formatTime, type PinClaim, type PinClaims, parseCid, pinClaimsCodec } from '@quorate/client'
+import { parseOption } from '../arguments.ts'
+import type { Command } from '../command-table.ts'
+import { printable } from '../layout.ts'
+
+export function describeHolder({ holder, id }: PinClaim): string {
+  const texts = new Map([
+    ['operators', 'the operators'],
+    ['version', `a version of the name ${id}`],
+    ['follow', `the follow of ${id}`],
+    ['mirror', `the mirror of datacenter ${id}`],
+    ['root', `the sharded root ${id}`],
+    ['upload', 'an upload that is not complete'],
+    ['trash', `the trash, after the removal by ${id}`]
+  ])
+  return printable(texts.get(holder) ?? `${holder} ${id}`)
+}
+
+function layoutClaim(claim: PinClaim): string {
+  const { name, mode, replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = claim.pin
+  const copies = min < 0 ? 'everywhere' : min === max ? min : `${min} to ${max}`
+  const cells = [
+    describeHolder(claim),
+    ...(name === '' ? [] : [`Name: ${printable(name)}`]),
+    mode === 'direct' ? 'Direct' : 'Recursive',
+    ...(claim.holder === 'trash' ? [] : [`Copies: ${copies}`]),
+    ...(expireAtMs === undefined ? [] : [`Until: ${formatTime(Math.floor(expireAtMs / 1000) * 1000)}`])
+  ]
+  return `    > ${cells.join(' | ')}`
+}
+
+function layoutClaims({ cid, claims, names }: PinClaims): string {
+  return [
+    claims.length > 0
+      ? `${cid} is needed by:`
+      : `${cid} has no claim. The cluster keeps it only if it is inside other content, or pinned by another version of its CID.`,
+    ...claims.map(layoutClaim),
+    ...(claims.some(({ pin }) => pin.protected === true) ? ['It is protected.'] : []),
+    ...(names.length > 0 ? [`Names that point to it: ${printable(names.join(', '))}`] : [])
+  ].join('\n')
+}
+
+export const pinWhy: Command = {
+  options: {},
+  operands: { usage: '<CID>', min: 1, max: 1 },
+  run: async (args, context) => {
+    const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
+    await context.print(pinClaimsCodec, await context.client.claims(cid, { signal: context.signal }), layoutClaims)
+  }
+}

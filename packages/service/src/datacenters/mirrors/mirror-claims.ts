@@ -1,0 +1,42 @@
+/** The pinset of this datacenter as one mirror sees it: it reads and changes only its own claims. Used by `mirrors.ts`. */
+
+import type { Pin } from '@quorate/client/api'
+import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import type { Pins } from '../../ports.ts'
+import { type ClaimedPin, claimOf, mirrorHolder } from '../../state/claims.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import type { MirrorComponents } from './mirror.ts'
+
+export interface MirrorClaimsComponents {
+  readonly pins: Pick<Pins, 'pinMany' | 'follow'>
+  readonly state: Pick<PinsetState, 'claims' | 'listClaims'>
+  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+}
+
+export function claimsOfMirror(
+  from: string,
+  { pins, state, consensus }: MirrorClaimsComponents
+): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
+  const holder = mirrorHolder(from)
+  // Below feature level 8, a copy would replace the pin of another holder, so the mirror must see that pin.
+  const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
+    consensus.hasClaims() ? claimOf(claimed, holder) : claimed?.pin
+  return {
+    ours: {
+      get: async (cid) => own(await state.claims(cid)),
+      async *list(options) {
+        for await (const claimed of state.listClaims(options)) {
+          const pin = own(claimed)
+          if (pin !== undefined) yield pin
+        }
+      },
+      pinMany: (requests, call) => pins.pinMany(requests, { ...call, holder }),
+      follow: (listener, after) =>
+        pins.follow((change, index) => {
+          const replacesNothing = change.type === 'pin' && consensus.hasClaims()
+          listener(replacesNothing ? { type: 'pin', pin: change.pin } : change, index)
+        }, after)
+    },
+    unpinUnchanged: (pin, options) => consensus.logUnpinUnchanged(pin, { ...options, holder, by: 'mirror' })
+  }
+}

@@ -1,0 +1,46 @@
+/** Says who needs a CID, for `quorate-ctl pin why`. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PinClaim, PinClaims } from '@quorate/client/api'
+import { type Claim, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import { keepsAllOf } from '../../state/removed-pin.ts'
+import { holderOf, pointsInto, seriesWith } from '../../state/series.ts'
+import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
+
+export interface WhyComponents {
+  readonly state: Pick<PinsetState, 'claims' | 'withEntry' | 'names' | 'series'>
+  readonly shards: Pick<ShardClaims, 'rootsOf'>
+}
+
+export async function whyKept(
+  cid: CidString,
+  { state, shards }: WhyComponents,
+  call: AbortOptions
+): Promise<PinClaims> {
+  const [claimed, { entry }] = await Promise.all([state.claims(cid), state.withEntry(cid)])
+  const held = [...(claimed?.claims ?? [])]
+  // The claims that are not derived yet.
+  for (const root of claimed === undefined ? [] : await shards.rootsOf(claimed, call)) {
+    const [holder, { pin }] = [rootHolder(root), await state.withEntry(root)]
+    if (pin !== undefined && !held.some((claim) => claim.holder === holder))
+      held.push({ holder, pin: claimOfRoot(pin, claimed!.pin) })
+  }
+  const claims = held.map((claim) => describe(claim, state))
+  if (entry !== undefined && (entry.keptUntilMs ?? 0) > Date.now() && !keepsAllOf(claimed?.pin, entry.pin))
+    claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: entry.keptUntilMs } })
+  const names = [...state.names().values()].filter(({ published }) => pointsInto(published?.value, cid))
+  return { cid, claims, names: names.map(({ label }) => label).sort() }
+}
+
+function describe({ holder, pin }: Claim, state: WhyComponents['state']): PinClaim {
+  for (const kind of ['mirror', 'root'] as const) {
+    const id = idIn(holder, kind)
+    if (id !== undefined) return { holder: kind, id, pin }
+  }
+  if (idIn(holder, 'series') === undefined) return { holder: holder === OPERATORS ? holder : 'upload', id: '', pin }
+  const { id = '', follow } = seriesWith(state.series(), pin.cid).find((series) => holderOf(series) === holder) ?? {}
+  return follow === undefined
+    ? { holder: 'version', id: state.names().get(id)?.label ?? id, pin }
+    : { holder: 'follow', id: follow.path, pin }
+}

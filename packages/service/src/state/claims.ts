@@ -1,0 +1,141 @@
+/**
+ * A claim says that a holder needs a CID, and with which options. The pin of a CID is derived from its claims (decision 0060). Pure functions, which
+ * `pin-writes.ts` applies.
+ *
+ * The allocations, the protection, and the place in sharded content (`type` and `reference`) belong to the pin. All claims of a CID repeat them.
+ */
+
+import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
+import { withoutMarks } from './marks.ts'
+import { isPart } from './removed-pin.ts'
+
+/** The default holder: every caller of the API. */
+export const OPERATORS = 'operators'
+/** An upload that is not complete: the parts of a DAG, and shards that have no root yet. */
+export const UPLOAD = 'upload'
+
+/** After the colon is the hash of the ID of a series, the name of a datacenter, or the CID of a sharded root. */
+export type Holder = typeof OPERATORS | typeof UPLOAD | `${'series' | 'mirror' | 'root'}:${string}`
+
+/** The pin has the name and the metadata of the first holder in this order. */
+const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD]
+
+const rankOf = (holder: string): number => KINDS.indexOf(holder.split(':', 1)[0]!)
+
+export const isHolder = (text: string): text is Holder =>
+  text === OPERATORS || text === UPLOAD || /^(?:series|mirror|root):./s.test(text)
+
+export const rootHolder = (root: CidString): Holder => `root:${root}`
+export const mirrorHolder = (datacenter: string): Holder => `mirror:${datacenter}`
+
+/** What follows the colon, if the holder is of this kind. */
+export const idIn = (holder: Holder, kind: 'series' | 'mirror' | 'root'): string | undefined =>
+  holder.startsWith(`${kind}:`) ? holder.slice(kind.length + 1) : undefined
+
+export interface Claim {
+  readonly holder: Holder
+  /** The pin as it would be if this were the only claim. */
+  readonly pin: Pin
+}
+
+export interface ClaimedPin {
+  readonly pin: Pin
+  /** At least one, and one for each holder at most. */
+  readonly claims: readonly Claim[]
+}
+
+export const claimOf = (claimed: ClaimedPin | undefined, holder: Holder): Pin | undefined =>
+  claimed?.claims.find((claim) => claim.holder === holder)?.pin
+
+/** The greater of two replication factors or depths. -1 means "all". */
+const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
+
+/** Merges claims: the widest mode, the most copies and the latest expiry. The other options are those of the first. */
+const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
+
+const mergeTwo = (first: Pin, second: Pin): Pin => ({
+  ...first,
+  mode: first.mode === 'direct' ? second.mode : first.mode,
+  maxDepth: most(first.maxDepth, second.maxDepth),
+  replicationFactorMin: most(first.replicationFactorMin, second.replicationFactorMin),
+  replicationFactorMax: most(first.replicationFactorMax, second.replicationFactorMax),
+  expireAtMs: first.expireAtMs && second.expireAtMs && Math.max(first.expireAtMs, second.expireAtMs),
+  origins: first.origins.length > 0 ? first.origins : second.origins,
+  timestampMs: Math.max(first.timestampMs, second.timestampMs)
+})
+
+/** Gives a claim what belongs to the pin. */
+export function sharing(claim: Pin, { type, reference, allocations, mode, maxDepth, ...pin }: Pin): Pin {
+  const { protected: _own, ...options } = claim
+  return {
+    ...options,
+    type,
+    reference,
+    allocations,
+    ...(type !== 'pin' && { mode, maxDepth }),
+    ...(pin.protected === true && { protected: true })
+  }
+}
+
+/**
+ * Derives the pin from its claims.
+ *
+ * @param shared - has what belongs to the pin
+ */
+export function derivePin(unsorted: readonly Claim[], shared: Pin): ClaimedPin {
+  const claims = unsorted
+    .map(({ holder, pin }) => ({ holder, pin: sharing(pin, shared) }))
+    .sort((a, b) => rankOf(a.holder) - rankOf(b.holder) || (a.holder < b.holder ? -1 : 1))
+  return { pin: merge(claims.map(({ pin }) => pin)), claims }
+}
+
+/**
+ * Adds or replaces the claim of one holder.
+ *
+ * @param claim - its allocations were chosen for it alone
+ * @param replaces - another holder, whose claim this one takes over
+ */
+export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces?: Holder): ClaimedPin {
+  const others = before?.claims.filter(({ holder }) => holder !== claim.holder && holder !== replaces) ?? []
+  // Only `protect` removes a protection.
+  const protection = (before?.pin.protected === true || claim.pin.protected === true) && { protected: true }
+  // A version or a mirror does not turn sharded content into one piece.
+  if (before?.pin.type === 'meta-pin' && claim.holder !== OPERATORS)
+    return derivePin([...others, claim], { ...before.pin, ...protection })
+  if (before === undefined || others.length === 0) return derivePin([claim], { ...claim.pin, ...protection })
+  // The lists of other roots lead through a shard.
+  const form = isPart(before.pin) ? before.pin : claim.pin
+  const needed = merge(others.map(({ pin }) => pin))
+  const allocations = form.type === 'meta-pin' ? [] : allocationsFor(claim, needed)
+  return derivePin([...others, claim], { ...form, allocations, ...protection })
+}
+
+/**
+ * The operators choose the peers, and other holders only add some. Neither takes a copy away that the others need.
+ *
+ * @param needed - the other claims together, with the present allocations
+ */
+function allocationsFor({ holder, pin }: Claim, needed: Pin): readonly PeerIdString[] {
+  if (pin.replicationFactorMin === -1 || needed.replicationFactorMin === -1) return []
+  const [asked, present] = [pin.allocations, needed.allocations]
+  // Without allocations, every peer holds the pin until the leader has chosen enough of them.
+  if (present.length === 0 && asked.length < needed.replicationFactorMin) return []
+  const peers = new Set(holder === OPERATORS ? [...asked, ...present] : [...present, ...asked])
+  return [...peers].slice(0, Math.max(asked.length, Math.min(present.length, needed.replicationFactorMax)))
+}
+
+/** Removes the claim of one holder. @returns undefined if it was the last */
+export function withoutClaim({ pin, claims }: ClaimedPin, holder: Holder): ClaimedPin | undefined {
+  const others = claims.filter((claim) => claim.holder !== holder)
+  if (others.length === 0) return undefined
+  const { replicationFactorMax } = merge(others.map((claim) => claim.pin))
+  return derivePin(others, { ...pin, allocations: pin.allocations.slice(0, Math.max(0, replicationFactorMax)) })
+}
+
+/** Ends the claim of a holder, and lets the operators keep what it has kept. */
+export function handedOver(before: ClaimedPin, holder: Holder): ClaimedPin {
+  const isMerged = (claim: Claim): boolean => claim.holder === OPERATORS || claim.holder === holder
+  const pin = merge(before.claims.filter(isMerged).map((claim) => claim.pin))
+  const own = { holder: OPERATORS, pin: { ...pin, metadata: withoutMarks(pin.metadata) } } as const
+  return derivePin([own, ...before.claims.filter((claim) => !isMerged(claim))], before.pin)
+}

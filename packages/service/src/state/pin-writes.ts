@@ -1,0 +1,324 @@
+/**
+ * Applies the commands that change pins, the trash and the series, as a part of a batch (`pin-batch.ts`). `claims.ts` has the rules.
+ *
+ * A command without a scope was proposed below feature level 8. It takes a pin for one claim of the operators, because servers of earlier releases apply
+ * the same log and compare digests.
+ */
+
+import type { CidString, Pin } from '@quorate/client/api'
+import type { PinsetChange, Removal } from '../ports.ts'
+import {
+  type ClaimedPin,
+  claimOf,
+  derivePin,
+  type Holder,
+  handedOver,
+  idIn,
+  OPERATORS,
+  withClaim,
+  withoutClaim
+} from './claims.ts'
+import { isManaged } from './marks.ts'
+import { OUTCOME, type Performed, refusal } from './op-results.ts'
+import type { ClaimScope, DecodedOperation, OpErrorCode } from './ops.ts'
+import { cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
+import { decodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
+import {
+  cidsOf,
+  encodeSeries,
+  holderOf,
+  isEmpty,
+  isNamed,
+  listedBy,
+  type Series,
+  type SeriesWrite,
+  seriesWith,
+  withoutPin
+} from './series.ts'
+import { PIN_PREFIX, SERIES_PREFIX, TRASH_PREFIX } from './state-store.ts'
+import { decodeClaims, encodeClaims, hasClaims, isMarked, recordIn } from './stored-claims.ts'
+import type { NameOperation, StoredNames } from './stored-name.ts'
+
+export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
+export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
+
+/** Limit of a stored pin, so that its record fits into a snapshot. The operators' claim is never refused, and adds less than this. */
+const MAX_STORED_BYTES = 768 * 1024
+const NOTHING = new Uint8Array(0)
+
+type Command<Kind> = Extract<DecodedOperation, { kind: Kind }>
+export type PinCommand = Command<
+  'pin' | 'unpin' | 'unpin-unchanged' | 'purge' | 'reallocate' | 'protect' | 'batch' | 'series-write'
+>
+
+/** What the commands use of their batch. */
+export interface BatchAccess {
+  get(key: string): Uint8Array | undefined
+  set(key: string, value: Uint8Array | undefined): void
+  /** Adds an effect to the digest. */
+  chain(index: number, outcome: number, effect?: Uint8Array): void
+  names(): StoredNames
+  changeName(index: number, operation: NameOperation): Performed
+}
+
+/** The command that is being applied. */
+interface Step {
+  readonly index: number
+  readonly removal: Removal | undefined
+  readonly scope: ClaimScope | undefined
+}
+
+/** A pin in the state. */
+interface Stored extends ClaimedPin {
+  readonly cidBytes: Uint8Array
+  readonly value: Uint8Array
+}
+
+export class PinWrites {
+  pinCount: number
+  series: ReadonlyMap<string, Series>
+  readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
+  readonly #batch: BatchAccess
+
+  constructor(batch: BatchAccess, pinCount: number, series: ReadonlyMap<string, Series>) {
+    this.#batch = batch
+    this.pinCount = pinCount
+    this.series = series
+  }
+
+  /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
+  addKeys(operation: DecodedOperation, keys: Set<string>): void {
+    if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) keys.add(trashKey(cidBytes))
+    if (operation.kind === 'series-write') {
+      const { series, pin } = operation
+      const listed = [this.series.get(series.id) ?? series, series].flatMap(listedBy)
+      for (const cid of pin === undefined ? listed : [pin.cid, ...listed]) keys.add(pinKey(cidToBytes(cid)))
+      for (const cid of series.retired) keys.add(trashKey(cidToBytes(cid)))
+    }
+    const root = operation.scope && idIn(operation.scope.holder, 'root')
+    if (root !== undefined) keys.add(pinKey(cidToBytes(root)))
+    for (const change of operation.kind === 'batch' ? operation.changes : [operation]) {
+      if (!('cidBytes' in change)) continue
+      keys.add(pinKey(change.cidBytes))
+      if (operation.removal !== undefined && change.kind !== 'pin') keys.add(trashKey(change.cidBytes))
+    }
+  }
+
+  perform(index: number, command: PinCommand): Performed {
+    const step = { index, removal: command.removal, scope: command.scope }
+    switch (command.kind) {
+      case 'pin':
+        return this.#claim(step, command)
+      case 'unpin':
+      case 'unpin-unchanged':
+        return this.#unpin(step, command)
+      case 'reallocate':
+      case 'protect':
+        return this.#changeShared(step, command)
+      case 'batch':
+        return this.#many(step, command)
+      case 'series-write':
+        return this.#writeSeries(step, command)
+      case 'purge':
+        for (const { cidBytes, removedAtMs } of command.entries) {
+          const entry = this.#batch.get(trashKey(cidBytes))
+          if (entry === undefined || decodeEntry(entry).removedAtMs !== removedAtMs) continue
+          this.#batch.set(trashKey(cidBytes), undefined)
+          this.#batch.chain(index, OUTCOME.purged, entry)
+        }
+        return this.#ended(step)
+    }
+  }
+
+  #many(step: Step, { changes, untilMs }: Command<'batch'>): Performed {
+    let refused: Performed | undefined
+    for (const change of changes) {
+      const value = untilMs === undefined ? undefined : this.#batch.get(pinKey(change.cidBytes))
+      if (value !== undefined && decodePin(recordIn(value)).pin.timestampMs > untilMs!) continue
+      if (change.kind === 'unpin') this.#unpin(step, change)
+      else {
+        const performed = this.#claim(step, change)
+        if (!performed.result.ok) refused = performed
+      }
+    }
+    return refused ?? this.#ended(step)
+  }
+
+  #claim(step: Step, { pin, cidBytes, record }: Command<'pin'>): Performed {
+    const { holder = OPERATORS, replaces } = step.scope ?? {}
+    const before = this.#read(step, cidBytes)
+    const isPlain = step.scope === undefined || (holder === OPERATORS && !isMarked(pin))
+    if (before === undefined && isPlain) return this.#store(step, cidBytes, record, { type: 'pin', pin })
+    const after = withClaim(before, { holder, pin }, replaces)
+    if (before !== undefined && !usesClaims(step, before)) {
+      const value = isProtected(before.value) && !isProtected(record) ? encodePin(after.pin) : record
+      return this.#store(step, cidBytes, value, changeOf(after, before))
+    }
+    const value = encodeClaims(after)
+    if (holder !== OPERATORS && value.length > Math.max(MAX_STORED_BYTES, before?.value.length ?? 0))
+      return this.#failed(step, 'TOO_MANY_CLAIMS', `the claims of ${pin.cid} would have ${value.length} bytes`)
+    return this.#store(step, cidBytes, value, changeOf(after, before))
+  }
+
+  /** An `unpin` of the operators ends the claims of all holders, unless a root is among them. Any other command ends one claim. */
+  #unpin(step: Step, command: Command<'unpin' | 'unpin-unchanged'>): Performed {
+    const { holder = OPERATORS, reference } = step.scope ?? {}
+    const failed = (code: OpErrorCode, why: string): Performed =>
+      this.#failed(step, code, `cannot unpin ${command.cid}: ${why}`)
+    const before = this.#read(step, command.cidBytes)
+    const isTotal = command.kind === 'unpin' && holder === OPERATORS
+    const own = isTotal ? before?.pin : claimOf(before, holder)
+    if (before === undefined || own === undefined) return failed('PIN_NOT_FOUND', 'it is not part of the pinset')
+    if (command.kind === 'unpin-unchanged') {
+      const record = usesClaims(step, before) ? encodePin(own) : before.value
+      if (Buffer.compare(record, command.record) !== 0) return failed('PIN_CHANGED', 'it has changed')
+    }
+    if (before.pin.protected === true)
+      return failed('PIN_PROTECTED', 'it is protected. Remove the protection first: quorate-ctl pin unprotect')
+    const [needing] = isTotal ? before.claims.flatMap((claim) => idIn(claim.holder, 'root') ?? []) : []
+    if (needing !== undefined) return failed('PIN_NEEDED', `${needing} needs it. Unpin that instead`)
+    const root = idIn(holder, 'root')
+    const current = root === undefined ? undefined : this.#read(step, cidToBytes(root))?.pin
+    if (current?.type === 'meta-pin' && current.reference !== reference)
+      return failed('PIN_NEEDED', `${root} was pinned again`)
+    return this.#release(step, before, isTotal ? undefined : holder)
+  }
+
+  /** @param holder - undefined for all */
+  #release(step: Step, before: Stored, holder: Holder | undefined): Performed {
+    const { index, removal } = step
+    const { pin, cidBytes } = before
+    const record = recordIn(before.value)
+    const after = holder && withoutClaim(before, holder)
+    if (removal !== undefined && !keepsAllOf(after?.pin, pin)) {
+      const entry = nextEntry(removal, pin, record, this.#batch.get(trashKey(cidBytes)))
+      this.#batch.set(trashKey(cidBytes), entry)
+      this.#batch.chain(index, OUTCOME.trashed, entry)
+    }
+    if (after !== undefined) this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
+    else {
+      this.pinCount--
+      this.#batch.set(pinKey(cidBytes), undefined)
+      this.changes.push({ change: { type: 'unpin', cid: pin.cid, pin }, index })
+    }
+    for (const series of seriesWith(this.series, pin.cid)) {
+      const hasEnded = after === undefined || holderOf(series) === holder
+      if (hasEnded && cidsOf(series).includes(pin.cid)) this.#setSeries(step, withoutPin(series, pin.cid))
+    }
+    this.#batch.chain(index, OUTCOME.unpin, record)
+    return { result: { ok: true, kind: 'unpin', pin }, record }
+  }
+
+  /** Changes what belongs to the pin, and no claim. */
+  #changeShared(step: Step, command: Command<'reallocate' | 'protect'>): Performed {
+    const cannot = `cannot ${command.kind === 'protect' ? 'protect' : 'move'} ${command.cid}`
+    const before = this.#read(step, command.cidBytes)
+    if (before === undefined) return this.#failed(step, 'PIN_NOT_FOUND', `${cannot}: it is not part of the pinset`)
+    if (command.kind === 'reallocate' && before.pin.allocations.join() !== command.from.join())
+      return this.#failed(step, 'PIN_CHANGED', `${cannot}: its allocations have changed`)
+    const changed = command.kind === 'protect' ? { protected: command.protected } : { allocations: [...command.to] }
+    const after = derivePin(before.claims, { ...before.pin, ...changed })
+    const value = usesClaims(step, before) ? encodeClaims(after) : encodePin(after.pin)
+    return this.#store(step, command.cidBytes, value, changeOf(after, before))
+  }
+
+  #writeSeries(step: Step, { series, pin, name }: SeriesWrite): Performed {
+    const before = this.series.get(series.id)
+    if ((before?.revision ?? 0) !== series.revision)
+      return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
+    const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
+    if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
+    if (pin !== undefined) {
+      const cidBytes = cidToBytes(pin.cid)
+      if (step.scope !== undefined || this.#batch.get(pinKey(cidBytes)) === undefined) {
+        const claimed = this.#claim(step, { kind: 'pin', pin, cidBytes, record: encodePin(pin) })
+        if (!claimed.result.ok) return claimed
+      }
+    }
+    if (step.scope === undefined) this.#retirePins(step, series)
+    else this.#retireClaims(step, series, before, step.scope.holder)
+    return this.#ended(step)
+  }
+
+  /** A claim stays while a name points to its content. The operators take it over if the pin is protected, or if the series ends without a successor. */
+  #retireClaims(step: Step, series: Series, before: Series | undefined, holder: Holder): void {
+    const needed = cidsOf(series)
+    // Read before the series changes, because it says who claims a pin of an earlier feature level.
+    const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))]
+      .filter((cid) => !needed.includes(cid))
+      .flatMap((cid) => this.#read(step, cidToBytes(cid)) ?? [])
+      .filter((stored) => claimOf(stored, holder) !== undefined)
+    const retired = unneeded
+      .map(({ pin }) => pin.cid)
+      .filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid))
+    this.#setSeries(step, { ...series, retired })
+    for (const stored of unneeded) {
+      const { cid } = stored.pin
+      if (retired.includes(cid)) continue
+      if (series.retired.includes(cid) && stored.pin.protected !== true) this.#release(step, stored, holder)
+      else {
+        const after = handedOver(stored, holder)
+        this.#store(step, stored.cidBytes, encodeClaims(after), changeOf(after, stored))
+      }
+    }
+  }
+
+  /** Without claims, a pin is removed if it has the mark of a series, and no series or name needs it. */
+  #retirePins(step: Step, series: Series): void {
+    const all = new Map(this.series).set(series.id, series)
+    const isNeeded = (cid: CidString): boolean => seriesWith(all, cid).some((other) => cidsOf(other).includes(cid))
+    const unneeded = [...new Set(series.retired)]
+      .flatMap((cid) => this.#read(step, cidToBytes(cid)) ?? [])
+      .filter(({ pin }) => !isNeeded(pin.cid) && pin.protected !== true && isManaged(pin))
+    const retired = unneeded.map(({ pin }) => pin.cid).filter((cid) => isNamed(this.#batch.names(), cid))
+    this.#setSeries(step, { ...series, retired })
+    for (const stored of unneeded) if (!retired.includes(stored.pin.cid)) this.#release(step, stored, undefined)
+  }
+
+  #setSeries({ index }: Step, changed: Series): void {
+    const series = { ...changed, revision: index }
+    const record = encodeSeries(series)
+    const all = new Map(this.series)
+    if (isEmpty(series)) all.delete(series.id)
+    else all.set(series.id, series)
+    this.series = all
+    this.#batch.set(SERIES_PREFIX + series.id, isEmpty(series) ? undefined : record)
+    this.#batch.chain(index, OUTCOME.series, record)
+  }
+
+  #read({ scope }: Step, cidBytes: Uint8Array): Stored | undefined {
+    const value = this.#batch.get(pinKey(cidBytes))
+    if (value === undefined) return undefined
+    if (scope !== undefined || hasClaims(value)) return { ...decodeClaims(value, this.series), cidBytes, value }
+    const { pin } = decodePin(value)
+    return { pin, claims: [{ holder: OPERATORS, pin }], cidBytes, value }
+  }
+
+  #store({ index }: Step, cidBytes: Uint8Array, value: Uint8Array, change: PinChange): Performed {
+    if (change.before === undefined) this.pinCount++
+    this.#batch.set(pinKey(cidBytes), value)
+    this.changes.push({ change, index })
+    this.#batch.chain(index, OUTCOME.pin, value)
+    return { result: { ok: true, kind: 'pin' } }
+  }
+
+  #ended({ index }: Step): Performed {
+    this.#batch.chain(index, OUTCOME.batch, NOTHING)
+    return { result: { ok: true, kind: 'batch' } }
+  }
+
+  #failed({ index }: Step, code: OpErrorCode, message: string): Performed {
+    this.#batch.chain(index, OUTCOME.error, Buffer.from(code))
+    return { result: refusal(code, message) }
+  }
+}
+
+type PinChange = Extract<PinsetChange, { type: 'pin' }>
+
+/** A command without a scope may still arrive after the level has risen. It must not drop the claims that a pin has by then. */
+const usesClaims = ({ scope }: Step, { value }: Stored): boolean => scope !== undefined || hasClaims(value)
+
+function changeOf({ pin, claims }: ClaimedPin, before: { readonly pin: Pin } | undefined): PinChange {
+  const isSoleClaim = claims.length === 1 && claims[0]!.holder === OPERATORS
+  return { type: 'pin', pin, ...(before && { before: before.pin }), ...(!isSoleClaim && { claims }) }
+}

@@ -1,0 +1,95 @@
+/**
+ * How the state stores a pin with its claims. A pin that only the operators claim is its record (`pin-codec.ts`). Any other is:
+ *
+ *   the byte 2, the record of the derived pin, the number of claims, and for each the holder and its record. That is empty if it equals the first record
+ *
+ * Only groups of feature level 8 write this form. It leaves the state only in snapshots, because clients of earlier releases cannot read it.
+ *
+ * Earlier levels stored every pin as its record. The claims of such a pin follow from the series and its marks when it is read, so no migration is
+ * needed. A pin of the operators that has a mark is therefore stored in the long form. `pins/shards/` derives the claims of sharded roots.
+ */
+
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
+import {
+  type Claim,
+  type ClaimedPin,
+  derivePin,
+  type Holder,
+  isHolder,
+  mirrorHolder,
+  OPERATORS,
+  sharing,
+  UPLOAD
+} from './claims.ts'
+import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
+import { decodePin, encodePin } from './pin-codec.ts'
+import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'
+
+const WITH_CLAIMS = 2
+const SAME = new Uint8Array(0)
+
+export const hasClaims = (stored: Uint8Array): boolean => stored[0] === WITH_CLAIMS
+
+/** The record of the derived pin. */
+export const recordIn = (stored: Uint8Array): Uint8Array =>
+  hasClaims(stored) ? new ByteReader(stored.subarray(1)).bytes() : stored
+
+/** Whether the record of the pin alone would be read as the claim of another holder. */
+export const isMarked = (pin: Pin): boolean => isManaged(pin) || markedHolder(pin) !== OPERATORS
+
+function markedHolder({ metadata, expireAtMs }: Pin): Holder {
+  if (metadata[MIRRORED_FROM]) return mirrorHolder(metadata[MIRRORED_FROM])
+  return metadata[PART_OF] !== undefined && expireAtMs !== undefined ? UPLOAD : OPERATORS
+}
+
+export function encodeClaims({ pin, claims }: ClaimedPin): Uint8Array {
+  const record = encodePin(pin)
+  if (claims.length === 1 && claims[0]!.holder === OPERATORS && !isMarked(pin)) return record
+  const writer = new ByteWriter().u8(WITH_CLAIMS)
+  writer.bytes(record)
+  writer.varint(claims.length)
+  for (const claim of claims) {
+    writer.string(claim.holder)
+    writer.bytes(claims.length === 1 ? SAME : encodePin({ ...claim.pin, allocations: [] }))
+  }
+  return writer.finish()
+}
+
+/** @throws {MalformedError} */
+export function decodeClaims(stored: Uint8Array, series: ReadonlyMap<string, Series>): ClaimedPin {
+  if (!hasClaims(stored)) return claimsOfRecord(decodePin(stored).pin, series)
+  const reader = new ByteReader(stored.subarray(1))
+  const { pin } = decodePin(reader.bytes())
+  const claims = Array.from({ length: reader.count(2) }, (): Claim => {
+    const [holder, record] = [readHolder(reader), reader.bytes()]
+    return { holder, pin: record.length === 0 ? pin : sharing(decodePin(record).pin, pin) }
+  })
+  reader.end()
+  if (claims.length === 0) throw new MalformedError(`the pin of ${pin.cid} has no claim`)
+  return { pin, claims }
+}
+
+/** @throws {MalformedError} */
+export function readHolder(reader: ByteReader): Holder {
+  const text = reader.string()
+  if (!isHolder(text)) throw new MalformedError(`${JSON.stringify(text.slice(0, 80))} is not the holder of a claim`)
+  return text
+}
+
+/** The mark of a series counts only if a series lists the pin, because restored pins have it too. */
+function claimsOfRecord(pin: Pin, all: ReadonlyMap<string, Series>): ClaimedPin {
+  const listing = seriesWith(all, pin.cid)
+  const own: Claim = { holder: markedHolder(pin), pin }
+  if (listing.length === 0) return { pin, claims: [own] }
+  const claims = listing.map((series, at): Claim => {
+    const holder = holderOf(series)
+    // Name and metadata are stored once, because a thousand follows may share the pin.
+    if (isManaged(pin) && at === 0) return { holder, pin }
+    const isVersion = series.follow === undefined && cidsOf(series).includes(pin.cid)
+    const expireAtMs = isManaged(pin) ? pin.expireAtMs : undefined
+    const bare = { ...pin, name: '', metadata: {}, origins: [], expireAtMs }
+    return { holder, pin: isVersion ? { ...bare, mode: 'recursive', maxDepth: -1 } : bare }
+  })
+  return { pin, claims: derivePin(isManaged(pin) ? claims : [own, ...claims], pin).claims }
+}

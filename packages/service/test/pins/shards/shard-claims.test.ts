@@ -1,0 +1,226 @@
+/** Sharded content together with the trash, expiry, protection, backups and upgrades. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { encode } from '@ipld/dag-cbor'
+import { defaultPinOptions, type Pin } from '@quorate/client/api'
+import { CID } from 'multiformats/cid'
+import { listShards } from '../../../src/pins/shards/shard-list.ts'
+import { encodePin } from '../../../src/state/pin-codec.ts'
+import { testCid, testPin } from '../../state/fixtures.ts'
+import { fileOf, HOUR_MS, openServer, type SingleServer } from '../single-server.ts'
+
+const WITHOUT_CLAIMS = 7
+const WITH_CLAIMS = 8
+
+async function shardsOf({ state, blocks }: SingleServer, cid: string): Promise<string[]> {
+  const connector = { getBlock: async (block: string) => blocks.get(block)! }
+  return (await listShards((await state.get(cid))!, { state, connector }, {})).shards.map((shard) => shard.cid)
+}
+
+async function assertOnly(server: SingleServer, cids: readonly string[]): Promise<void> {
+  assert.deepEqual((await server.pinned()).sort(), [...new Set(cids)].sort())
+}
+
+const restore = async ({ trash }: SingleServer, cid: string): Promise<void> =>
+  assert.deepEqual(
+    (await Array.fromAsync(trash.restore({ cids: [cid] }))).flat().map(({ error }) => error),
+    ['']
+  )
+
+/** Two roots that share their first shards. The old one has come back from the trash. */
+async function shareShards(server: SingleServer) {
+  const old = await server.addSharded(fileOf(10))
+  const oldShards = await shardsOf(server, old)
+  await server.pins.unpin(old)
+  const grown = await server.addSharded(fileOf(14))
+  await restore(server, old)
+  const grownShards = await shardsOf(server, grown)
+  assert.equal(oldShards[0], grownShards[0])
+  return { old, oldShards, grown, grownShards }
+}
+
+for (const [made, used] of [
+  [WITH_CLAIMS, WITH_CLAIMS],
+  [WITHOUT_CLAIMS, WITH_CLAIMS],
+  [WITHOUT_CLAIMS, WITHOUT_CLAIMS]
+] as const) {
+  describe(`shards that were pinned at feature level ${made}, at level ${used},`, () => {
+    for (const removed of ['old', 'grown'] as const) {
+      it(`stay for the other root when the ${removed} one is removed, and go with the last`, async (t) => {
+        const server = await openServer(t, made)
+        const shared = await shareShards(server)
+        server.world.level = used
+        const kept = removed === 'old' ? 'grown' : 'old'
+        await server.pins.unpin(shared[removed])
+        await server.sweep(2 * HOUR_MS)
+        await assertOnly(server, [shared[kept], ...shared[`${kept}Shards`]])
+        await server.pins.unpin(shared[kept])
+        await assertOnly(server, [])
+      })
+    }
+
+    it('name all their roots, and cannot be removed while one is pinned', async (t) => {
+      const server = await openServer(t, made)
+      const { old, grown, oldShards } = await shareShards(server)
+      server.world.level = used
+      const roots = (await server.holders(oldShards[0]!)).filter((holder) => holder !== 'operators')
+      assert.deepEqual(roots.sort(), [`root ${old}`, `root ${grown}`].sort())
+      await server.pins.unpin(old)
+      await assert.rejects(server.pins.unpin(oldShards[0]!), { message: new RegExp(`${grown} needs it`) })
+    })
+
+    it('expire with their root, unless that is protected', async (t) => {
+      const server = await openServer(t, made)
+      const expireAtMs = Date.now() + HOUR_MS
+      const root = await server.addSharded(fileOf(10), { expireAtMs })
+      const shards = (await server.list()).filter(({ cid }) => cid !== root)
+      // As earlier releases pin them.
+      if (made === WITHOUT_CLAIMS)
+        await server.consensus.logPins(shards.map((pin) => encodePin({ ...pin, expireAtMs })))
+      await server.pins.protect(root, true)
+      server.world.level = used
+      await server.sweep(2 * HOUR_MS)
+      await assertOnly(server, [root, ...shards.map(({ cid }) => cid)])
+      await server.pins.protect(root, false)
+      await server.sweep(2 * HOUR_MS)
+      await assertOnly(server, [])
+    })
+
+    it('of a protected root stay when it is added again with an expiry', async (t) => {
+      const server = await openServer(t, made)
+      const root = await server.addSharded(fileOf(10), { protected: true })
+      server.world.level = used
+      await server.addSharded(fileOf(10), { expireAtMs: Date.now() + HOUR_MS })
+      await server.sweep(48 * HOUR_MS)
+      assert.equal((await server.pinned()).length, 4)
+      await assertOnly(server, [root, ...(await shardsOf(server, root))])
+    })
+
+    it('go an hour after their upload if their root is gone, because it is committed after them', async (t) => {
+      const server = await openServer(t, made)
+      const root = await server.addSharded(fileOf(10))
+      server.world.level = used
+      // The server is killed before it removes the shards.
+      await server.consensus.logUnpin(root)
+      await server.sweep(0)
+      assert.equal((await server.pinned()).length, 3)
+      await server.sweep(2 * HOUR_MS)
+      await assertOnly(server, [])
+    })
+  })
+}
+
+describe('the shards of a root', () => {
+  it('are its own after an edit at the beginning of the file, so that the old file can be restored', async (t) => {
+    const server = await openServer(t)
+    const old = await server.addSharded(fileOf(12))
+    const shards = await shardsOf(server, old)
+    await server.pins.unpin(old)
+    const edited = await server.addSharded(fileOf([99, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]))
+    await restore(server, old)
+    await server.pins.unpin(edited)
+    assert.deepEqual(await shardsOf(server, old), shards)
+    await assertOnly(server, [old, ...shards])
+  })
+
+  it('have the copies of the root that wants most, and fewer again without it', async (t) => {
+    const server = await openServer(t)
+    const old = await server.addSharded(fileOf(10), { replicationFactorMin: 3, replicationFactorMax: 3 })
+    const [first] = await shardsOf(server, old)
+    await server.pins.unpin(old)
+    await server.addSharded(fileOf(14))
+    const copies = async () => (await server.state.get(first!))?.allocations.length
+    assert.equal(await copies(), 1)
+    await restore(server, old)
+    assert.equal(await copies(), 3)
+    await server.pins.unpin(old)
+    assert.equal(await copies(), 1)
+  })
+
+  it('stay in the trash when another root that has them is purged', async (t) => {
+    const server = await openServer(t)
+    const { old, oldShards, grown, grownShards } = await shareShards(server)
+    for (const root of [old, grown]) await server.pins.unpin(root)
+    await Array.fromAsync(server.trash.purge({ cids: [grown] }))
+    const isKept = async (cid: string) => (await server.trash.lookUp(cid)).kept !== undefined
+    for (const cid of [...oldShards, ...grownShards]) assert.equal(await isKept(cid), oldShards.includes(cid))
+  })
+
+  it('are claimed after a restore from a backup, whatever their marks say', async (t) => {
+    const source = await openServer(t)
+    const { old, oldShards, grown } = await shareShards(source)
+    const saved = (await source.list()).map((pin): Pin => ({ ...pin, metadata: { 'shard-of': grown } }))
+    const server = await openServer(t)
+    for (const type of ['meta-pin', 'shard-pin']) {
+      await server.backups.restorePins(
+        saved.filter((pin) => pin.type === type),
+        t.signal
+      )
+      await server.sweep(0)
+    }
+    await server.pins.unpin(grown)
+    await server.sweep(2 * HOUR_MS)
+    await assertOnly(server, [old, ...oldShards])
+  })
+
+  it('are those of a backup if its own are lost', async (t) => {
+    const source = await openServer(t)
+    const root = await source.addSharded(fileOf(10))
+    const server = await openServer(t)
+    await server.consensus.logPin({ ...(await source.state.get(root))!, reference: testCid(1) })
+    await server.backups.restorePins(await source.list(), t.signal)
+    assert.deepEqual(await shardsOf(server, root), await shardsOf(source, root))
+  })
+
+  it('are not removed by a command that was made before the root came back', async (t) => {
+    const server = await openServer(t)
+    const root = await server.addSharded(fileOf(10))
+    const shards = await shardsOf(server, root)
+    await server.consensus.logUnpins(shards, { holder: `root:${root}` })
+    await server.consensus.logUnpins(shards, {})
+    await assertOnly(server, [root, ...shards])
+  })
+
+  it('stay while a version needs the root, after its own pin has expired', async (t) => {
+    const server = await openServer(t)
+    const root = await server.addSharded(fileOf(10), { expireAtMs: Date.now() + HOUR_MS })
+    for (const _time of [1, 2]) {
+      await server.pins.pinMany([{ cid: root, options: defaultPinOptions }], { holder: 'series:a' })
+      await server.sweep(2 * HOUR_MS)
+      assert.equal((await server.state.get(root))?.type, 'meta-pin')
+      assert.equal((await server.pinned()).length, 4)
+    }
+  })
+})
+
+describe('the shards that IPFS Cluster has made', () => {
+  const [root, shard, list] = [testCid(1), testCid(2), CID.createV1(0x71, CID.parse(testCid(3)).multihash).toString()]
+  const imported = [
+    testPin(1, { type: 'meta-pin', reference: list }),
+    testPin(2, { type: 'shard-pin', maxDepth: 1, expireAtMs: 1000 }),
+    testPin(3, { cid: list, type: 'clusterdag-pin', reference: root })
+  ]
+
+  for (const level of [WITHOUT_CLAIMS, WITH_CLAIMS]) {
+    it(`stay while their root is pinned, also if its list cannot be read, at level ${level}`, async (t) => {
+      const server = await openServer(t, level)
+      await server.consensus.logPins(imported.map(encodePin))
+      await server.sweep(2 * HOUR_MS)
+      await assertOnly(server, [root, shard, list])
+      server.blocks.set(list, encode({ 0: CID.parse(shard) }))
+      await server.sweep(2 * HOUR_MS)
+      for (const part of [shard, list])
+        await assert.rejects(server.pins.unpin(part), { name: 'InvalidPinError', message: new RegExp(`${root} needs`) })
+      await server.pins.unpin(root)
+      await assertOnly(server, [])
+    })
+  }
+
+  it('can be removed without a root', async (t) => {
+    const server = await openServer(t)
+    await server.consensus.logPins([encodePin(imported[1]!)])
+    assert.equal((await server.pins.unpin(shard)).cid, shard)
+    await assertOnly(server, [])
+  })
+})

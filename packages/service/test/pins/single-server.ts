@@ -1,0 +1,130 @@
+/** The pinset of one server, on the real state, with a log that commits at once. The test chooses the feature level. */
+
+import type { TestContext } from 'node:test'
+import { type AddOptions, defaultAddOptions, type Pin, type Shortfall } from '@quorate/client/api'
+import type { IpfsBlock } from '@quorate/ipfs'
+import type { Command } from '@quorate/raft'
+import { SUPPORTED_LEVEL } from '../../src/consensus/feature-levels.ts'
+import { RaftConsensus, type RaftConsensusComponents } from '../../src/consensus/raft-consensus.ts'
+import { LocalBackupState } from '../../src/pins/backup/local-state.ts'
+import { Expiry } from '../../src/pins/placement/expiry.ts'
+import { type AllocatePin, LocalPins } from '../../src/pins/requests/local-pins.ts'
+import { ShardClaims } from '../../src/pins/shards/shard-claims.ts'
+import { LocalTrash } from '../../src/pins/trash/local-trash.ts'
+import { ShardedUploads } from '../../src/pins/upload/sharded-uploads.ts'
+import { ChangeFeed } from '../../src/state/change-feed.ts'
+import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
+import { FakeRaft, FakeRpc, silent, until } from '../consensus/fakes.ts'
+import { temporaryFolder, testCid } from '../state/fixtures.ts'
+
+export const MiB = 1024 * 1024
+export const HOUR_MS = 3_600_000
+export const PEERS = [1, 3, 5, 7].map(testCid)
+
+export async function openState(t: TestContext, changes?: ChangeFeed): Promise<PinsetState> {
+  let state: PinsetState | undefined
+  t.after(() => state?.close())
+  state = await openPinsetState({
+    folder: await temporaryFolder(t),
+    onChange: (change, index) => changes?.publish(change, index)
+  })
+  return state
+}
+
+const allocate: AllocatePin = ({ pin, existing, userAllocations }) =>
+  [...new Set([...userAllocations, ...(existing?.allocations ?? []), ...PEERS])].slice(0, pin.replicationFactorMax)
+
+export type SingleServer = Awaited<ReturnType<typeof openServer>>
+
+export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
+  const changes = new ChangeFeed(0)
+  const state = await openState(t, changes)
+  const log: Command[] = []
+  const blocks = new Map<string, Uint8Array>()
+  /** What the test may change, and the number of uploads whose blocks are not released. */
+  const world = { level, held: 0, waitForCopies: async (): Promise<Shortfall | undefined> => undefined }
+
+  const raft = new FakeRaft('a', { voters: ['a'] })
+  raft.leader = 'a'
+  const status = raft.status.bind(raft)
+  raft.status = () => ({ ...status(), level: world.level })
+  raft.propose = async (payload) => {
+    const index = log.push({ index: log.length + 1, payload })
+    return { index, term: 1, result: (await state.apply([log[index - 1]!], index))[0]! }
+  }
+  const consensus = new RaftConsensus(
+    {
+      raft,
+      rpc: new FakeRpc().asPeerRpc,
+      logger: silent
+    } as Partial<RaftConsensusComponents> as RaftConsensusComponents,
+    { id: 'a', waitForLeaderTimeoutMs: 60_000, keepRemovedMs: 72 * HOUR_MS }
+  )
+  const connector = {
+    putBlocks: async (source: AsyncIterable<IpfsBlock>) => {
+      world.held++
+      for await (const { cid, bytes } of source) blocks.set(cid, bytes)
+      return { release: () => void world.held-- }
+    },
+    getBlock: async (cid: string) => blocks.get(cid) ?? Promise.reject(new Error(`no block ${cid}`))
+  }
+  const shards = new ShardClaims({ state, consensus, connector })
+  changes.follow((change) => shards.onChange(change))
+  const pins = new LocalPins(
+    { state, consensus, shards, changes, allocate },
+    { replication: { replicationFactorMin: 1, replicationFactorMax: 1 }, readTimeoutMs: 60_000 }
+  )
+  const content = {
+    finder: () => async (asked: readonly Pin[]) => asked.map(() => ({ content: 'present' as const, peers: [] })),
+    releaseEverywhere: async () => {}
+  }
+  const uploads = new ShardedUploads(
+    { connector, pins, copies: { repairer: async () => async () => undefined, wait: () => world.waitForCopies() } },
+    'a'
+  )
+  const list = () => Array.fromAsync(state.list())
+  return {
+    world,
+    state,
+    log,
+    blocks,
+    raft,
+    changes,
+    consensus,
+    shards,
+    pins,
+    uploads,
+    trash: new LocalTrash({ state, consensus, shards, pins, allocate, connector, content }),
+    backups: new LocalBackupState({ raft, consensus, state, pins, shards, allocate }, 'cluster'),
+    list,
+    pinned: async () => (await list()).map(({ cid }) => cid),
+    holders: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),
+
+    async addSharded(file: AsyncIterable<Uint8Array>, more: Partial<AddOptions> = {}): Promise<string> {
+      const options = { ...defaultAddOptions, name: 'big', rawLeaves: true, shard: true, shardSizeBytes: MiB, ...more }
+      async function* upload() {
+        yield { path: 'file', type: 'file' as const, content: file }
+      }
+      return (await Array.fromAsync(uploads.add(upload(), options, {}))).at(-1)!.cid!
+    },
+
+    /** Lets the leader look for claims that have ended, when so much time has passed. */
+    async sweep(laterMs: number): Promise<void> {
+      const nowMs = Date.now() + laterMs
+      const parts = { raft, consensus, shards, pinset: state, logger: silent, follow: () => () => {} }
+      const expiry = new Expiry({ ...parts, commonTime: async () => nowMs, now: () => nowMs }, HOUR_MS)
+      expiry.start()
+      await until(() => expiry.status().state !== 'working')
+      await expiry.stop()
+      const { lastError } = expiry.status()
+      if (lastError !== undefined) throw new Error(lastError.message)
+    }
+  }
+}
+
+/** A file of quarters of a MiB, each filled with its number. */
+export async function* fileOf(parts: number | readonly number[], failure?: Error): AsyncGenerator<Uint8Array> {
+  const numbers = typeof parts === 'number' ? Array.from({ length: parts }, (_none, at) => at + 1) : parts
+  for (const number of numbers) yield Buffer.alloc(MiB / 4, number)
+  if (failure !== undefined) throw failure
+}
