@@ -435,10 +435,15 @@ export class QuorateClient {
     return this.#send.stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
   }
 
-  /** Runs garbage collection on the IPFS nodes. @param options - `maxKeys` limits the list of removed keys. Without it, more than 950,000 of them are too large an answer */
-  async repoGc(options: LocalOptions & { readonly maxKeys?: number | undefined } = {}): Promise<GlobalRepoGc> {
-    const { local = false, maxKeys } = options
-    return await this.#send.object(routes.repoGc, {}, { local, maxKeys }, options)
+  /** Runs garbage collection on the IPFS nodes. @param options - `maxKeys` limits the list of removed keys. Without it, more than 950,000 of them are too large an answer. `collectUnknown`, with `local`, also deletes unpinned blocks of unknown origin */
+  async repoGc(
+    options: LocalOptions & {
+      readonly maxKeys?: number | undefined
+      readonly collectUnknown?: boolean | undefined
+    } = {}
+  ): Promise<GlobalRepoGc> {
+    const { local = false, maxKeys, collectUnknown } = options
+    return await this.#send.object(routes.repoGc, {}, { local, maxKeys, collectUnknown }, options)
   }
 
   /** Returns the connections between peers and IPFS nodes. */

@@ -655,7 +655,11 @@ export interface AddCall extends AbortOptions {
 export interface ContentApi {
   /** Imports files and pins them. Yields each entry, the root last. */
   add(files: AsyncIterable<AddEntry>, options: AddOptions, call?: AddCall): AsyncIterable<AddedOutput>
-  repoGc(options: { local: boolean }, call?: AbortOptions): AsyncIterable<RepoGcResult>
+  /** @param options - `collectUnknown`: see `RepoGcOptions`. It needs `local` */
+  repoGc(
+    options: { local: boolean; collectUnknown?: boolean | undefined },
+    call?: AbortOptions
+  ): AsyncIterable<RepoGcResult>
   /** The sizes of all repositories together. Peers that do not answer do not count. */
   repoStat(call?: AbortOptions): Promise<RepoStat>
   /** The bytes of a UnixFS file, from this peer's IPFS node. */

@@ -83,18 +83,22 @@ export const localQuery: QueryCodec<LocalQuery> = {
 export interface RepoGcQuery extends LocalQuery {
   /** The most keys that the answer lists, of all peers together. It counts the others. @default all */
   readonly maxKeys?: number | undefined
+  /** Also delete the unpinned blocks of unknown origin that this peer has found. It needs `local`. @default false */
+  readonly collectUnknown?: boolean | undefined
 }
 export const repoGcQuery: QueryCodec<RepoGcQuery> = {
   read: (query) => {
-    const local = readLocal(query)
-    if (textParameter(query, 'max-keys') === '') return { local }
+    const isAccepted = booleanParameter(query, 'collect-unknown', false)
+    const scope = { local: readLocal(query), ...(isAccepted && { collectUnknown: true }) }
+    if (textParameter(query, 'max-keys') === '') return scope
     const maxKeys = integerParameter(query, 'max-keys', 0)
     if (maxKeys < 0) throw new BadRequestError(`parameter max-keys invalid: ${maxKeys} is negative`)
-    return { local, maxKeys }
+    return { ...scope, maxKeys }
   },
-  write: ({ local, maxKeys }) => {
+  write: ({ local, maxKeys, collectUnknown }) => {
     const query = localQuery.write({ local })
     if (maxKeys !== undefined) query.set('max-keys', String(maxKeys))
+    if (collectUnknown === true) query.set('collect-unknown', 'true')
     return query
   }
 }

@@ -27,6 +27,7 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
     [
       'allow-incomplete',
       'all',
+      'collect-unknown',
       'local',
       'merge',
       'protected',

@@ -195,7 +195,10 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   unpinIpld: { meaning: 'The same for a path below `/ipld/`.', parameters: none },
   recover: { meaning: 'Retries the failed pins and unpins of this CID immediately.', parameters: ['local'] },
   recoverAll: { meaning: 'Retries all failed pins and unpins immediately.', parameters: ['local'] },
-  repoGc: { meaning: 'Deletes unpinned blocks from the IPFS nodes.', parameters: ['local', 'max-keys'] },
+  repoGc: {
+    meaning: 'Deletes unpinned blocks from the IPFS nodes.',
+    parameters: ['local', 'max-keys', 'collect-unknown']
+  },
   healthGraph: { meaning: 'The connections between peers and IPFS nodes.', parameters: none },
   healthAlerts: { meaning: 'The current problems, newest first. `value` explains each of them.', parameters: none },
   healthBandwidth: { meaning: 'The traffic of this peer in the cluster network, by protocol.', parameters: none },

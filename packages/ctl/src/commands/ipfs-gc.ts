@@ -8,10 +8,21 @@ import { layoutRepoGc } from '../layout.ts'
 const MAX_KEYS = 950_000
 
 export const ipfsGc: Command = {
-  options: { local: { type: 'boolean', describe: 'Only on this peer' } },
+  options: {
+    local: { type: 'boolean', describe: 'Only on this peer' },
+    'collect-unknown': {
+      type: 'boolean',
+      describe: 'With --local: also delete unpinned blocks from disks and packs of unknown origin'
+    }
+  },
   operands: { usage: '', min: 0, max: 0 },
   run: async (args, context) => {
-    const gc = await context.client.repoGc({ local: args.flag('local'), maxKeys: MAX_KEYS, signal: context.signal })
+    const gc = await context.client.repoGc({
+      local: args.flag('local'),
+      collectUnknown: args.flag('collect-unknown'),
+      maxKeys: MAX_KEYS,
+      signal: context.signal
+    })
     await context.print(globalRepoGcCodec, gc, layoutRepoGc)
   }
 }

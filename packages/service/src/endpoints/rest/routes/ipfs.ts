@@ -8,13 +8,9 @@ import { answerBytes } from '../stream-answer.ts'
 
 export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
+    const { maxKeys, ...scope } = query
     const start = (): void => void reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-    await answerBytes(
-      reply.raw,
-      start,
-      repoGcJson(peer.content.repoGc({ local: query.local }, { signal }), query.maxKeys),
-      signal
-    )
+    await answerBytes(reply.raw, start, repoGcJson(peer.content.repoGc(scope, { signal }), maxKeys), signal)
   })
 
   server.raw(routes.content, async ({ params, signal }, _request, reply) => {
