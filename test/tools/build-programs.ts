@@ -5,10 +5,14 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const root = fileURLToPath(new URL('../..', import.meta.url))
+const ownRoot = fileURLToPath(new URL('../..', import.meta.url))
 
-/** Builds them, unless `QUORATE_TEST_PROGRAMS` names a folder already, and sets it for all processes that this one starts. */
-export function buildPrograms(): void {
+/**
+ * Builds them, unless `QUORATE_TEST_PROGRAMS` names a folder already, and sets it for all processes that this one starts.
+ *
+ * @param root - the checkout, with its dependencies installed
+ */
+export function buildPrograms(root = ownRoot): void {
   if (process.env.QUORATE_TEST_PROGRAMS !== undefined) return
   // Below `node_modules`, so that the programs find the native code that they need.
   const folder = join(root, 'node_modules/.cache/quorate')

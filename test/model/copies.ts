@@ -1,0 +1,92 @@
+/** Finds out where content is: by what the peers say, and by reading their own stores. */
+
+import type { ShownPin } from './cluster.ts'
+import type { Block } from './items.ts'
+import { ALL, type Entry, ROOT } from './model.ts'
+import type { Peer } from './peer.ts'
+import { demand, Violation, type World } from './world.ts'
+
+/** The pinset, and the blocks of the model that each pin keeps by itself. */
+export type Pinset = readonly (ShownPin & { readonly blocks: readonly Block[] })[]
+
+export async function readPinset({ cluster, entries }: World): Promise<Pinset> {
+  async function blocksOf({ cid, type, mode }: ShownPin): Promise<readonly Block[]> {
+    const entry = entries.find(({ item }) => item.cid === cid)
+    if (type === 'pin') return entry?.blocks(mode === 'direct' ? ROOT : ALL) ?? []
+    if (type !== 'shard-pin') return []
+    // A shard is a list of links.
+    const list = (await Promise.all(cluster.running.map((peer) => peer.read(cid)))).find(Boolean)
+    return entries.flatMap(({ item }) => item.blocks).filter(({ key }) => list?.includes(key, 0, 'hex'))
+  }
+  return await Promise.all((await cluster.pins()).map(async (pin) => ({ ...pin, blocks: await blocksOf(pin) })))
+}
+
+export const pinnedAt = ({ statuses }: ShownPin): Peer[] =>
+  [...statuses].flatMap(([peer, status]) => (status === 'pinned' ? [peer] : []))
+
+/** The pins that keep a block for an entry: its own, or shards if it is sharded. Those may belong to other roots too. */
+export function pinsOf(pinset: Pinset, entry: Entry, { key }: Block): Pinset {
+  const root = pinset.find(({ cid }) => cid === entry.item.cid)
+  const pins = pinset.filter((pin) => pin === root || (root?.type === 'meta-pin' && pin.type === 'shard-pin'))
+  return pins.filter(({ blocks }) => blocks.some((block) => block.key === key))
+}
+
+export const holdersOf = (pinset: Pinset, entry: Entry, block: Block): Peer[] => [
+  ...new Set(pinsOf(pinset, entry, block).flatMap(pinnedAt))
+]
+
+/** Reads blocks on all running peers. @returns the peers that have each one */
+export async function readCopies(world: World, blocks: readonly Block[]): Promise<(block: Block) => Peer[]> {
+  const found = new Map(blocks.map(({ key }): [string, Peer[]] => [key, []]))
+  const distinct = [...new Map(blocks.map((block) => [block.key, block])).values()]
+  await Promise.all(
+    world.cluster.running.map(async (peer) => {
+      for (const { cid, key, bytes } of distinct) {
+        const copy = await peer.read(cid)
+        if (copy?.equals(bytes) === false) throw new Violation('wrong-bytes', `${peer.daemon.name} for ${cid}`, true)
+        if (copy !== undefined) found.get(key)!.push(peer)
+      }
+    })
+  )
+  return ({ key }) => found.get(key)!
+}
+
+/** Whether a new pin of this entry must succeed. This reads no damaged block, so that the damage stays silent. */
+export async function isObtainable(world: World, entry: Entry, extent: number): Promise<boolean> {
+  const { cluster } = world
+  const blocks = entry.blocks(extent)
+  if (!cluster.isWhole || cluster.peers.some((peer) => world.isHarmed(peer, blocks))) return false
+  const copiesOf = await readCopies(world, blocks)
+  return blocks.every((block) => copiesOf(block).length > 0)
+}
+
+/** Like `pin add --wait`: the content is owed from the moment when a holder has it. */
+export async function untilStored(world: World, entry: Entry): Promise<void> {
+  const { extent } = entry.pin
+  if (entry.owed >= extent) return
+  await world.eventually(async () => {
+    const pinset = await readPinset(world)
+    const copiesOf = await readCopies(world, entry.blocks(extent))
+    const isHeld = (block: Block): boolean =>
+      holdersOf(pinset, entry, block).some((peer) => copiesOf(block).includes(peer))
+    demand(entry.blocks(extent).every(isHeld), 'not-fetched', `no peer pins ${entry.item.name}, although it was there`)
+  })
+  entry.store(extent)
+}
+
+/** Call it before a peer loses blocks. Content stays owed only if another holder has an unharmed copy of each. */
+export async function harm(world: World, peer: Peer, lost: readonly Block[]): Promise<void> {
+  const pinset = await world.eventually(() => readPinset(world))
+  const keys = new Set(lost.map(({ key }) => key))
+  world.hadFault = true
+  world.harmed.set(peer, keys.union(world.harmed.get(peer) ?? new Set()))
+  for (const entry of world.entries) {
+    if (!entry.item.blocks.some(({ key }) => keys.has(key))) continue
+    entry.parts.clear()
+    const isSafe = (block: Block): boolean => {
+      const pins = pinsOf(pinset, entry, block)
+      return pins.length > 0 && pins.every((pin) => pinnedAt(pin).some((it) => !world.isHarmed(it, entry.item.blocks)))
+    }
+    if (!entry.blocks(entry.owed).every(isSafe)) entry.destroy()
+  }
+}

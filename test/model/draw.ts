@@ -1,0 +1,55 @@
+/**
+ * Draws a sequence from a seed. Each seed first chooses a few features and items, and then uses only those, so that deep combinations are likely
+ * (Groce et al., "Swarm Testing", 2012).
+ */
+
+import { Random } from '../nemesis/random.ts'
+import { SETUP } from './cluster.ts'
+import { ENCODINGS, INPUTS } from './items.ts'
+import { BASICS, FEATURES, OPERATIONS } from './operations/index.ts'
+import { ITEM } from './operations/operation.ts'
+import type { Args, Script, Step } from './script.ts'
+
+/** So many seeds in a row have the same setup, and can share a cluster. */
+const SEEDS_PER_SETUP = 8
+/** About a third of the steps does not apply, and is skipped. */
+const STEPS = 30
+/** The mean number of steps that take seconds, at most. */
+const SLOW_STEPS = 5
+
+export function draw(seed: number): Script {
+  const setup = drawSetup(new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1)))
+  const random = new Random(Math.imul(seed, 0x85eb_ca6b))
+  const items = drawItems(random)
+
+  const possible = Object.values(FEATURES).filter(({ needs }) => needs === undefined || setup[needs] !== undefined)
+  const features = random.shuffled(possible.flatMap((each) => Array(each.weight ?? 1).fill(each) as typeof possible))
+  const chosen = [BASICS, ...new Set(features.slice(0, random.pick([2, 3, 3, 4])))]
+  const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.8)]
+  const rates = new Map(chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.4, 0.7, 1])]))
+
+  const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
+
+  const steps: Step[] = []
+  for (let count = 0; count < STEPS; count++) {
+    const name = random.pick(names)
+    const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
+    if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
+    const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.02))
+    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(of === ITEM ? items : of)])
+    steps.push({ name, args: Object.fromEntries(values) })
+  }
+  return [{ name: 'cluster', args: setup }, ...steps]
+}
+
+function drawSetup(random: Random): Args {
+  const values = Object.entries(SETUP).map(([key, of]) => [key, random.pick(of)])
+  return Object.fromEntries(values.filter(([, value]) => value !== undefined))
+}
+
+function drawItems(random: Random): string[] {
+  const other = `:${random.pick(Object.keys(ENCODINGS))}`
+  const encodings = random.pick([[''], [''], [other], ['', other]])
+  const inputs = random.next() < 0.5 ? ['a', 'ab'] : random.shuffled(Object.keys(INPUTS)).slice(0, 1 + random.below(3))
+  return inputs.flatMap((input) => encodings.map((encoding) => input + encoding)).slice(0, 3)
+}

@@ -1,0 +1,106 @@
+/**
+ * The content that sequences add. An item is an input with an encoding, such as `a` or `ab:v1`. Inputs share blocks and shards.
+ *
+ * A peer outside of the tested cluster cuts each item into blocks, so that the model knows them without reading the copies that it judges.
+ */
+
+import { createHash } from 'node:crypto'
+import type { AddOptions, AddSource } from '@quorate/client'
+import { collect, multihashOf } from '../../packages/ipfs/test/blocks.ts'
+import { Daemon, freePort } from '../e2e/support/daemon.ts'
+
+const CHUNK_BYTES = 262_144
+const bytesOf = (label: string, outputLength: number): Buffer =>
+  createHash('shake256', { outputLength }).update(label).digest()
+
+/** `a` is a little more than the smallest shard, and `ab` is `a` with more bytes. */
+const ab = bytesOf('a', 5 * CHUNK_BYTES + 1000)
+const a = ab.subarray(0, 4 * CHUNK_BYTES + 1000)
+const tiny = bytesOf('tiny', 60)
+
+/** The files of each input, by their paths. */
+export const INPUTS: Readonly<Record<string, Readonly<Record<string, Buffer>>>> = {
+  a: { a },
+  ab: { ab },
+  chunk: { chunk: a.subarray(0, CHUNK_BYTES) },
+  tiny: { tiny },
+  folder: { 'folder/a': a, 'folder/sub/tiny': tiny }
+}
+
+export const ENCODINGS: Readonly<Record<string, Partial<AddOptions>>> = {
+  v1: { cidVersion: 1, rawLeaves: true },
+  v1pb: { cidVersion: 1, rawLeaves: false },
+  raw: { rawLeaves: true },
+  small: { chunker: 'size-131072' },
+  rabin: { chunker: 'rabin' },
+  trickle: { layout: 'trickle' },
+  sha512: { cidVersion: 1, hash: 'sha2-512' },
+  profile: { profile: 'unixfs-v1-2025' },
+  wrapped: { wrapWithDirectory: true }
+}
+
+export interface Block {
+  readonly cid: string
+  /** The multihash in hex. CIDs with the same key are the same block. */
+  readonly key: string
+  readonly bytes: Buffer
+}
+
+export interface Item {
+  readonly name: string
+  readonly cid: string
+  readonly sources: readonly AddSource[]
+  readonly encoding: Partial<AddOptions>
+  /** The root comes first. */
+  readonly blocks: readonly Block[]
+  /** The content of each file, by its path below `/ipfs/`. */
+  readonly files: ReadonlyMap<string, Buffer>
+}
+
+export class Items {
+  readonly #known = new Map<string, Item>()
+  readonly #peer: Daemon
+  readonly #proxyPort: number
+
+  private constructor(peer: Daemon, proxyPort: number) {
+    this.#peer = peer
+    this.#proxyPort = proxyPort
+  }
+
+  static async start(): Promise<Items> {
+    const port = await freePort()
+    const env = { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+    return new Items((await Daemon.init({ name: 'encoder', env })).start(), port)
+  }
+
+  async get(name: string): Promise<Item> {
+    if (!this.#known.has(name)) this.#known.set(name, await this.#encode(name))
+    return this.#known.get(name)!
+  }
+
+  stop(): Promise<void> {
+    return this.#peer.remove()
+  }
+
+  async #encode(name: string): Promise<Item> {
+    const [input = '', encodingName] = name.split(':')
+    const encoding = encodingName === undefined ? {} : ENCODINGS[encodingName]
+    if (INPUTS[input] === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
+    const sources = Object.entries(INPUTS[input]).map(([path, content]) => ({ path, content }))
+    await this.#peer.ready()
+    const cid = (await collect(this.#peer.client.add(sources, encoding))).at(-1)!.cid!
+    const refs = String(await this.#call(`refs?recursive=true&unique=true&arg=${cid}`)).match(/(?<="Ref":")\w+/g)
+    const blocks: Block[] = []
+    for (const each of [cid, ...(refs ?? [])])
+      blocks.push({ cid: each, key: multihashOf(each), bytes: await this.#call(`block/get?arg=${each}`) })
+    const below = (path: string): string => (encoding.wrapWithDirectory ? `/${path}` : path.slice(input.length))
+    const files = new Map(sources.map(({ path, content }) => [cid + below(path), content]))
+    return { name, cid, sources, encoding, blocks, files }
+  }
+
+  async #call(command: string): Promise<Buffer> {
+    const response = await fetch(`http://127.0.0.1:${this.#proxyPort}/api/v0/${command}`, { method: 'POST' })
+    if (!response.ok) throw new Error(`${command} failed: ${await response.text()}`)
+    return Buffer.from(await response.arrayBuffer())
+  }
+}

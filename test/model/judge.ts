@@ -1,0 +1,152 @@
+/** Compares the cluster with the model. */
+
+import { collect } from '../../packages/ipfs/test/blocks.ts'
+import { readContent } from '../e2e/support/content.ts'
+import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from './copies.ts'
+import { untilExpired } from './expiry.ts'
+import type { Block } from './items.ts'
+import { ALL, type Entry, NOTHING } from './model.ts'
+import type { Peer } from './peer.ts'
+import { demand, Violation, type World } from './world.ts'
+
+type Copies = (block: Block) => Peer[]
+
+/** Ends all faults that can end, collects garbage everywhere, and checks each promise. */
+export async function judge(world: World): Promise<void> {
+  const { cluster } = world
+  for (const peer of cluster.peers) {
+    await peer.mount()
+    if (!peer.isRunning) await peer.daemon.start().ready()
+  }
+  for (const peer of cluster.peers.filter(({ isDrained }) => isDrained)) {
+    await world.eventually(() => cluster.client().peerUndrain(peer.daemon.id))
+    peer.isDrained = false
+  }
+  await untilExpired(world)
+  // The first reading reveals silent damage, so the peers get their chance to delete the wrong copy before it.
+  await world.eventually(async () => {
+    for (const { cid, statuses } of await cluster.pins())
+      demand(![...statuses.values()].some((status) => status?.startsWith('unpin')), 'stuck', `${cid} is being unpinned`)
+  })
+  await cluster.client().repoGc()
+  await world.eventually(async () => {
+    const copiesOf = await readCopies(world, world.blocks)
+    for (const entry of world.entries) checkContent(world, entry, copiesOf)
+    const pinset = await readPinset(world)
+    await checkReports(world, pinset, copiesOf)
+    for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
+    checkSurplus(world, pinset)
+    for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
+      for (const [path, content] of item.files)
+        demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
+  })
+}
+
+/** Whether owed content seems to have no pin or no unharmed copy. It is then judged at once, because a further `add` could hide the loss. */
+export async function looksLost(world: World): Promise<boolean> {
+  const { cluster, entries } = world
+  if (!cluster.isWhole || entries.every(({ owed }) => owed === NOTHING)) return false
+  const pinset = await world.eventually(() => readPinset(world))
+  for (const entry of entries)
+    for (const block of entry.blocks(entry.owed)) {
+      const isDue = entry.expiresAtMs <= Date.now()
+      if (entry.pin.extent >= entry.owed && !isDue && pinsOf(pinset, entry, block).length === 0) return true
+      const unharmed = cluster.peers.filter((peer) => !world.isHarmed(peer, [block]))
+      let isFound = isDue || unharmed.length === 0
+      for (const peer of unharmed) isFound ||= (await peer.read(block.cid)) !== undefined
+      if (!isFound) return true
+    }
+  return false
+}
+
+/** Checks only that the reports are true, which they must also be during a fault. */
+export function judgeReports(world: World): Promise<void> {
+  return world.eventually(async () => {
+    const copiesOf = await readCopies(world, world.blocks)
+    await checkReports(world, await readPinset(world), copiesOf)
+  })
+}
+
+export function checkContent(world: World, entry: Entry, copiesOf: Copies, cause = 'gc'): void {
+  const owed = [...entry.blocks(entry.owed), ...[...entry.parts].flatMap((number) => entry.part(number))]
+  const lost = owed.filter((block) => copiesOf(block).length === 0)
+  if (lost.length === 0) return
+  const kind =
+    entry.pin.extent >= entry.owed ? 'lost' : entry.inherited > 0 ? `lost-inherited-by-${cause}` : 'lost-kept'
+  // After a fault, a peer may still be looking for its blocks.
+  const isFinal = !world.hadFault
+  throw new Violation(kind, `no peer has ${lost.length} of ${owed.length} blocks of ${entry.item.name}`, isFinal)
+}
+
+function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies): void {
+  const { name, cid } = entry.item
+  const shown = pinset.find((pin) => pin.cid === cid)
+  const { extent, copies, isProtected } = entry.pin
+  if (entry.claims.size === 0) return
+  demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${[...entry.claims.keys()]}`)
+  demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
+  demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
+  if (entry.owed < extent) return
+  const wanted = Math.min(copies, world.cluster.peers.length)
+  for (const block of entry.blocks(extent)) {
+    const count = holdersOf(pinset, entry, block).filter((peer) => copiesOf(block).includes(peer)).length
+    demand(count >= wanted, 'few-copies', `block ${block.cid} of ${name} has ${count} of ${wanted} copies`)
+  }
+}
+
+async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Promise<void> {
+  const { cluster } = world
+  const { peerMap } = await cluster.client().statusCount()
+  for (const peer of cluster.peers) {
+    const { name, id } = peer.daemon
+    const claimed = pinset.filter((pin) => pinnedAt(pin).includes(peer))
+    for (const { cid, blocks } of claimed) {
+      const isWhole = blocks.every((block) => copiesOf(block).includes(peer))
+      demand(isWhole, 'false-status', `${name} lacks blocks of ${cid}, but shows it as pinned`)
+    }
+    const count = peerMap[id]?.copies.pinned ?? 0
+    demand(count <= claimed.length, 'false-count', `${name} counts ${count} copies, and has ${claimed.length}`)
+  }
+  for (const { item, isDestroyed } of world.entries) {
+    if (!isDestroyed || item.blocks.every((block) => copiesOf(block).length > 0)) continue
+    const statuses = [...(pinset.find(({ cid }) => cid === item.cid)?.statuses.values() ?? [])]
+    demand(!statuses.includes('sharded'), 'false-sharded', `${item.name} lacks blocks, but its status is sharded`)
+    const { stdout } = await cluster.running[0]!.daemon.ctl('doctor')
+    demand(!/^ok +pins/m.test(stdout), 'false-doctor', `${item.name} lacks blocks, but doctor finds all pins ok`)
+  }
+}
+
+function checkSurplus({ entries, mayHaveLeftovers }: World, pinset: Pinset): void {
+  const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
+  for (const { cid, type, name } of pinset) {
+    const entry = entries.find(({ item }) => item.cid === cid)
+    const isAllowed = entry?.mayBePinned ?? (mayHaveLeftovers || (type === 'shard-pin' && hasShardedRoot))
+    demand(isAllowed, 'surplus', `nobody needs the ${type} ${entry?.item.name ?? `${cid} "${name}"`}`)
+  }
+}
+
+/** Removes everything as an admin would, and checks that it is gone. So a cluster that keeps everything fails. */
+export async function judgeRemoval(world: World): Promise<void> {
+  const { cluster } = world
+  const client = cluster.client()
+  for (const { cid, type, protected: isProtected } of await cluster.pins()) {
+    if (type !== 'pin' && type !== 'meta-pin') continue
+    if (isProtected) await world.request(true, () => client.unprotect(cid))
+    await world.request(true, () => client.unpin(cid))
+  }
+  for (const label of world.names.keys()) await world.request(false, () => client.names.remove(label))
+  await world.eventually(async () => {
+    const pins = await cluster.pins()
+    cluster.isUsedUp ||= world.mayHaveLeftovers && pins.length > 0
+    if (world.mayHaveLeftovers && pins.length > 0) return
+    demand(pins.length === 0, 'surplus', `after all removals, these stay: ${pins.map(({ type }) => type)}`)
+    await collect(client.purgePins({ all: true }))
+    for (const { daemon } of cluster.peers.filter(({ hasGivenDisks }) => hasGivenDisks))
+      await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
+    if (cluster.mayKeepGarbage) return
+    const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
+    const copiesOf = await readCopies(world, world.blocks)
+    const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
+    demand(keepers.size === 0, 'garbage', `after all removals, ${[...keepers]} keep blocks. ${errors.join(' ')}`)
+  })
+}

@@ -1,0 +1,142 @@
+/**
+ * What the manual promises for one CID: who needs it, and how much of its content the cluster owes. This knows nothing of the service.
+ *
+ * Where the manual leaves a result open, the model demands the least, and allows the most.
+ */
+
+import type { Block, Item } from './items.ts'
+
+/** How much of a DAG: nothing, its first block, or all blocks. */
+export const [NOTHING, ROOT, ALL] = [0, 1, 2]
+
+export interface Claim {
+  readonly extent: number
+  /** The minimum number of copies. `Infinity`: all peers. */
+  readonly copies: number
+  /** `Infinity`: never. */
+  readonly expiresAtMs: number
+  readonly isProtected: boolean
+}
+
+/** The weakest claim on a whole DAG. */
+export const ONE_COPY: Claim = { extent: ALL, copies: 1, expiresAtMs: Infinity, isProtected: false }
+
+export type Holder = 'operator' | 'protection' | 'version' | 'follow'
+
+export function merge(claims: readonly Claim[]): Claim {
+  const most = (field: 'extent' | 'copies' | 'expiresAtMs'): number => Math.max(0, ...claims.map((each) => each[field]))
+  const isProtected = claims.some((claim) => claim.isProtected)
+  return { extent: most('extent'), copies: most('copies'), expiresAtMs: most('expiresAtMs'), isProtected }
+}
+
+export class Entry {
+  readonly item: Item
+  readonly claims = new Map<Holder, Claim>()
+  /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, kept, inherited)`. */
+  owed = NOTHING
+  /** The extent that `keep_removed` keeps. */
+  kept = NOTHING
+  /** The extent on the disks that a new cluster was given. */
+  inherited = NOTHING
+  /** The parts of its CAR file that were sent, while the DAG is incomplete. */
+  readonly parts = new Set<number>()
+  isInTrash = false
+  /** The manual does not say whether a pin stays after the last claim. */
+  mayStay = false
+  /** More was damaged than the copies can make up for. The reports must show it. */
+  isDestroyed = false
+  readonly #keepsRemoved: boolean
+
+  constructor(item: Item, keepsRemoved: boolean) {
+    this.item = item
+    this.#keepsRemoved = keepsRemoved
+  }
+
+  get pin(): Claim {
+    return merge([...this.claims.values()])
+  }
+
+  /** Whether the pinset may have a pin of this CID. */
+  get mayBePinned(): boolean {
+    return this.claims.size > 0 || this.mayStay
+  }
+
+  /** When the operator's claim ends. */
+  get expiresAtMs(): number {
+    return this.pin.isProtected ? Infinity : (this.claims.get('operator')?.expiresAtMs ?? Infinity)
+  }
+
+  blocks(extent: number): readonly Block[] {
+    return extent === ALL ? this.item.blocks : this.item.blocks.slice(0, extent)
+  }
+
+  /** The blocks of one of three CAR files. */
+  part(number: number): readonly Block[] {
+    return this.item.blocks.filter((_, at) => at % 3 === number - 1)
+  }
+
+  /** Replaces the options of a holder. Its protection stays. */
+  claim(holder: Holder, claim: Claim): void {
+    const isProtected = claim.isProtected || (holder === 'operator' && this.pin.isProtected)
+    this.claims.set(holder, { ...claim, isProtected })
+    if (holder === 'operator') this.claims.delete('protection')
+    this.inherited = NOTHING
+    this.isInTrash = false
+    this.#changed()
+  }
+
+  /** Ends claims. What they kept goes to the trash. */
+  release(...holders: Holder[]): void {
+    const before = this.pin.extent
+    for (const holder of holders) this.claims.delete(holder)
+    if (this.pin.extent < before && !this.mayStay) {
+      if (this.#keepsRemoved) this.kept = Math.max(this.kept, before)
+      this.isInTrash = this.claims.size === 0
+    }
+    this.#changed()
+  }
+
+  /** The holder goes, and "the pin stays". */
+  handOver(holder: Holder): void {
+    if (!this.claims.has(holder)) return
+    this.claim('operator', merge([this.claims.get(holder)!, ...[this.claims.get('operator') ?? []].flat()]))
+    this.mayStay = true
+    this.release(holder)
+  }
+
+  purge(): void {
+    this.kept = NOTHING
+    this.isInTrash = false
+    this.#changed()
+  }
+
+  /** The cluster has acknowledged this much of the content. */
+  store(extent: number): void {
+    this.owed = Math.max(this.owed, extent)
+    this.#changed()
+  }
+
+  /** The pinset and the trash are lost, and the disks are given to a new cluster. */
+  orphan(): void {
+    this.inherited = this.owed
+    this.mayStay = false
+    this.claims.clear()
+    this.purge()
+  }
+
+  disown(): void {
+    this.inherited = NOTHING
+    this.#changed()
+  }
+
+  destroy(): void {
+    this.isDestroyed ||= this.owed === ALL && this.pin.extent === ALL
+    this.owed = NOTHING
+  }
+
+  #changed(): void {
+    this.owed = Math.min(this.owed, Math.max(this.pin.extent, this.kept, this.inherited))
+    this.isDestroyed = false
+    this.parts.clear()
+  }
+}

@@ -1,0 +1,137 @@
+/** The versions of the name `site`, and a follow of the name `feed`. */
+
+import type { NameVersions } from '@quorate/client'
+import { collect } from '../../../packages/ipfs/test/blocks.ts'
+import { isObtainable, untilStored } from '../copies.ts'
+import { ALL, type Entry, ONE_COPY } from '../model.ts'
+import { demand, type World } from '../world.ts'
+import { COPIES, FLAG, ITEM, lacksPeers, type Operations, PEER, pinOptions } from './operation.ts'
+import { upload } from './pins.ts'
+
+/** The leader looks a followed name up at most so often. */
+const LOOKUP_MS = 5000
+
+async function pathOf(world: World, label: string): Promise<string> {
+  if (!world.names.has(label)) {
+    const name = await world.request(false, () => world.cluster.client().names.create(label))
+    world.names.set(label, `/ipns/${name?.id}`)
+  }
+  return world.names.get(label)!
+}
+
+const holding = ({ entries }: World, holder: 'version' | 'follow'): Entry[] =>
+  entries.filter(({ claims }) => claims.has(holder))
+
+/** A pin that a name points to is not removed by `publish`. */
+function dropVersions(world: World, { versions, keep }: NameVersions): void {
+  demand(versions.length <= keep, 'surplus', `the name has ${versions.length} versions, and keeps ${keep}`)
+  for (const entry of holding(world, 'version')) {
+    if (versions.some(({ cid }) => cid === entry.item.cid)) continue
+    demand(versions.length === keep, 'unpinned', `the version ${entry.item.name} has left a list that is not full`)
+    entry.mayStay ||= world.feed === entry
+    entry.release('version')
+  }
+}
+
+/** Uploads an item without a pin, and points the name `feed` to it. */
+async function pointFeed(world: World, entry: Entry): Promise<boolean> {
+  await world.request(true, () => upload(world.cluster.client(), entry, { noPin: true }))
+  if (!(await isObtainable(world, entry, ALL))) return false
+  await pathOf(world, 'feed')
+  await world.request(false, () => world.cluster.client().names.publish('feed', entry.item.cid, { ttlMs: 1000 }))
+  world.feed = entry
+  return true
+}
+
+export const nameOperations: Operations = {
+  publish: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER, keep: ['1', '1', '2'] },
+    options: { ...COPIES, 'by-cid': FLAG },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const { name, cid, sources, encoding } = entry.item
+      const { options, claim } = pinOptions(world, args)
+      if (lacksPeers(world, entry, claim) || (args['by-cid'] && !(await isObtainable(world, entry, ALL)))) return false
+      await pathOf(world, 'site')
+      const { versions } = world.cluster.client(args.at)
+      if (!args['by-cid'])
+        await world.request(false, () => collect(versions.upload('site', sources, { ...encoding, ...options })))
+      const list = (await world.request(false, () =>
+        versions.publish('site', cid, { keep: Number(args.keep ?? 0), pin: options })
+      ))!
+      demand(
+        list.versions.find(({ isCurrent }) => isCurrent)?.cid === cid,
+        'unpinned',
+        `${name} is not the current version`
+      )
+      // A pin that exists "stays as it is, with its number of copies".
+      entry.claim('version', entry.mayBePinned ? ONE_COPY : claim)
+      entry.store(ALL)
+      dropVersions(world, list)
+      return true
+    }
+  },
+
+  rollback: {
+    usesClaims: true,
+    args: { at: PEER },
+    async run(world, args) {
+      if (holding(world, 'version').length < 2) return false
+      const list = await world.request(true, () => world.cluster.client(args.at).versions.rollBack('site'))
+      if (list !== undefined) dropVersions(world, list)
+      return true
+    }
+  },
+
+  'name-rm': {
+    usesClaims: true,
+    args: { at: PEER },
+    async run(world, args) {
+      if (!world.names.delete('site')) return false
+      await world.request(false, () => world.cluster.client(args.at).names.remove('site'))
+      for (const entry of world.entries) entry.handOver('version')
+      return true
+    }
+  },
+
+  /** Begins to follow the name, or points the followed name to other content. */
+  follow: {
+    isSlow: true,
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    options: COPIES,
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const [old] = holding(world, 'follow')
+      const { options, claim } = pinOptions(world, args)
+      const wanted = old === undefined ? claim : world.followOptions
+      if (old === entry || lacksPeers(world, entry, wanted) || !(await pointFeed(world, entry))) return false
+      const { follows } = world.cluster.client(args.at)
+      const path = await pathOf(world, 'feed')
+      if (old === undefined) await world.request(false, () => follows.add(path, options))
+      await world.eventually(async () => {
+        const [follow] = await collect(follows.list())
+        demand(follow?.cid === entry.item.cid, 'not-followed', `${entry.item.name}: ${JSON.stringify(follow)}`)
+      }, 2 * LOOKUP_MS)
+      world.followOptions = wanted
+      entry.claim('follow', entry.mayBePinned ? ONE_COPY : wanted)
+      await untilStored(world, entry)
+      old?.release('follow')
+      return true
+    }
+  },
+
+  unfollow: {
+    usesClaims: true,
+    args: { at: PEER },
+    async run(world, args) {
+      const [entry] = holding(world, 'follow')
+      if (entry === undefined) return false
+      const path = await pathOf(world, 'feed')
+      await world.request(false, () => world.cluster.client(args.at).follows.end(path))
+      entry.handOver('follow')
+      return true
+    }
+  }
+}

@@ -1,0 +1,65 @@
+/** The shape of an operation, and the options that several of them have. */
+
+import type { PinOptions } from '@quorate/client'
+import { ALL, type Claim, type Entry, ROOT } from '../model.ts'
+import type { Args } from '../script.ts'
+import type { World } from '../world.ts'
+
+export interface Operation {
+  /** The values that each argument is drawn from. It may be left out, as every option may. `ITEM` stands for the items of the sequence. */
+  readonly args?: Readonly<Record<string, readonly string[]>>
+  /** The same for options, which only some sequences use. */
+  readonly options?: Readonly<Record<string, readonly string[]>>
+  /** Whether it reads or changes claims, so that its result depends on whether an expiry comes first. */
+  readonly usesClaims?: boolean
+  /** Whether it takes seconds, so that a sequence has only a few of it, and none while there is no content. */
+  readonly isSlow?: boolean
+  /** Runs it on the cluster, and changes the model. @returns false if it does not apply, and has done nothing */
+  run(world: World, args: Args): Promise<boolean>
+}
+
+export type Operations = Readonly<Record<string, Operation>>
+
+export const ITEM: readonly string[] = []
+export const PEER = ['1', '2', '3']
+export const FLAG = ['yes']
+
+export const COPIES = { copies: ['1', '1', '2', '1-2', '2-3'], on: PEER }
+export const PIN_OPTIONS = {
+  ...COPIES,
+  expire: ['soon', 'soon', 'late'],
+  protect: FLAG,
+  mark: ['shard-of', 'managed-by-quorate', 'car-parts-until', 'mirrored-from', 'name']
+}
+
+/** The options of a request, and the claim that they make. */
+export function pinOptions(world: World, args: Args): { options: Partial<PinOptions>; claim: Claim } {
+  const { cluster, entries } = world
+  const [min = -1, max = min] = args.copies?.split('-').map(Number) ?? []
+  // There is time for a few more steps. The pinset has whole seconds.
+  world.soonMs = 1000 * Math.round((Date.now() + 2000 + 5 * cluster.stepMs) / 1000)
+  const expireAtMs = args.expire && world.soonMs + (args.expire === 'soon' ? 0 : 3_600_000)
+  const { cid } = entries[0]!.item
+  const marks: Record<string, string> = { 'shard-of': cid, 'car-parts-until': '2020-01-01T00:00:00Z' }
+  const options: Partial<PinOptions> = {
+    ...(args.copies && { replicationFactorMin: min, replicationFactorMax: max }),
+    ...(args.on && { userAllocations: [cluster.peer(args.on).daemon.id] }),
+    ...(args.direct && { mode: 'direct' }),
+    ...(expireAtMs && { expireAtMs }),
+    ...(args.protect && { protected: true }),
+    ...(args.mark && { name: `part of ${cid}`, metadata: { [args.mark]: marks[args.mark] ?? 'true' } })
+  }
+  const claim: Claim = {
+    extent: args.direct ? ROOT : ALL,
+    copies: min < 0 ? Infinity : min,
+    expiresAtMs: expireAtMs || Infinity,
+    isProtected: args.protect !== undefined
+  }
+  return { options, claim }
+}
+
+/** Whether too few peers may be available for a claim, or for the pin that it is merged into. */
+export function lacksPeers({ cluster }: World, entry: Entry, claim: Claim): boolean {
+  const counts = [claim, ...entry.claims.values()].map(({ copies }) => (copies === Infinity ? 1 : copies))
+  return !cluster.isWhole || Math.max(...counts) > cluster.takers.length
+}

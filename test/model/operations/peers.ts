@@ -1,0 +1,155 @@
+/** Collecting garbage, and moving content between peers and disks. */
+
+import { randomBytes } from 'node:crypto'
+import { collect } from '../../../packages/ipfs/test/blocks.ts'
+import { until } from '../../e2e/support/daemon.ts'
+import { harm, readCopies } from '../copies.ts'
+import { checkContent, judgeReports } from '../judge.ts'
+import { packBytes } from '../peer.ts'
+import { demand } from '../world.ts'
+import { FLAG, type Operations, PEER } from './operation.ts'
+
+/** A move may be stuck for good reasons. The user then interrupts the command, and goes on. */
+const MOVE_MS = 8000
+
+export const peerOperations: Operations = {
+  gc: {
+    args: { at: PEER },
+    options: { local: FLAG },
+    async run({ cluster }, args) {
+      await cluster.client(args.at).repoGc({ local: args.local !== undefined })
+      return true
+    }
+  },
+
+  /** The operator's word that the blocks on a given disk may be deleted. */
+  'collect-unknown': {
+    args: { peer: PEER },
+    async run(world, args) {
+      const peer = world.cluster.peer(args.peer)
+      if (!peer.isRunning || !peer.hasGivenDisks) return false
+      for (const entry of world.entries) entry.disown()
+      await peer.daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
+      return true
+    }
+  },
+
+  /** Shrinks the disks until they are 93 % full, and adds six bytes, which starts a collection. */
+  'auto-gc': {
+    args: { peer: PEER },
+    async run(world, args) {
+      const peer = world.cluster.peer(args.peer)
+      const { client } = peer.daemon
+      const used = await Promise.all(peer.disks.map(packBytes))
+      if (!peer.isRunning || !used.some((bytes) => bytes > 100_000)) return false
+      const startMs = Date.now()
+      await peer.listDisks(async (disk) => ({ capacity: Math.ceil((1 + (await packBytes(disk))) / 0.93) }))
+      await client.reload()
+      await collect(client.add([{ path: 'six', content: randomBytes(6) }], { noPin: true })).catch(() => undefined)
+      const hasCollected = async (): Promise<boolean> =>
+        (await collect(client.workers())).some((it) => it.name === 'collection' && (it.finishedAtMs ?? 0) >= startMs)
+      await until('a collection has ended', hasCollected, 1500).catch(() => undefined)
+      await peer.listDisks()
+      await client.reload()
+      if (world.cluster.isWhole)
+        for (const entry of world.entries.filter(({ inherited }) => inherited > 0))
+          await world.eventually(async () =>
+            checkContent(world, entry, await readCopies(world, entry.item.blocks), 'auto-gc')
+          )
+      return true
+    }
+  },
+
+  drain: {
+    isSlow: true,
+    args: { peer: PEER, at: PEER },
+    async run({ cluster }, args) {
+      const peer = cluster.peer(args.peer)
+      const client = cluster.client(args.at)
+      if (peer.isDrained || cluster.takers.length < 2) return false
+      peer.isDrained = true
+      try {
+        for await (const { stuck } of client.peerDrain(peer.daemon.id, { signal: AbortSignal.timeout(MOVE_MS) }))
+          if (stuck > 0) break
+      } catch {
+        // The judge decides whether the content has survived.
+      }
+      return true
+    }
+  },
+
+  undrain: {
+    args: { peer: PEER },
+    async run(world, args) {
+      const peer = world.cluster.peer(args.peer)
+      if (!peer.isDrained) return false
+      await world.request(false, () => world.cluster.client().peerUndrain(peer.daemon.id))
+      peer.isDrained = false
+      return true
+    }
+  },
+
+  rebalance: {
+    args: { at: PEER },
+    async run({ cluster }, args) {
+      if (cluster.takers.length < 2) return false
+      await collect(cluster.client(args.at).peersRebalance({ signal: AbortSignal.timeout(MOVE_MS) })).catch(() => [])
+      return true
+    }
+  },
+
+  'drain-disk': {
+    args: { peer: PEER, disk: ['1', '2'] },
+    async run({ cluster }, args) {
+      const peer = cluster.peer(args.peer)
+      const disk = peer.disks[Number(args.disk ?? 1) - 1]
+      if (disk === undefined || !peer.isRunning || (await packBytes(disk)) === 0) return false
+      await peer.listDisks((folder) => ({ drain: folder === disk }))
+      await peer.daemon.client.reload()
+      await until('the disk is empty', async () => (await packBytes(disk)) === 0, 3000).catch(() => undefined)
+      await peer.listDisks()
+      await peer.daemon.client.reload()
+      return true
+    }
+  },
+
+  'peers-rm': {
+    isSlow: true,
+    args: { peer: PEER },
+    async run(world, args) {
+      const { cluster } = world
+      const peer = cluster.peer(args.peer)
+      const others = cluster.peers.filter((other) => other !== peer)
+      if (others.length === 0 || !others.every(({ isRunning }) => isRunning) || peer.missingDisk) return false
+      cluster.isUsedUp = true
+      // A peer that is down cannot give its content away.
+      if (!peer.isRunning) await harm(world, peer, world.blocks)
+      const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
+      const members = await world.eventually(() => others[0]!.daemon.client.id())
+      if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
+        demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
+        return true
+      }
+      // A warning excuses the loss of kept content, but not that of a pin.
+      if (stderr !== '') for (const entry of world.entries) if (entry.owed > entry.pin.extent) entry.destroy()
+      await cluster.forget(peer)
+      return true
+    }
+  },
+
+  join: {
+    async run({ cluster }) {
+      if (cluster.peers.length === 3 || !cluster.isWhole) return false
+      cluster.isUsedUp = true
+      await cluster.join()
+      return true
+    }
+  },
+
+  'check-reports': {
+    async run(world) {
+      await judgeReports(world)
+      return true
+    }
+  }
+}

@@ -1,0 +1,204 @@
+/** Adding, pinning, protecting and removing. */
+
+import type { AddOptions, AddSource, QuorateClient } from '@quorate/client'
+import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
+import { isObtainable, untilStored } from '../copies.ts'
+import type { Block } from '../items.ts'
+import { ALL, type Entry, ONE_COPY } from '../model.ts'
+import { demand } from '../world.ts'
+import { COPIES, FLAG, ITEM, lacksPeers, type Operations, PEER, PIN_OPTIONS, pinOptions } from './operation.ts'
+
+const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
+  { path: 'file.car', content: archive([item.cid], blocks) }
+]
+
+export async function upload(client: QuorateClient, entry: Entry, options: Partial<AddOptions>): Promise<true> {
+  const { sources, encoding, blocks, cid } = entry.item
+  const isCar = options.format === 'car'
+  const added = await collect(
+    isCar ? client.add(car(entry, blocks), options) : client.add(sources, { ...encoding, ...options })
+  )
+  demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
+  return true
+}
+
+export const pinOperations: Operations = {
+  add: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const { options, claim } = pinOptions(world, args)
+      const how: Partial<AddOptions> = {
+        ...(args.shard && { shard: true, shardSizeBytes: 2 ** 20 }),
+        ...(args.car && { format: 'car' }),
+        local: args.local !== undefined
+      }
+      // Options may contradict the pin that exists.
+      const mayRefuse = entry.mayBePinned || lacksPeers(world, entry, claim)
+      if (await world.request(mayRefuse, () => upload(world.cluster.client(args.at), entry, { ...options, ...how }))) {
+        entry.claim('operator', claim)
+        entry.store(ALL)
+      } else world.mayHaveLeftovers ||= args.shard !== undefined
+      return true
+    }
+  },
+
+  'add-no-pin': {
+    args: { item: ITEM, at: PEER },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      await world.request(true, () => upload(world.cluster.client(args.at), entry, { noPin: true }))
+      return true
+    }
+  },
+
+  'add-part': {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER, part: ['1', '2', '3'] },
+    options: COPIES,
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const number = Number(args.part ?? 1)
+      if (entry.item.blocks.length < 3 || !world.cluster.isWhole) return false
+      const { options, claim } = pinOptions(world, args)
+      const client = world.cluster.client(args.at)
+      const send = () => collect(client.add(car(entry, entry.part(number)), { ...options, format: 'car' }))
+      world.mayHaveLeftovers = true
+      if (!(await world.request(entry.mayBePinned || lacksPeers(world, entry, claim), send))) return true
+      const parts = new Set([...entry.parts, number])
+      entry.claim('operator', claim)
+      if (parts.size === 3) entry.store(ALL)
+      else for (const part of parts) entry.parts.add(part)
+      return true
+    }
+  },
+
+  pin: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    options: { ...PIN_OPTIONS, direct: FLAG },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const { options, claim } = pinOptions(world, args)
+      const isThere = await isObtainable(world, entry, claim.extent)
+      const mayRefuse = entry.mayBePinned || lacksPeers(world, entry, claim)
+      if (!(await world.request(mayRefuse, () => world.cluster.client(args.at).pin(entry.item.cid, options))))
+        return true
+      const wasOwed = entry.owed >= entry.pin.extent
+      entry.claim('operator', claim)
+      if (isThere && (wasOwed || claim.extent === ALL)) await untilStored(world, entry)
+      return true
+    }
+  },
+
+  'pin-update': {
+    usesClaims: true,
+    args: { from: ITEM, item: ITEM, at: PEER },
+    async run(world, args) {
+      const [from, entry] = [await world.entry(args.from), await world.entry(args.item)]
+      const claim = from.claims.get('operator')
+      const isPlain = ({ claims, mayStay }: Entry): boolean => !mayStay && claims.size === +claims.has('operator')
+      if (claim === undefined || from === entry || !isPlain(from) || !isPlain(entry)) return false
+      const isThere = await isObtainable(world, entry, claim.extent)
+      const client = world.cluster.client(args.at)
+      const pin = await world.request(true, () => client.pin(entry.item.cid, { pinUpdate: from.item.cid }))
+      if (pin === undefined) return true
+      // The manual does not say whether these two are among the copied options.
+      entry.claim('operator', {
+        ...claim,
+        expiresAtMs: pin.expireAtMs ?? Infinity,
+        isProtected: pin.protected === true
+      })
+      if (isThere) await untilStored(world, entry)
+      return true
+    }
+  },
+
+  'pin-import': {
+    usesClaims: true,
+    args: { at: PEER },
+    options: { copies: COPIES.copies, expire: PIN_OPTIONS.expire, mark: PIN_OPTIONS.mark, merge: FLAG },
+    async run(world, args) {
+      const { entries } = world
+      if (entries.length === 0) return false
+      const { options, claim } = pinOptions(world, args)
+      const areThere = await Promise.all(entries.map((entry) => isObtainable(world, entry, ALL)))
+      const lines = entries.map(({ item }) => ({ ...options, cid: item.cid }))
+      const client = world.cluster.client(args.at)
+      const answers = await world.request(false, () => collect(client.pinMany(lines, { merge: !!args.merge })))
+      for (const [at, entry] of entries.entries()) {
+        if (answers?.[at]?.error) continue
+        const own = entry.claims.get('operator')
+        if (!entry.mayBePinned || (!args.merge && Object.keys(options).length > 0)) entry.claim('operator', claim)
+        else if (own === undefined) entry.mayStay = true
+        else {
+          const { copies } = args.copies ? claim : own
+          entry.claim('operator', { ...own, copies, expiresAtMs: (args.expire ? claim : own).expiresAtMs })
+        }
+        if (areThere[at]) await untilStored(world, entry)
+      }
+      return true
+    }
+  },
+
+  protect: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      if (entry.claims.size === 0 || entry.pin.isProtected) return false
+      await world.request(false, () => world.cluster.client(args.at).protect(entry.item.cid))
+      const own = entry.claims.get('operator')
+      entry.claim(own ? 'operator' : 'protection', { ...(own ?? ONE_COPY), isProtected: true })
+      return true
+    }
+  },
+
+  unprotect: {
+    args: { item: ITEM, at: PEER },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      if (!entry.pin.isProtected) return false
+      await world.request(false, () => world.cluster.client(args.at).unprotect(entry.item.cid))
+      const own = entry.claims.get('operator')
+      if (own === undefined) entry.mayStay = true
+      else entry.claims.set('operator', { ...own, isProtected: false })
+      entry.release('protection')
+      return true
+    }
+  },
+
+  rm: {
+    usesClaims: true,
+    args: { item: ITEM, at: PEER },
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      if (entry.claims.size === 0) return false
+      const { isProtected } = entry.pin
+      const removed = await world.request(isProtected, () => world.cluster.client(args.at).unpin(entry.item.cid))
+      demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)
+      if (isProtected) return true
+      entry.mayStay = false
+      entry.release(...entry.claims.keys())
+      return true
+    }
+  },
+
+  /** Whatever the answer is, the roots must not suffer. */
+  'touch-shard': {
+    args: { shard: ['1', '2', '3', '4'], at: PEER },
+    options: { rm: FLAG, direct: FLAG, expire: ['soon'], copies: ['1'] },
+    async run(world, args) {
+      const shards = (await world.cluster.pins()).filter(({ type }) => type === 'shard-pin')
+      const cid = shards[Number(args.shard ?? 1) % shards.length]?.cid
+      if (cid === undefined) return false
+      const client = world.cluster.client(args.at)
+      const { options } = pinOptions(world, args)
+      if (await world.request(true, () => (args.rm ? client.unpin(cid) : client.pin(cid, options))))
+        world.mayHaveLeftovers = true
+      return true
+    }
+  }
+}

@@ -1,0 +1,119 @@
+/** One daemon of the tested cluster, with its disks and what can happen to them. */
+
+import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Daemon, freePort } from '../e2e/support/daemon.ts'
+import type { Block } from './items.ts'
+
+/** So small that one item makes the peers uneven enough for a rebalance. */
+const CAPACITY_BYTES = 16_000_000
+
+export class Peer {
+  readonly daemon: Daemon
+  /** The folders in `disks`. Without any, the content is in `ipfs/packs/`. */
+  readonly disks: readonly string[]
+  readonly #gatewayPort: number
+  missingDisk: string | undefined
+  isDrained = false
+  /** Whether its disks have belonged to another node. */
+  hasGivenDisks = false
+
+  private constructor(daemon: Daemon, disks: readonly string[], gatewayPort: number) {
+    this.daemon = daemon
+    this.disks = disks
+    this.#gatewayPort = gatewayPort
+  }
+
+  /** @param disks - the number of new disks, or the folders of used ones */
+  static async init(name: string, settings: NodeJS.ProcessEnv, disks: number | readonly string[]): Promise<Peer> {
+    const port = await freePort()
+    const env = {
+      ...settings,
+      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+      CLUSTER_EMBEDDED_STORAGEMAX: String(CAPACITY_BYTES)
+    }
+    const newDisk = (): Promise<string> => mkdtemp(join(tmpdir(), 'quorate-disk-'))
+    const folders = typeof disks === 'number' ? await Promise.all(Array.from({ length: disks }, newDisk)) : disks
+    for (const folder of folders) await writeFile(join(folder, 'quorate-disk'), '')
+    const peer = new Peer(await Daemon.init({ name, env }), folders, port)
+    peer.hasGivenDisks = typeof disks !== 'number' && disks.length > 0
+    await peer.listDisks()
+    return peer
+  }
+
+  get isRunning(): boolean {
+    return this.daemon.pid !== undefined
+  }
+
+  /** Writes the disks to `service.json`. */
+  async listDisks(options: (folder: string) => Promise<object> | object = () => ({})): Promise<void> {
+    const path = join(this.daemon.folder, 'service.json')
+    const config = JSON.parse(await readFile(path, 'utf8'))
+    config.ipfs_connector.embedded.disks = await Promise.all(
+      this.disks.map(async (folder) => ({ folder, capacity: CAPACITY_BYTES, ...(await options(folder)) }))
+    )
+    await writeFile(path, JSON.stringify(config))
+  }
+
+  /** Leaves an empty mount point. */
+  async unmount(disk: string): Promise<void> {
+    await rename(disk, `${disk}.away`)
+    await mkdir(disk)
+    this.missingDisk = disk
+  }
+
+  async mount(): Promise<void> {
+    if (this.missingDisk !== undefined) await rename(`${this.missingDisk}.away`, this.missingDisk)
+    this.missingDisk = undefined
+  }
+
+  /** Reads a block from this peer's own store. The header forbids it to ask others. A damaged block is noticed by this. */
+  async read(cid: string): Promise<Buffer | undefined> {
+    const response = await fetch(`http://127.0.0.1:${this.#gatewayPort}/ipfs/${cid}?format=raw`, {
+      headers: { 'cache-control': 'only-if-cached' },
+      signal: AbortSignal.timeout(60_000)
+    })
+    const bytes = Buffer.from(await response.arrayBuffer())
+    return response.ok ? bytes : undefined
+  }
+
+  /** Where the packs have the last byte of a block. In a pack, a block follows its multihash. */
+  async placesOf({ key, bytes }: Block): Promise<{ path: string; at: number }[]> {
+    const record = Buffer.concat([Buffer.from(key, 'hex'), bytes])
+    const places = []
+    for (const path of await packsIn([join(this.daemon.folder, 'ipfs/packs'), ...this.disks])) {
+      const pack = await readFile(path).catch(() => Buffer.alloc(0))
+      for (let at = pack.indexOf(record); at >= 0; at = pack.indexOf(record, at + 1))
+        places.push({ path, at: at + record.length - 1 })
+    }
+    return places
+  }
+
+  async damage(block: Block): Promise<void> {
+    for (const { path, at } of await this.placesOf(block)) {
+      const file = await open(path, 'r+').catch(() => undefined)
+      await file?.write(Buffer.of(block.bytes.at(-1)! ^ 0xff), 0, 1, at).finally(() => file.close())
+    }
+  }
+
+  async remove(): Promise<void> {
+    await this.daemon.remove()
+    for (const disk of this.disks) for (const folder of [disk, `${disk}.away`]) await removeFolder(folder)
+  }
+}
+
+export const removeFolder = (folder: string): Promise<void> => rm(folder, { recursive: true, force: true })
+
+async function packsIn(folders: readonly string[]): Promise<string[]> {
+  const paths: string[] = []
+  for (const folder of folders)
+    for (const name of await readdir(folder).catch(() => [])) if (name.endsWith('.pack')) paths.push(join(folder, name))
+  return paths
+}
+
+export async function packBytes(disk: string): Promise<number> {
+  let bytes = 0
+  for (const path of await packsIn([disk])) bytes += (await stat(path).catch(() => undefined))?.size ?? 0
+  return bytes
+}

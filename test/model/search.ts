@@ -1,0 +1,76 @@
+/** The command that runs the model test with fresh seeds, or replays a script. `docs/design/testing.md` describes it. */
+
+import { randomInt } from 'node:crypto'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { buildPrograms } from '../tools/build-programs.ts'
+import { draw } from './draw.ts'
+import { isFailure, type Result, Runner } from './runner.ts'
+import { formatScript, parseScript } from './script.ts'
+import { shrink } from './shrink.ts'
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: 'string', default: '10' },
+    seed: { type: 'string', default: String(randomInt(2 ** 30)) },
+    script: { type: 'string' },
+    'keep-going': { type: 'boolean', default: false },
+    'shrink-minutes': { type: 'string', default: '5' },
+    patience: { type: 'string', default: '60' },
+    logs: { type: 'string' }
+  }
+})
+
+function numberOf(option: 'minutes' | 'seed' | 'shrink-minutes' | 'patience'): number {
+  if (!/^\d+(\.\d+)?$/.test(values[option])) throw new Error(`--${option} must be a number, not "${values[option]}"`)
+  return Number(values[option])
+}
+
+const startMs = Date.now()
+const endMs = startMs + 60_000 * numberOf('minutes')
+const shrinkMs = 60_000 * numberOf('shrink-minutes')
+const say = (line: string): void => console.log(`${((Date.now() - startMs) / 1000).toFixed(1).padStart(7)} s  ${line}`)
+const runner = new Runner(1000 * numberOf('patience'), values.script === undefined ? undefined : say)
+const verdicts = new Map<string, number>()
+const operations = new Map<string, number>()
+const count = (counts: Map<string, number>, key: string): unknown => counts.set(key, (counts.get(key) ?? 0) + 1)
+
+/** @returns whether it is a failure */
+async function report(title: string, result: Result): Promise<boolean> {
+  count(verdicts, result.verdict)
+  for (const { name } of result.script.slice(1)) count(operations, name)
+  say(`${title}: ${result.verdict} after ${result.script.length - 1} steps. ${result.message}`)
+  if (!isFailure(result)) return false
+  process.exitCode = 1
+  if (values.logs !== undefined) {
+    mkdirSync(values.logs, { recursive: true })
+    writeFileSync(join(values.logs, `${title.replace(' ', '-')}.log`), result.logs)
+  }
+  say(`  replay: --script '${formatScript(result.script)}'`)
+  if (shrinkMs === 0) return true
+  const { script, message } = await shrink(runner, result, Date.now() + shrinkMs)
+  say(`  shrunk: --script '${formatScript(script)}'\n${message}`)
+  return true
+}
+
+function printCounts(what: string, counts: Map<string, number>): void {
+  const total = [...counts.values()].reduce((sum, each) => sum + each, 0)
+  console.log(`${total} ${what}: ${[...counts].map(([name, times]) => `${times} ${name}`).join(', ')}`)
+}
+
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => void runner.close().finally(() => process.exit(125)))
+buildPrograms(process.env.QUORATE_CHECKOUT && resolve(process.env.QUORATE_CHECKOUT))
+try {
+  if (values.script !== undefined) await report('script', await runner.run(parseScript(values.script)))
+  else
+    for (let seed = numberOf('seed'); ; seed++) {
+      const hasFailed = await report(`seed ${seed}`, await runner.run(draw(seed)))
+      if (Date.now() >= endMs || (hasFailed && !values['keep-going'])) break
+    }
+} finally {
+  await runner.close()
+  printCounts('operations', operations)
+  printCounts('sequences', verdicts)
+}

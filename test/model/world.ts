@@ -1,0 +1,115 @@
+/** What an operation works with: the cluster, the model, and the ways to wait and to fail. */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError } from '@quorate/client'
+import type { Cluster } from './cluster.ts'
+import type { Block, Items } from './items.ts'
+import { type Claim, Entry, ONE_COPY } from './model.ts'
+import type { Peer } from './peer.ts'
+
+/** The product has broken a promise. */
+export class Violation extends Error {
+  /** A word for the promise. Shrinking keeps it. */
+  readonly kind: string
+  /** Whether waiting cannot help. */
+  readonly isFinal: boolean
+
+  constructor(kind: string, message: string, isFinal = false) {
+    super(message)
+    this.kind = kind
+    this.isFinal = isFinal
+  }
+}
+
+/** The model cannot know the result of a step, so the sequence ends without a verdict. */
+export class Undecided extends Error {}
+
+/** The errors after which nothing has changed. */
+const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not-found', 'not-enough-allocations']
+
+export class World {
+  readonly cluster: Cluster
+  readonly patienceMs: number
+  /** For the files of this sequence. */
+  readonly folder: string
+  /** The keys of the blocks that each peer may have lost without knowing it. */
+  readonly harmed = new Map<Peer, Set<string>>()
+  /** The IPNS names of the cluster, by their labels. */
+  readonly names = new Map<string, string>()
+  /** What the name `feed` points to. */
+  feed: Entry | undefined
+  /** The pins of the latest backup, and whether it has all their content. */
+  backup: Map<Entry, { readonly pin: Claim; readonly isWhole: boolean }> | undefined
+  /** The options of the follow. */
+  followOptions = ONE_COPY
+  /** The leader has acted on all expiries until then. */
+  expiredUntilMs = 0
+  /** The latest short expiry that was sent. */
+  soonMs = Infinity
+  /** Pins that the manual allows without a claim: shards of failed uploads, CAR parts, and shards that an operator has pinned. */
+  mayHaveLeftovers = false
+  /** Whether a peer has been stopped, or has lost something. */
+  hadFault = false
+  readonly #items: Items
+  readonly #entries = new Map<string, Entry>()
+
+  constructor(cluster: Cluster, items: Items, patienceMs: number, folder: string) {
+    this.folder = folder
+    this.cluster = cluster
+    this.#items = items
+    this.patienceMs = patienceMs
+  }
+
+  get entries(): Entry[] {
+    return [...this.#entries.values()]
+  }
+
+  get blocks(): Block[] {
+    return this.entries.flatMap(({ item }) => item.blocks)
+  }
+
+  async entry(name = 'a'): Promise<Entry> {
+    const item = await this.#items.get(name)
+    if (!this.#entries.has(item.cid))
+      this.#entries.set(item.cid, new Entry(item, this.cluster.setup['keep-removed'] !== undefined))
+    return this.#entries.get(item.cid)!
+  }
+
+  isHarmed(peer: Peer, blocks: readonly Block[]): boolean {
+    return blocks.some(({ key }) => this.harmed.get(peer)?.has(key))
+  }
+
+  /** Repeats a check until it passes. @throws its last error */
+  async eventually<T>(check: () => Promise<T>, furtherMs = 0): Promise<T> {
+    const endMs = performance.now() + this.patienceMs + furtherMs
+    for (let pauseMs = 50; ; pauseMs = Math.min(1000, 1.5 * pauseMs)) {
+      try {
+        return await check()
+      } catch (error) {
+        const isFinal = error instanceof Undecided || (error instanceof Violation && error.isFinal)
+        if (isFinal || performance.now() > endMs) throw error
+      }
+      await delay(pauseMs)
+    }
+  }
+
+  /** Sends a request that changes something. @returns undefined if it was refused, which only `mayRefuse` allows */
+  request<T>(mayRefuse: boolean, send: () => Promise<T>): Promise<T | undefined> {
+    return this.eventually(() =>
+      send().catch((error: unknown) => {
+        if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
+        if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
+          const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)
+          throw isExcused ? new Undecided(String(error)) : new Violation('error', String(error), true)
+        }
+        if (mayRefuse) return undefined
+        // The leader learns only after a moment that a peer is back.
+        throw new Violation('refused', String(error), !error.retryable)
+      })
+    )
+  }
+}
+
+export function demand(isTrue: boolean, kind: string, message: string): asserts isTrue {
+  if (!isTrue) throw new Violation(kind, message)
+}
