@@ -12,7 +12,7 @@
 
 import { ByteReader, ByteWriter } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { PARTS_UNTIL } from '../state/part-markers.ts'
+import { PARTS_UNTIL } from '../state/marks.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
 
 export interface TrackerConfig {

@@ -70,7 +70,12 @@ export async function* watchDrain(
     const countedMs = performance.now() - beganMs
     const last = { allocated, kept: Math.max(kept, copying + failed), stuck: ended ? failed : 0 }
     if (ended && handOver !== undefined)
-      return yield* finish(handOver, last, { moved, unchecked: allocated + everywhere + moved.size, removed }, options)
+      return yield* finish(
+        { handOver, keptCopies },
+        last,
+        { moved, unchecked: allocated + everywhere + moved.size, removed },
+        options
+      )
     yield withRemoved(last, removed)
     if (ended) return
     await delay(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), undefined, options)
@@ -82,7 +87,10 @@ const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
 
 /** Reports the progress of `handOver`. @param last - the result of the moves */
 async function* finish(
-  handOver: NonNullable<DrainComponents['handOver']>,
+  {
+    handOver,
+    keptCopies
+  }: Pick<DrainComponents, 'keptCopies'> & { handOver: NonNullable<DrainComponents['handOver']> },
   last: DrainProgress,
   { moved, unchecked, removed }: { moved: ReadonlySet<CidString>; unchecked: number; removed: number },
   options: AbortOptions
@@ -90,12 +98,21 @@ async function* finish(
   const abandoned = new AbortController()
   const call = { signal: AbortSignal.any([abandoned.signal, ...(options.signal ? [options.signal] : [])]) }
   let [stuckPins, stuckRemoved, isDone] = [last.stuck, 0, false]
+  let leftCopies = last.kept
   let wake = (): void => undefined
   const work = async (): Promise<void> => {
     // Pins that are stuck already would be counted twice.
     if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
     // This comes last, because a pin may be removed while it moves.
     await handOver.passRemoved((isSafe) => (isSafe ? removed-- : stuckRemoved++), call)
+    if (moved.size === 0 || stuckPins > 0) return
+    // The peer removes the copies that have waited for a check at its next attempt.
+    for (let untilMs = performance.now() + STUCK_AFTER_MS; leftCopies > 0 && performance.now() < untilMs; ) {
+      await delay(INTERVAL_MS, undefined, call)
+      const count = await keptCopies(call)
+      if (count < leftCopies) untilMs = performance.now() + STUCK_AFTER_MS
+      leftCopies = count
+    }
   }
   const working = work().finally(() => {
     isDone = true
@@ -113,7 +130,7 @@ async function* finish(
       if (!isDone) yield withRemoved({ allocated: last.allocated, kept, stuck: 0 }, Math.max(0, removed))
     }
     await working
-    const kept = Math.max(last.kept, stuckPins)
+    const kept = Math.max(leftCopies, stuckPins)
     yield withRemoved({ allocated: last.allocated, kept, stuck: stuckPins + stuckRemoved }, stuckRemoved)
   } finally {
     clearInterval(timer)

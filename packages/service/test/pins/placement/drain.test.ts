@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { DrainProgress, GlobalPinInfo, Pin, TrackerStatus } from '@quorate/client/api'
-import { watchDrain } from '../../../src/pins/placement/drain.ts'
+import { type DrainComponents, watchDrain } from '../../../src/pins/placement/drain.ts'
 import { staticMembers } from '../../members/static-members.ts'
 
 type Statuses = Readonly<Record<string, TrackerStatus>>
@@ -68,6 +68,36 @@ describe('a peer is drained', () => {
     )
     assert.equal(reports.length, 5)
     assert.deepEqual(reports.at(-1), { allocated: 1, kept: 0, stuck: 0 })
+  })
+
+  it('when a holder has checked a moved pin, however long that takes', async (context) => {
+    let [nowMs, kept] = [0, 1]
+    context.mock.method(performance, 'now', () => nowMs)
+    const checked = Promise.withResolvers<void>()
+    const peerMap = { a: { status: 'unpin_queued' }, b: { status: 'pinned' } }
+    const parts: DrainComponents = {
+      members,
+      pins: { async *list() {} },
+      keptCopies: async () => kept,
+      async *statuses() {
+        yield [{ cid: 'large', allocations: ['b'], peerMap } as unknown as GlobalPinInfo]
+      },
+      handOver: {
+        countRemoved: async () => 0,
+        async confirmPins(moved) {
+          assert.deepEqual([...moved], ['large'])
+          await checked.promise
+          kept = 0
+        },
+        passRemoved: async () => undefined
+      }
+    }
+    const reports: number[] = []
+    for await (const report of watchDrain(parts, 'a', {})) {
+      if (reports.push(report.kept) === 3) checked.resolve()
+      if (reports.length < 3) nowMs += 3_600_000
+    }
+    assert.deepEqual([reports.slice(0, 3), reports.at(-1)], [[1, 1, 1], 0])
   })
 
   it('never, if no other peer can store a pin that was moved', async (context) => {
