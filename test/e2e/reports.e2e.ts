@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -183,6 +183,21 @@ describe('a name', () => {
     await until('all have their content', async () =>
       (await states()).every((state) => /( kept|undefined)$/.test(state))
     )
+  })
+
+  it('is told to roll back after the removal of its current version', async () => {
+    let current = ''
+    for (const text of ['first', 'second']) {
+      await mkdir(join(folder, text))
+      await writeFile(join(folder, text, 'index.html'), text)
+      const { code, stderr } = await server.ctl('publish', join(folder, text), '--name', 'unused')
+      assert.equal(code, 0, stderr)
+      current = (await server.client.names.list()).find(({ label }) => label === 'unused')!.published!.value
+    }
+    await server.client.unpin(current.slice('/ipfs/'.length))
+    assert.match((await contents(client)).unused!.advice, /pin restore .* name rollback unused$/)
+    assert.equal((await server.ctl('name', 'rollback', 'unused')).code, 0)
+    await until('it has content', async () => (await contents()).unused?.state === 'kept')
   })
 })
 

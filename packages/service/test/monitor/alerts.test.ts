@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { IpfsConnector } from '@quorate/ipfs'
 import { Alerts } from '../../src/monitor/alerts.ts'
+import { createCollectionInformer } from '../../src/monitor/informers/collection.ts'
 import { createMetricStore } from '../../src/monitor/metric-store.ts'
 import { staticMembers } from '../members/static-members.ts'
 import { FakeLogger } from '../tracker/fakes.ts'
@@ -33,7 +35,7 @@ function setUp() {
     }
     return alerts.list().map(({ name, peer }) => `${name} ${peer}`)
   }
-  return { alive, logger, situation, measure, pass, alerts }
+  return { alive, logger, situation, measure, monitor, pass, alerts }
 }
 
 describe('an alert', () => {
@@ -49,6 +51,24 @@ describe('an alert', () => {
     const raised = 'warn alert: the peer does not answer'
     const cleared = 'info alert cleared: the peer does not answer'
     assert.deepEqual(logger.lines, [raised, cleared, raised, cleared])
+  })
+
+  it('names the reason while the garbage collection of a peer refuses', async () => {
+    const { monitor, pass, alerts } = setUp()
+    const row = { name: 'collection', state: 'idle', detail: 'it has blocks of unknown origin' }
+    const informer = createCollectionInformer(
+      { embedded: { workers: async () => [row] } } as unknown as IpfsConnector,
+      60_000
+    )
+    const after = async (state: string): Promise<string[]> => {
+      row.state = state
+      for (const metric of await informer.measure({})) monitor.put('b', metric, 60_000)
+      return pass(5)
+    }
+    assert.deepEqual(await after('idle'), [])
+    assert.deepEqual(await after('failing'), ['collection b'])
+    assert.match(alerts.list()[0]!.value, /unknown origin/)
+    assert.deepEqual(await after('idle'), [])
   })
 
   it('is not raised for a short outage', () => {
