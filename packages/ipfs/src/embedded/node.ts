@@ -41,6 +41,7 @@ import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
 import { DeletionGate } from './store/deletion-gate.ts'
+import { despiteBusyDisks } from './store/disk-io.ts'
 import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
 import { noteLostPins } from './store/folder-notes.ts'
@@ -122,6 +123,7 @@ export class EmbeddedNode {
       maxBytes: init.storageMaxBytes || Number.POSITIVE_INFINITY,
       onStuck: (error) => owner.onStuck(error),
       onRemoval: () => owner.onRemoval?.(),
+      onPackBack: () => this.#upkeep.checkAgain(),
       onLoss: () => this.#upkeep.audit()
     })
     this.#served = new ServedBlocks(this.#blocks)
@@ -138,6 +140,7 @@ export class EmbeddedNode {
         },
         rebuild: this.#rebuild,
         onFound: (cid) => this.#network?.exchange.found(cid, () => this.#blocks.get(cid)),
+        onChecked: () => this.#endWaitsForStored(),
         onPinsLost: () => owner.onPinsLost(),
         settleDuplicates: () => this.#disks.settleDuplicates(),
         onUnusable: (error) => this.noteFailure(error)
@@ -379,7 +382,8 @@ export class EmbeddedNode {
 
   async verifyPin({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
     const root = parseCid(cid)
-    const readIntact = async (block: CID): Promise<Uint8Array | undefined> => this.#blocks.readIntact(block)
+    const readIntact = (block: CID): Promise<Uint8Array | undefined> =>
+      despiteBusyDisks(() => this.#blocks.readIntact(block), signal)
     const check = await checkDag({ root, mode, readIntact, signal })
     // The search that follows a loss takes a while, and the caller may pin again at once.
     if (!check.isWhole && [mode, 'recursive'].includes(this.#pins.get(root) ?? '')) {
@@ -422,7 +426,7 @@ export class EmbeddedNode {
     const cid = parseCid(cidString)
     if (!isLocal) return this.#read(cid, signal)
     this.#blocks.pace.noteUse()
-    const bytes = inlineBytes(cid) ?? this.#blocks.get(cid)
+    const bytes = inlineBytes(cid) ?? (await this.#blocks.read(cid, signal))
     if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
     return bytes
   }
@@ -484,6 +488,15 @@ export class EmbeddedNode {
 
   // --- internal ---------------------------------------------------------------------------------------------------------------
 
+  /** A pin or a read may be waiting for a block of a disk that has come back. */
+  async #endWaitsForStored(): Promise<void> {
+    const exchange = this.#network?.exchange
+    for (const cid of exchange?.wanted() ?? []) {
+      const bytes = await this.#blocks.read(cid, this.#stopped.signal)
+      if (bytes !== undefined) exchange?.stored(cid, bytes)
+    }
+  }
+
   /** Reads a block from disk, or fetches it from other nodes. */
   async #read(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
     const inline = inlineBytes(cid)
@@ -492,7 +505,7 @@ export class EmbeddedNode {
     this.#blocks.pace.noteUse()
     this.#garbage.touch(cid)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
-    return this.#blocks.get(cid) ?? new Uint8Array(await this.#fetch(cid, signal))
+    return (await this.#blocks.read(cid, signal)) ?? new Uint8Array(await this.#fetch(cid, signal))
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */

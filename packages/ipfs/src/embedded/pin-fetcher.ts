@@ -65,7 +65,7 @@ export class PinFetcher {
       const isHere = storedBytes !== undefined
       const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
       if (isLeaf) unreadBlocks++
-      if (isHere && !isLeaf) data = this.#components.blocks.get(cid)
+      if (isHere && !isLeaf) data = await this.#components.blocks.read(cid, visitSignal)
       if (data === undefined && !isLeaf) {
         if (isHere)
           this.#components.logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')

@@ -11,6 +11,7 @@ import { IpfsRequestError } from '../errors.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
 import type { BlockKeeper } from './exchange/pushed-blocks.ts'
 import type { BlockStore } from './store/block-store.ts'
+import { despiteBusyDisks } from './store/disk-io.ts'
 import type { Garbage, Hold } from './store/garbage.ts'
 
 /** The number of blocks of an upload that are verified and written concurrently. */
@@ -100,7 +101,8 @@ export class Uploads implements BlockKeeper {
     hold.blocks.add(cid)
     const { blocks, store } = this.#components
     // An existing copy is read, so that adding content again repairs a damaged one.
-    if (!(await store(cid, bytes)) && blocks.verify(cid) !== 'intact') await store(cid, bytes)
+    if (!(await store(cid, bytes)) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact')
+      await store(cid, bytes)
   }
 
   end(uploadId: number): void {

@@ -226,6 +226,11 @@ export class Exchange {
     if (this.#isBitswapUsed) this.#broker?.announce?.(cid).catch(() => undefined)
   }
 
+  /** The blocks that requests wait for. */
+  wanted(): CID[] {
+    return Array.from(this.#wants.values(), ({ cid }) => cid)
+  }
+
   /** Like `stored`, for a block that is read only if a request waits for it. */
   found(cid: CID, read: () => Uint8Array | undefined): void {
     this.stored(cid, this.#wants.has(blockKey(cid)) ? read() : undefined)

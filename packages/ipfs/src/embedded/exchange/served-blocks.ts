@@ -28,7 +28,7 @@ export class ServedBlocks {
     this.#blocks.pace.noteUse()
     const bytes = await this.#packs.read(packCid(cid), undefined)
     signal.throwIfAborted()
-    return bytes ?? this.#blocks.get(cid)
+    return bytes ?? (await this.#blocks.read(cid, signal))
   }
 
   close(): void {

@@ -29,6 +29,7 @@ import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from '
 import { COPY_SHARE } from './compaction.ts'
 import type { DeletionPermit } from './deletion-gate.ts'
 import { isReadFailure } from './disk-faults.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import { LeafNotes } from './leaf-notes.ts'
 import { Pace } from './pace.ts'
 import { PackBuffer } from './pack-buffer.ts'
@@ -93,6 +94,8 @@ export interface BlockStoreInit {
   readonly onStuck?: (error: unknown) => void
   /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
   readonly onLoss?: () => void
+  /** Called when a pack that was empty has content, which the index may not know. */
+  readonly onPackBack?: () => void
   /** Called when a result of `locate` may have become wrong. */
   readonly onRemoval?: () => void
 }
@@ -107,6 +110,7 @@ export class BlockStore {
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
   readonly #onLoss: BlockStoreInit['onLoss']
+  readonly #onPackBack: BlockStoreInit['onPackBack']
   readonly #onRemoval: BlockStoreInit['onRemoval']
   readonly #fullPackBytes: number
   /** Packs that may have blocks without a location. They are not compacted. */
@@ -138,6 +142,7 @@ export class BlockStore {
     this.tables = new PackTables(init.folder, this.packs, this.index)
     this.origin = new PackOrigin(init.folder)
     this.#onLoss = init.onLoss
+    this.#onPackBack = init.onPackBack
     this.#onRemoval = init.onRemoval
     this.#database = init.database.db
     this.#next = new Group(this.#pool)
@@ -186,7 +191,7 @@ export class BlockStore {
     return (this.#unwritten(key)?.places.get(key) ?? (this.#unreadable.has(key) ? undefined : this.#find(key)))?.bytes
   }
 
-  /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. */
+  /** Returns undefined if the block is missing, damaged or unreadable. A damaged block is removed. @throws {DiskBusyError} */
   get(cid: CID): Uint8Array | undefined {
     const key = blockKey(cid)
     const unwritten = this.#unwritten(key)
@@ -204,6 +209,11 @@ export class BlockStore {
       this.#unreadable.add(key)
       return undefined
     }
+  }
+
+  /** Like `get`, but waits for a busy disk. */
+  read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return despiteBusyDisks(() => this.get(cid), signal)
   }
 
   /** Where another thread can read a block. Undefined if the block is missing, unreadable or not written yet. */
@@ -328,6 +338,11 @@ export class BlockStore {
   lookAt(pack: number): void {
     const known = this.packs.sizes.get(pack)
     const bytes = this.packs.sizeOnDisk(pack)
+    if (known === 0 && (bytes ?? 0) > 0 && this.#writing === undefined) {
+      this.packs.closePack(pack)
+      this.packs.setSize(pack, bytes)
+      this.#onPackBack?.()
+    }
     if (known === undefined || (bytes !== undefined && bytes >= known)) return
     this.packs.setSize(pack, bytes)
     if (this.#newest?.number === pack) this.#beginPack()
@@ -427,21 +442,25 @@ export class BlockStore {
   }
 
   async #packToWrite(bytes: number): Promise<PackWriter> {
+    if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) this.lookAt(this.#newest.number)
     if (this.#newest?.isUnlinked === true) this.#beginPack()
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
-    if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
     // Not between the next two steps, because a sweep relies on `lastPack` and `#newest` changing together.
     await this.origin.claimUpTo(this.index.lastPack + 1)
     const number = ++this.index.lastPack
-    const pack = this.packs.create(number, (path) => new PackWriter(number, path))
+    const pack = this.packs.create(number, (path, io) => new PackWriter(number, path, io))
     this.#newest = pack
-    await syncFolder(dirname(this.packs.path(number))).catch((error: unknown) => {
-      // The name of this pack may not survive a loss of power.
-      this.#beginPack()
-      throw error
-    })
+    const folder = dirname(this.packs.path(number))
+    await this.packs
+      .ioOf(number)
+      .run(() => syncFolder(folder), this.packs.hasReadyDisk)
+      .catch((error: unknown) => {
+        // The name of this pack may not survive a loss of power.
+        this.#beginPack()
+        throw error
+      })
     return pack
   }
 
@@ -531,7 +550,7 @@ export class BlockStore {
   /** Appends the blocks to the newest pack and syncs it. Resolves to their locations. */
   async #append(group: Group): Promise<Change[]> {
     const pack = await this.#packToWrite(group.bytes)
-    const start = await pack.append(group.blocks).catch((error: unknown) => {
+    const start = await pack.append(group.blocks, this.packs.hasReadyDisk).catch((error: unknown) => {
       if (this.#newest === pack) this.#newest = undefined
       throw error
     })

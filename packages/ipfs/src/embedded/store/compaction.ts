@@ -6,12 +6,12 @@
  * the bytes that the sweep has counted in the index. Only if they do not, because the pack is damaged, is the whole index read.
  */
 
-import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { freeBytes } from '@quorate/base'
-import { spaceOf, withRoom } from '@quorate/base/disk'
+import { withRoom } from '@quorate/base/disk'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
 import { HEADER_BYTES, isSamePlace } from './pack-format.ts'
 import { listPack } from './pack-listing.ts'
@@ -56,10 +56,15 @@ export async function compactPacks(
   for (const pack of sparse.sort((a, b) => sizeOf(a) - sizeOf(b))) {
     if (turn.isOver) await turn.pause()
     const disk = store.packs.catalog.disk(pack)
-    if (disk === undefined || readOnly.has(disk) || !isRemovable(store, pack)) continue
+    if (disk === undefined || readOnly.has(disk)) continue
     try {
-      if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
-      await removePack(store, pack, turn)
+      await despiteBusyDisks(async () => {
+        // A disk that was given up and has come back may have other locations than were counted.
+        store.permit.assertValid()
+        if (!isRemovable(store, pack)) return
+        if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
+        await removePack(store, pack, turn)
+      }, signal)
     } catch (error) {
       // The disk may recover, and the others still need their space.
       if (isReadOnly(error) && store.packs.listed.length > 0) readOnly.add(disk)
@@ -71,13 +76,13 @@ export async function compactPacks(
 
 /** The system frees a file when its last descriptor is closed, and delays other syncs meanwhile. So this frees it in the thread pool, and in parts. */
 async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<void> {
-  await using file = await open(store.packs.path(pack), 'r+').catch(() => undefined)
+  await using file = await store.packs.openFile(pack, 'r+').catch(() => undefined)
   if (!isRemovable(store, pack)) return
   store.removePack(pack)
   // A file with another name, such as a hard link in a backup, stays whole.
-  const { size = 0, nlink } = (await file?.stat()) ?? {}
+  const { size = 0, nlink } = (await file?.use((handle) => handle.stat())) ?? {}
   for (let left = size - FREED_BYTES; nlink === 0 && left > 0 && turn.isBusy; left -= FREED_BYTES) {
-    await file?.truncate(left)
+    await file?.use((handle) => handle.truncate(left))
     await turn.pause()
   }
 }
@@ -97,7 +102,7 @@ async function moveBlocks(
   const mark = store.mark()
   const needed = await neededBlocks(store, pack, bytes, turn, signal)
   const folder = dirname(store.packs.path(pack))
-  if ((spaceOf(folder)?.freeBytes ?? Number.POSITIVE_INFINITY) <= 2 * (bytes + STEP_BYTES))
+  if (store.packs.freeBytesBeside(pack) <= 2 * (bytes + STEP_BYTES))
     return await moveInSteps(store, needed, folder, turn)
   let unwrittenBytes = 0
   for (const entry of needed) {

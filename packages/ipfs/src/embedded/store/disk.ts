@@ -4,14 +4,15 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'
-import { replaceFile, spaceOf } from '@quorate/base/disk'
+import { replaceFile } from '@quorate/base/disk'
+import { DiskBusyError, DiskIo, directIo } from './disk-io.ts'
 import { spareBytes } from './repo-limit.ts'
 
 export const MARKER = 'quorate-disk'
+export const SILENT = 'it does not answer'
 /** After an error, other disks are preferred for this time. */
 const FAULT_MS = 60_000
 
@@ -19,6 +20,7 @@ export class Disk {
   readonly folder: string
   /** True for the folder `packs` of the node, which needs no marker. */
   readonly isBuiltIn: boolean
+  readonly io: DiskIo
   /** `write`: it gets new packs. `drain`: its packs move to other disks. `read`: neither. */
   role: 'write' | 'drain' | 'read' = 'write'
   capacityBytes = Number.POSITIVE_INFINITY
@@ -36,6 +38,7 @@ export class Disk {
   constructor(folder: string, isBuiltIn: boolean) {
     this.folder = folder
     this.isBuiltIn = isBuiltIn
+    this.io = isBuiltIn ? directIo : new DiskIo(folder)
     this.absence = isBuiltIn ? undefined : 'it has not answered yet'
   }
 
@@ -53,27 +56,31 @@ export class Disk {
     return this.limitBytes - this.bytes
   }
 
-  /** A recent error of a read or a write. */
+  /** A recent error of a read or a write, or a call that does not end. */
   get fault(): string | undefined {
+    if (this.io.isSilent) return SILENT
     return this.#fault !== undefined && performance.now() - this.#fault.atMs < FAULT_MS ? this.#fault.text : undefined
   }
 
   noteFault(error: unknown): void {
+    if (error instanceof DiskBusyError) return
     this.#fault = { text: errorMessage(error), atMs: performance.now() }
   }
 
   /** @param sharers - the number of writable disks on this file system, which share its free space */
   readSpace(sharers: number): void {
-    this.#fullBytes = this.bytes + Math.floor(spareBytes(spaceOf(this.folder)) / Math.max(1, sharers))
+    this.#fullBytes = this.bytes + Math.floor(spareBytes(this.io.space(this.folder)) / Math.max(1, sharers))
   }
 
-  /** Returns why the folder is not the disk that was taken into use, or undefined if it is. */
+  /** Returns why the folder is not the disk that was taken into use, or undefined if it is. @throws {DiskBusyError} */
   whyGone(): string | undefined {
     if (this.isBuiltIn) return undefined
     try {
-      if (readFileSync(join(this.folder, MARKER), 'utf8') === this.identity.marker) return undefined
+      if (this.io.call<string>('readFileSync', join(this.folder, MARKER), 'utf8') === this.identity.marker)
+        return undefined
       return `its file ${MARKER} has changed`
     } catch (error) {
+      if (error instanceof DiskBusyError) throw error
       return this.#explain(error)
     }
   }
@@ -85,9 +92,11 @@ export class Disk {
    */
   async readMarker(storeId: string): Promise<string | undefined> {
     const path = join(this.folder, MARKER)
-    const text = await readFile(path, 'utf8').catch((cause: unknown) => {
-      throw new Error(this.#explain(cause), { cause })
-    })
+    const text = await this.io
+      .run(() => readFile(path, 'utf8'))
+      .catch((cause: unknown) => {
+        throw new Error(this.#explain(cause), { cause })
+      })
     if (text.startsWith(`${storeId} `)) return text
     if (text.trim() !== '')
       throw new Error(`it belongs to another IPFS node. If that node is gone, empty the file ${path}`)
@@ -97,11 +106,12 @@ export class Disk {
   /** Resolves to the text of the marker. */
   async fillMarker(storeId: string): Promise<string> {
     const marker = `${storeId} ${randomUUID()}\n`
-    await replaceFile(join(this.folder, MARKER), marker, { mode: 0o600 })
+    await this.io.run(() => replaceFile(join(this.folder, MARKER), marker, { mode: 0o600 }))
     return marker
   }
 
   #explain(error: unknown): string {
+    if (error instanceof DiskBusyError) return SILENT
     return (error as NodeJS.ErrnoException).code === 'ENOENT'
       ? `it is not mounted, or it is new and needs the empty file ${join(this.folder, MARKER)}`
       : errorMessage(error)

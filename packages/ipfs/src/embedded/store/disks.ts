@@ -14,7 +14,8 @@ import type { DiskInit, DiskStatus } from '../../connector.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { packChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
-import { Disk, MARKER } from './disk.ts'
+import { Disk, MARKER, SILENT } from './disk.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import { readNote } from './folder-notes.ts'
 import { packNumber } from './pack-files.ts'
 import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
@@ -22,10 +23,9 @@ import { movePack, settleDuplicate, UNFINISHED_COPY } from './pack-moves.ts'
 /** `pack-catalog.ts` has one byte for the disk of a pack. */
 const MAX_DISKS = 200
 const WATCH_INTERVAL_MS = 2000
-/** A disk that does not answer for this time counts as missing. A sleeping one needs about ten seconds. */
-const ANSWER_MS = 60_000
 /** How long a start or a change of the list waits for disks of which none answers. */
 const FIRST_ANSWER_MS = 15_000
+const NAMES_AT_A_TIME = 1024
 const DRAIN_AGAIN_MS = 60_000
 /** More packs than a missing disk can have. */
 const NUMBER_GAP = 1_000_000
@@ -44,8 +44,8 @@ export class Disks {
   readonly #idFile: string
   readonly #signal: AbortSignal
   #storeId: Promise<string> | undefined
-  /** At most one for each disk, so that a hanging disk takes only one thread of the pool. */
-  readonly #looks = new Map<Disk, { readonly ended: Promise<void>; readonly beganMs: number }>()
+  /** At most one for each disk. */
+  readonly #looks = new Map<Disk, Promise<void>>()
   /** Packs whose number another disk has too, or has had. */
   readonly #duplicates: { readonly pack: number; readonly disk: Disk }[] = []
   /** Why a disk could not be drained, and when. */
@@ -55,6 +55,8 @@ export class Disks {
   #namesRead = 0
   #timer: NodeJS.Timeout | undefined
   #draining: Promise<void> | undefined
+  /** The original of its last pack is deleted after the pack has moved. */
+  #drainingDisk: Disk | undefined
 
   /** @param folder - of the node. @param signal - ends all work */
   constructor(components: DisksComponents, folder: string, signal: AbortSignal) {
@@ -79,6 +81,7 @@ export class Disks {
   /** Resolves after the signal has aborted. */
   async ended(): Promise<void> {
     clearInterval(this.#timer)
+    for (const { io } of this.#parts.blocks.packs.listed) if (io.isBusy) io.giveUp()
     await this.#draining
   }
 
@@ -100,6 +103,7 @@ export class Disks {
     packs.builtIn.capacityBytes = Number.POSITIVE_INFINITY
     packs.listed = Array.from(wanted, ([folder, { capacityBytes, drain }]) => {
       const disk = known.find((each) => resolve(each.folder) === folder) ?? new Disk(folder, false)
+      if (!disk.isBuiltIn) disk.io.onHang = () => packs.drop(disk, SILENT)
       disk.role = drain === true ? 'drain' : 'write'
       disk.capacityBytes = capacityBytes || Number.POSITIVE_INFINITY
       return disk
@@ -133,7 +137,7 @@ export class Disks {
     return this.#parts.blocks.packs.listed.map((disk) => {
       const { folder, packs, bytes, absence } = disk
       const failure = this.#drainFailures.get(disk)?.text ?? disk.fault
-      const drain = packs === 0 && this.#parts.isChecked() ? 'drained' : 'draining'
+      const drain = packs === 0 && disk !== this.#drainingDisk && this.#parts.isChecked() ? 'drained' : 'draining'
       const present = disk.role === 'drain' ? drain : 'active'
       return {
         folder,
@@ -159,42 +163,35 @@ export class Disks {
   // --- watching -------------------------------------------------------------------------------------------------------------
 
   #watch(): void {
-    const { packs } = this.#parts.blocks
-    for (const disk of packs.listed) {
-      const beganMs = this.#looks.get(disk)?.beganMs
-      if (beganMs === undefined) void this.#look(disk)
-      else if (!disk.isBuiltIn && disk.absence === undefined && performance.now() - beganMs >= ANSWER_MS)
-        packs.drop(disk, 'it does not answer')
-      if (beganMs !== undefined) this.#log(disk)
-    }
+    for (const disk of this.#parts.blocks.packs.listed) void this.#look(disk)
     this.#drainSoon()
   }
 
   /** Never rejects. */
   #look(disk: Disk): Promise<void> {
     const running = this.#looks.get(disk)
-    if (running !== undefined) return running.ended
+    if (running !== undefined) return running
     const { packs } = this.#parts.blocks
     const look = async (): Promise<void> => {
       if (disk.absence !== undefined) await this.#attach(disk)
-      // In the thread pool first, where a hanging disk does not stop the node.
-      else await readFile(join(disk.folder, MARKER)).catch(() => undefined)
+      // In the thread pool first, so that the node need not wait for a disk that is asleep.
+      else await disk.io.run(() => readFile(join(disk.folder, MARKER))).catch(() => undefined)
       if (this.#signal.aborted || !packs.confirm(disk)) return
       const isSharing = (other: Disk): boolean => other.isWritable && other.identity.device === disk.identity.device
       disk.readSpace(packs.listed.filter(isSharing).length)
       // A disk that has become read-only is reported before a write goes to it.
-      if (disk.isWritable) await access(disk.folder, constants.W_OK)
+      if (disk.isWritable) await disk.io.run(() => access(disk.folder, constants.W_OK))
     }
     const ended = look()
       .catch((error: unknown) => {
         if (disk.absence === undefined) disk.noteFault(error)
-        else disk.absence = errorMessage(error)
+        else disk.absence = disk.io.isSilent ? SILENT : errorMessage(error)
       })
       .then(() => {
         this.#looks.delete(disk)
         this.#log(disk)
       })
-    this.#looks.set(disk, { ended, beganMs: performance.now() })
+    this.#looks.set(disk, ended)
     return ended
   }
 
@@ -214,13 +211,8 @@ export class Disks {
     })
     const storeId = await this.#storeId
     const found = await disk.readMarker(storeId)
-    const { dev: device, ino: inode } = await stat(disk.folder, { bigint: true })
-    const numbers: number[] = []
-    for await (const { name } of await opendir(disk.folder, { bufferSize: 1024 })) {
-      this.#namesRead++
-      const pack = packNumber(name)
-      if (pack !== undefined) numbers.push(pack)
-    }
+    const { dev: device, ino: inode } = await disk.io.run(() => stat(disk.folder, { bigint: true }))
+    const numbers = await this.#packsOn(disk)
     const last = numbers.reduce((a, b) => Math.max(a, b), 0)
     // Before the marker is filled, because the disk looks like one of this node afterwards.
     if (found === undefined && numbers.length > 0) {
@@ -251,7 +243,24 @@ export class Disks {
     }
     if (numbers.length > 0 && this.#timer !== undefined) this.#parts.onPacksFound()
     if (this.#timer !== undefined) await origin.claimUpTo(index.lastPack)
-    if (this.#draining === undefined) await rm(join(disk.folder, UNFINISHED_COPY), { force: true })
+    if (this.#draining === undefined) await disk.io.run(() => rm(join(disk.folder, UNFINISHED_COPY), { force: true }))
+  }
+
+  async #packsOn({ folder, io }: Disk): Promise<number[]> {
+    const numbers: number[] = []
+    const entries = (await io.run(() => opendir(folder, { bufferSize: NAMES_AT_A_TIME })))[Symbol.asyncIterator]()
+    const readSome = async (): Promise<boolean> => {
+      for (let count = 0; count < NAMES_AT_A_TIME; count++) {
+        const { done, value } = await entries.next()
+        if (done === true) return false
+        this.#namesRead++
+        const pack = packNumber(value.name)
+        if (pack !== undefined) numbers.push(pack)
+      }
+      return true
+    }
+    while (await io.run(readSome));
+    return numbers
   }
 
   // --- draining -------------------------------------------------------------------------------------------------------------
@@ -265,6 +274,7 @@ export class Disks {
     if (disk === undefined || this.#signal.aborted || !this.#parts.isChecked()) return
     this.#draining ??= this.#drain(disk).finally(() => {
       this.#draining = undefined
+      this.#drainingDisk = undefined
     })
   }
 
@@ -274,6 +284,7 @@ export class Disks {
     const { packs } = blocks
     const pause = this.#pause()
     let failure: string | undefined
+    this.#drainingDisk = disk
     await blocks.endPack().catch(() => undefined)
     for (const pack of packs.catalog.keys(disk)) {
       if (disk.role !== 'drain' || this.#signal.aborted || !isChecked()) return
@@ -282,7 +293,7 @@ export class Disks {
         failure = 'the other disks have no room for its content'
         break
       }
-      await movePack(packs, pack, to, pause).catch((error: unknown) => {
+      await despiteBusyDisks(() => movePack(packs, pack, to, pause), this.#signal).catch((error: unknown) => {
         failure = `cannot move pack ${pack}: ${errorMessage(error)}`
       })
     }

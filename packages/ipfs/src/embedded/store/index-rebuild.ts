@@ -54,7 +54,7 @@ export class IndexRebuild {
     const find = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
       onWait(true)
       for (;;) {
-        const bytes = blocks.get(cid)
+        const bytes = await blocks.read(cid, signal)
         if (bytes !== undefined) return bytes
         if (!mayFind()) break
         await delay(POLL_MS, undefined, { signal })

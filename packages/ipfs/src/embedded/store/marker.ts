@@ -64,7 +64,7 @@ export class Marker {
         continue
       }
       const cid = unpackCid(packed)
-      const bytes = inlineBytes(cid) ?? blocks.get(cid)
+      const bytes = inlineBytes(cid) ?? (await blocks.read(cid, this.#signal))
       if (bytes !== undefined) await this.#follow(cid, bytes, isFinished)
       else if (isFinished) missing.push(cid)
     }

@@ -1,6 +1,5 @@
 /** Adds the blocks of a pack to the index: from its table if it has one, otherwise by a search. Called by `store-check.ts`. */
 
-import { closeSync, openSync } from 'node:fs'
 import type { CID } from 'multiformats/cid'
 import { type Change, packChange, placeChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
@@ -57,6 +56,7 @@ export async function adoptPack(
   const hasLostBlock =
     store.index.coveredBytes(pack) === undefined && store.index.get(TABLE_PREFIX + pack) !== undefined
   const table = hasLostBlock ? undefined : await store.tables.read(pack)
+  const io = store.packs.ioOf(pack)
   let file: number | undefined
   try {
     if (table?.end === end) {
@@ -69,9 +69,9 @@ export async function adoptPack(
       // The index may have been lost to a fault that has damaged blocks too.
       if (found + blocks.length > 0) changes.push(scrubAtOnce())
     } else {
-      file = openSync(store.packs.path(pack), 'r')
+      file = io.call<number>('openSync', store.packs.path(pack), 'r')
       let isDamaged = false
-      for (const record of searchPack({ pack, start, end, file, isKnown })) {
+      for (const record of searchPack({ pack, start, end, file, io, isKnown })) {
         if (record === 'damage') isDamaged = true
         else if (record.bytes !== undefined && add(record.key, record.place))
           store.leaves.note(record.key, record.bytes)
@@ -86,7 +86,7 @@ export async function adoptPack(
     // The rest may have needed blocks. The next start tries again.
     store.keepPack(pack)
   } finally {
-    if (file !== undefined) closeSync(file)
+    if (file !== undefined) io.close(file)
   }
   await flush()
   return found

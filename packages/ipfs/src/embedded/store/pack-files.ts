@@ -4,14 +4,15 @@
  * A start reads only the names. The size of a pack is looked up when it is first needed, or by `measure`.
  */
 
-import { closeSync, mkdirSync, opendirSync, openSync, statSync, truncateSync, unlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, opendirSync, type Stats } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
 import type { DeletionPermit } from './deletion-gate.ts'
 import { Disk } from './disk.ts'
 import { isReadFailure } from './disk-faults.ts'
+import { DiskBusyError, type DiskFile, type DiskIo, despiteBusyDisks, directIo } from './disk-io.ts'
 import { PackCatalog } from './pack-catalog.ts'
 import { type Place, readBlock } from './pack-format.ts'
 
@@ -52,7 +53,7 @@ export class PackFiles {
   readonly sizes: PackSizes
   readonly #onDiskLost: (() => void) | undefined
   /** Packs that are open for reading, most recently used last. */
-  readonly #open = new Map<number, number>()
+  readonly #open = new Map<number, { readonly file: number; readonly io: DiskIo }>()
   /** The disk on which a pack was last created, or could not be. */
   #newestDisk: Disk | undefined
   /** The disks on which the current write has failed. */
@@ -103,7 +104,12 @@ export class PackFiles {
     const bytes = this.catalog.size(pack)
     this.closePack(pack)
     this.catalog.set(pack, disk, bytes)
-    if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
+    try {
+      if (bytes === undefined && disk.packs <= MEASURED_AT_ONCE) this.#measure(pack)
+    } catch (error) {
+      // It is measured at its first use.
+      if (!(error instanceof DiskBusyError)) throw error
+    }
   }
 
   /** Looks up the sizes that are not known yet, in short turns. */
@@ -133,10 +139,24 @@ export class PackFiles {
     return packPath(this.catalog.disk(pack)?.folder ?? this.folder, pack)
   }
 
+  /** Makes the calls for the file at `path`. */
+  ioOf(pack: number): DiskIo {
+    return this.catalog.disk(pack)?.io ?? directIo
+  }
+
+  openFile(pack: number, flags: string): Promise<DiskFile> {
+    return this.ioOf(pack).open(this.path(pack), flags)
+  }
+
+  /** Of the file system that has the pack. */
+  freeBytesBeside(pack: number): number {
+    return this.ioOf(pack).space(dirname(this.path(pack)))?.freeBytes ?? Number.POSITIVE_INFINITY
+  }
+
   /** Undefined if the file is missing. */
   sizeOnDisk(pack: number): number | undefined {
     try {
-      return statSync(this.path(pack)).size
+      return this.ioOf(pack).call<Stats>('statSync', this.path(pack)).size
     } catch (error) {
       if (this.#isMissing(pack, error) || isReadFailure(error)) return undefined
       throw error
@@ -163,20 +183,21 @@ export class PackFiles {
     return place === undefined || disk === undefined || disk.isBuiltIn ? place : { ...place, folder: disk.folder }
   }
 
-  /** Returns undefined if the bytes are damaged or missing. @throws the error of the system */
+  /** Returns undefined if the bytes are damaged or missing. @throws {DiskBusyError} or the error of the system */
   read(place: Place): Uint8Array | undefined {
     const { pack } = place
     try {
-      let file = this.#open.get(pack)
-      if (file === undefined) {
-        file = openSync(this.path(pack), 'r')
+      const io = this.ioOf(pack)
+      let open = this.#open.get(pack)
+      if (open === undefined) {
+        open = { file: io.call<number>('openSync', this.path(pack), 'r'), io }
         for (const oldest of this.#open.keys()) {
           if (this.#open.size < OPEN_PACKS) break
           this.closePack(oldest)
         }
       } else this.#open.delete(pack)
-      this.#open.set(pack, file)
-      return readBlock(file, place)
+      this.#open.set(pack, open)
+      return readBlock(open.file, place, io)
     } catch (error) {
       if (this.#isMissing(pack, error)) return undefined
       throw error
@@ -188,7 +209,7 @@ export class PackFiles {
     const { code } = error as NodeJS.ErrnoException
     const disk = this.catalog.disk(pack)
     // A lack of descriptors says nothing about the disk.
-    if (code === 'EMFILE' || code === 'ENFILE') return false
+    if (code === 'EMFILE' || code === 'ENFILE' || error instanceof DiskBusyError) return false
     if (disk !== undefined && !this.confirm(disk)) return true
     if (isReadFailure(error)) disk?.noteFault(error)
     return code === 'ENOENT'
@@ -198,7 +219,7 @@ export class PackFiles {
 
   truncate(pack: number, bytes: number, permit: DeletionPermit): void {
     if (!this.#mayChange(pack, permit)) return
-    truncateSync(this.path(pack), bytes)
+    this.ioOf(pack).call('truncateSync', this.path(pack), bytes)
     this.setSize(pack, bytes)
   }
 
@@ -206,7 +227,7 @@ export class PackFiles {
     if (!this.#mayChange(pack, permit)) return
     this.closePack(pack)
     try {
-      unlinkSync(this.path(pack))
+      this.ioOf(pack).call('unlinkSync', this.path(pack))
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
     }
@@ -227,7 +248,7 @@ export class PackFiles {
     return this.listed.find((disk) => disk.absence !== undefined)
   }
 
-  /** Whether the disk is in use and still has its marker. If it has lost the marker, its packs count as missing. */
+  /** Whether the disk is in use and still has its marker. If it has lost the marker, its packs count as missing. @throws {DiskBusyError} */
   confirm(disk: Disk): boolean {
     const reason = disk.absence === undefined ? disk.whyGone() : undefined
     if (reason !== undefined) this.drop(disk, reason)
@@ -243,18 +264,22 @@ export class PackFiles {
     this.#onDiskLost?.()
   }
 
-  /** The writable disk with the most room. One without a recent error is preferred. */
+  /** The writable disk with the most room. One that answers and has no recent error is preferred. */
   bestDisk(): Disk | undefined {
-    const rank = (disk: Disk): number => (disk.roomBytes <= 0 ? 2 : 0) + (disk.fault === undefined ? 0 : 1)
+    const rank = (disk: Disk): number =>
+      (disk.roomBytes <= 0 ? 4 : 0) + (disk.io.isBusy ? 2 : 0) + (disk.fault === undefined ? 0 : 1)
     return (this.listed.length === 0 ? [this.builtIn] : this.listed)
       .filter((disk) => disk.isWritable && !this.#tried.has(disk))
       .sort((a, b) => rank(a) - rank(b) || b.roomBytes - a.roomBytes)[0]
   }
 
+  /** Whether a new pack would go to a disk that answers. */
+  readonly hasReadyDisk = (): boolean => this.bestDisk()?.io.isBusy === false
+
   /** Whether this many more bytes should go to the pack that is being written, and not to a new one. */
   accepts(pack: number, bytes: number): boolean {
     const disk = this.catalog.disk(pack)
-    if (disk?.isWritable !== true) return false
+    if (disk?.isWritable !== true || disk.io.isBusy) return false
     if (this.listed.length === 0) return true
     if ((this.catalog.size(pack) ?? 0) >= disk.limitBytes * PACK_SHARE) return false
     return disk.roomBytes >= bytes || this.bestDisk() === disk
@@ -265,13 +290,13 @@ export class PackFiles {
    *
    * @throws {IpfsRequestError} `no-space` if no disk can be written
    */
-  create<T>(pack: number, make: (path: string) => T): T {
+  create<T>(pack: number, make: (path: string, io: DiskIo) => T): T {
     let disk = this.bestDisk()
     while (disk !== undefined && !this.confirm(disk)) disk = this.bestDisk()
     this.#newestDisk = disk
     if (disk === undefined)
       throw new IpfsRequestError('cannot store blocks: each disk is missing or is being drained', 'no-space')
-    const made = make(packPath(disk.folder, pack))
+    const made = make(packPath(disk.folder, pack), disk.io)
     this.catalog.set(pack, disk, 0)
     return made
   }
@@ -285,9 +310,13 @@ export class PackFiles {
           if (this.#newestDisk?.absence === undefined) return result
           throw new Error(`the disk ${this.#newestDisk.folder} is gone: ${this.#newestDisk.absence}`)
         } catch (error) {
+          if (error instanceof DiskBusyError) {
+            if (!this.hasReadyDisk()) await error.ended
+            continue
+          }
           const disk = this.#newestDisk
           if (disk === undefined || this.listed.length === 0 || this.#tried.has(disk)) throw error
-          if (this.confirm(disk) && !isDiskFull(error)) disk.noteFault(error)
+          if ((await despiteBusyDisks(() => this.confirm(disk))) && !isDiskFull(error)) disk.noteFault(error)
           this.#tried.add(disk)
           if (this.bestDisk() === undefined) throw error
         }
@@ -298,9 +327,9 @@ export class PackFiles {
   }
 
   closePack(pack: number): void {
-    const file = this.#open.get(pack)
+    const open = this.#open.get(pack)
     this.#open.delete(pack)
-    if (file !== undefined) closeSync(file)
+    open?.io.close(open.file)
   }
 }
 

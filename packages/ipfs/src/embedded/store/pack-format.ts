@@ -7,8 +7,8 @@
  * Packs of earlier releases also contain padding: records with a multihash of one byte and a wrong checksum, which readers skip. The last record may be a table (`pack-tables.ts`).
  */
 
-import { readSync } from 'node:fs'
 import { checksumOf } from './checksum.ts'
+import { directIo } from './disk-io.ts'
 
 /** The size of a record without its multihash and its bytes. */
 export const HEADER_BYTES = 9
@@ -36,14 +36,9 @@ export function encodeHeader(key: string, bytes: number, checksum: number): Uint
 }
 
 /** Returns undefined if the bytes are damaged or missing. */
-export function readBlock(file: number, { offset, bytes, checksum }: Place): Uint8Array | undefined {
-  const data = Buffer.allocUnsafeSlow(bytes)
-  for (let at = 0; at < bytes; ) {
-    const count = readSync(file, data, at, bytes - at, offset + at)
-    if (count === 0) return undefined
-    at += count
-  }
-  return checksumOf(data) === checksum ? data : undefined
+export function readBlock(file: number, { offset, bytes, checksum }: Place, io = directIo): Uint8Array | undefined {
+  const data = io.read(file, bytes, offset)
+  return data.length === bytes && checksumOf(data) === checksum ? data : undefined
 }
 
 export const isSamePlace = (a: Place | undefined, b: Place): boolean =>

@@ -1,7 +1,5 @@
 /** Lists and reads the blocks of one pack, in the order of their bytes. Used by `compaction.ts`, `scrubber.ts` and `pack-sealer.ts`. */
 
-import { closeSync, openSync } from 'node:fs'
-import { open } from 'node:fs/promises'
 import type { BlockStore } from './block-store.ts'
 import { checksumOf } from './checksum.ts'
 import { isReadFailure } from './disk-faults.ts'
@@ -23,10 +21,11 @@ export async function listPack(store: ListedStore, pack: number, turn: Turn): Pr
 export async function listRecords(store: ListedStore, pack: number, turn: Turn): Promise<PackList> {
   const list = new PackList(pack)
   const isKnown = (key: string, place: Place): boolean => isSamePlace(store.index.place(key), place)
+  const io = store.packs.ioOf(pack)
   let file: number | undefined
   try {
-    file = openSync(store.packs.path(pack), 'r')
-    for (const record of searchPack({ pack, file, start: 0, end: store.packs.sizes.get(pack) ?? 0, isKnown })) {
+    file = io.call<number>('openSync', store.packs.path(pack), 'r')
+    for (const record of searchPack({ pack, file, io, start: 0, end: store.packs.sizes.get(pack) ?? 0, isKnown })) {
       if (record === 'damage') list.isComplete = false
       else list.add({ key: record.key, place: record.place, leaf: undefined })
       if (turn.isOver) await turn.pause()
@@ -35,7 +34,7 @@ export async function listRecords(store: ListedStore, pack: number, turn: Turn):
     if (!isReadFailure(error) && !isMissing(error)) throw error
     list.isComplete = false
   } finally {
-    if (file !== undefined) closeSync(file)
+    if (file !== undefined) io.close(file)
   }
   return list
 }
@@ -53,14 +52,14 @@ export async function* readListed(
   const unlessLost = (error: unknown): undefined => {
     if (!isReadFailure(error) && !isMissing(error)) throw error
   }
-  await using file = await open(store.packs.path(list.pack), 'r').catch(unlessLost)
+  await using file = await store.packs.openFile(list.pack, 'r').catch(unlessLost)
   let buffer = Buffer.alloc(0)
   let [start, end] = [0, 0]
   for (const entry of list) {
     const { offset, bytes, checksum } = entry.place
     if (offset + bytes > end) {
       if (buffer.length < Math.max(bytes, READ_BYTES)) buffer = Buffer.allocUnsafeSlow(Math.max(bytes, READ_BYTES))
-      const read = await file?.read(buffer, 0, buffer.length, offset).catch(unlessLost)
+      const read = await file?.use((handle) => handle.read(buffer, 0, buffer.length, offset)).catch(unlessLost)
       start = offset
       end = start + (read?.bytesRead ?? 0)
     }

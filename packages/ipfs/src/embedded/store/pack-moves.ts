@@ -1,17 +1,27 @@
 /** Moves a whole pack to another disk, and settles a number that two disks have. Called by `disks.ts`. */
 
-import { renameSync, statSync, unlinkSync } from 'node:fs'
-import { open, rm } from 'node:fs/promises'
+import type { BigIntStats } from 'node:fs'
+import { rename, rm, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncFolder } from '@quorate/base/disk'
 import type { BlockStore } from './block-store.ts'
 import type { Disk } from './disk.ts'
 import { isReadFailure, isReadOnly } from './disk-faults.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import { type PackFiles, packPath } from './pack-files.ts'
 
 const CHUNK_BYTES = 1024 * 1024
 /** One pack moves at a time, so a crash leaves at most one such file on a disk. */
 export const UNFINISHED_COPY = 'copy.tmp'
+
+interface FileOnDisk {
+  readonly disk: Disk
+  readonly path: string
+}
+
+const fileOf = (disk: Disk, pack: number): FileOnDisk => ({ disk, path: packPath(disk.folder, pack) })
+
+const syncNames = ({ io, folder }: Disk): Promise<void> => io.run(() => syncFolder(folder))
 
 /** Awaited after each chunk. @throws to end the work */
 type Pause = () => Promise<void>
@@ -24,31 +34,35 @@ type Pause = () => Promise<void>
 export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: Pause): Promise<boolean> {
   const from = packs.catalog.disk(pack)
   if (from === undefined || from === to || !packs.confirm(from) || !packs.confirm(to)) return false
-  const original = packs.path(pack)
+  const original = fileOf(from, pack)
   const target = packPath(to.folder, pack)
   const before = versionOf(original)
   const isUnchanged = (): boolean =>
     packs.confirm(from) && packs.confirm(to) && packs.catalog.disk(pack) === from && versionOf(original) === before
-  let copy: string | undefined = join(to.folder, UNFINISHED_COPY)
+  const unfinished = { disk: to, path: join(to.folder, UNFINISHED_COPY) }
+  let copy: string | undefined = unfinished.path
   try {
-    await copyDurably(original, copy, pause)
-    const isEqual = await haveSameBytes(original, copy, pause)
+    await copyDurably(original, unfinished, pause)
+    const isEqual = await haveSameBytes(original, unfinished, pause)
     if (!isUnchanged()) return false
-    if (!isEqual) throw new Error(`the copy of ${original} in ${to.folder} differs from it`)
-    if (versionOf(target) !== undefined) throw new Error(`${target} exists already`)
-    renameSync(copy, target)
+    if (!isEqual) throw new Error(`the copy of ${original.path} in ${to.folder} differs from it`)
+    if (versionOf(fileOf(to, pack)) !== undefined) throw new Error(`${target} exists already`)
+    await to.io.run(() => rename(unfinished.path, target))
     copy = target
-    await syncFolder(to.folder)
+    await syncNames(to)
     // If the disk of the original has gone, the copy may be the only one. The next start finds it.
     if (!packs.confirm(from)) copy = undefined
     if (!isUnchanged()) return false
     copy = undefined
     packs.add(pack, to)
-    removeSpare(from, original)
+    await removeSpare(original)
     return true
   } finally {
+    const spare = copy
     // `settleDuplicate` may have kept the copy instead of the original.
-    if (copy !== undefined && copy !== packs.path(pack) && packs.confirm(to)) await rm(copy, { force: true })
+    const isSpare = (): boolean =>
+      spare !== packs.path(pack) && packs.confirm(to) && (spare !== target || packs.confirm(from))
+    if (spare !== undefined && (await despiteBusyDisks(isSpare))) await to.io.run(() => rm(spare, { force: true }))
   }
 }
 
@@ -60,77 +74,81 @@ export async function movePack(packs: PackFiles, pack: number, to: Disk, pause: 
  */
 export async function settleDuplicate(blocks: BlockStore, pack: number, disk: Disk, pause: Pause): Promise<boolean> {
   const { packs, index } = blocks
-  const path = packPath(disk.folder, pack)
+  const file = fileOf(disk, pack)
   const other = packs.catalog.disk(pack)
-  if (other === disk || !packs.confirm(disk) || versionOf(path) === undefined) return false
-  const known = packs.path(pack)
-  const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, path, pause))
+  if (other === disk || !packs.confirm(disk) || versionOf(file) === undefined) return false
+  const known = fileOf(other ?? packs.builtIn, pack)
+  const isEqual = packs.sizeOnDisk(pack) !== undefined && (await haveSameBytes(known, file, pause))
   const kept = other?.role === 'drain' ? disk : other
   // The crash may have come before the name of the copy was durable.
-  if (isEqual) await syncFolder(kept?.folder ?? packs.folder)
+  if (isEqual) await syncNames(kept ?? packs.builtIn)
   if (!isEqual) await blocks.endPack()
   await blocks.origin.claimUpTo(index.lastPack + 2)
   if (!packs.confirm(disk)) return false
   const holders = other !== undefined && packs.confirm(other) && versionOf(known) !== undefined ? [disk, other] : [disk]
-  if (holders.length === 2 && isSameFile(known, path)) throw new Error(`${known} and ${path} are the same file`)
+  if (holders.length === 2 && isSameFile(known, file))
+    throw new Error(`${known.path} and ${file.path} are the same file`)
   if (isEqual && holders.length === 2) {
     if (kept === disk) packs.add(pack, disk)
     const spare = holders.find((holder) => holder !== kept)!
-    removeSpare(spare, packPath(spare.folder, pack))
+    await removeSpare(fileOf(spare, pack))
     return false
   }
   for (const holder of holders) {
     const number = ++index.lastPack
-    renameSync(packPath(holder.folder, pack), packPath(holder.folder, number))
-    packs.add(number, holder)
+    await holder.io.run(() => rename(packPath(holder.folder, pack), packPath(holder.folder, number)))
+    if (holder.absence === undefined) packs.add(number, holder)
   }
   packs.setSize(pack, undefined)
   await blocks.noteLoss()
-  for (const holder of holders) await syncFolder(holder.folder)
+  for (const holder of holders) await syncNames(holder)
   return true
 }
 
 /** A failing disk keeps the copy, and the store ignores it until the next start. */
-function removeSpare(disk: Disk, path: string): void {
+async function removeSpare({ disk, path }: FileOnDisk): Promise<void> {
   try {
-    unlinkSync(path)
+    await disk.io.run(() => unlink(path))
   } catch (error) {
     if (!isReadOnly(error) && !isReadFailure(error)) throw error
     disk.noteFault(error)
   }
 }
 
+const statOf = ({ disk, path }: FileOnDisk): BigIntStats | undefined =>
+  disk.io.call<BigIntStats | undefined>('statSync', path, { bigint: true, throwIfNoEntry: false })
+
 /** Changes with each write. Undefined if the file is missing. */
-function versionOf(path: string): string | undefined {
-  const found = statSync(path, { bigint: true, throwIfNoEntry: false })
+function versionOf(file: FileOnDisk): string | undefined {
+  const found = statOf(file)
   return found && `${found.ino} ${found.size} ${found.mtimeNs}`
 }
 
-function isSameFile(first: string, second: string): boolean {
-  const [a, b] = [statSync(first, { bigint: true }), statSync(second, { bigint: true })]
-  return a.dev === b.dev && a.ino === b.ino
+function isSameFile(first: FileOnDisk, second: FileOnDisk): boolean {
+  const [a, b] = [statOf(first), statOf(second)]
+  return a?.dev === b?.dev && a?.ino === b?.ino
 }
 
-async function copyDurably(from: string, to: string, pause: Pause): Promise<void> {
-  await using target = await open(to, 'w')
-  await using source = await open(from, 'r')
+async function copyDurably(from: FileOnDisk, to: FileOnDisk, pause: Pause): Promise<void> {
+  await using target = await to.disk.io.open(to.path, 'w')
+  await using source = await from.disk.io.open(from.path, 'r')
   const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
   for (;;) {
-    const { bytesRead } = await source.read(buffer)
+    const { bytesRead } = await source.use((file) => file.read(buffer))
     if (bytesRead === 0) break
-    await target.writeFile(buffer.subarray(0, bytesRead))
+    await target.use((file) => file.writeFile(buffer.subarray(0, bytesRead)))
     await pause()
   }
-  await target.sync()
+  await target.use((file) => file.sync())
 }
 
-async function haveSameBytes(first: string, second: string, pause: Pause): Promise<boolean> {
-  await using one = await open(first, 'r')
-  await using other = await open(second, 'r')
+async function haveSameBytes(first: FileOnDisk, second: FileOnDisk, pause: Pause): Promise<boolean> {
+  await using one = await first.disk.io.open(first.path, 'r')
+  await using other = await second.disk.io.open(second.path, 'r')
   const buffers = [Buffer.allocUnsafeSlow(CHUNK_BYTES), Buffer.allocUnsafeSlow(CHUNK_BYTES)] as const
   for (;;) {
-    const a = await one.read(buffers[0])
-    const b = await other.read(buffers[1])
+    const a = await one.use((file) => file.read(buffers[0]))
+    const b = await other.use((file) => file.read(buffers[1]))
     if (!a.buffer.subarray(0, a.bytesRead).equals(b.buffer.subarray(0, b.bytesRead))) return false
     if (a.bytesRead === 0) return true
     await pause()

@@ -4,15 +4,14 @@
  * Started by `node.ts` after the check of the store.
  */
 
-import { closeSync, fdatasync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { fdatasync, type Stats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Activity, type BackgroundWorker, errorMessage, type WorkerStatus } from '@quorate/base'
-import { spaceOf } from '@quorate/base/disk'
 import type { RepoStat } from '../../connector.ts'
 import { packChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace } from './pack-format.ts'
 import { listRecords, readListed } from './pack-listing.ts'
@@ -89,7 +88,7 @@ export class PackSealer implements BackgroundWorker {
     let skipped = 0
     for (const pack of wanted) {
       try {
-        if (!(await sealPack(this.#parts, pack, pack < firstNew, turn))) skipped++
+        if (!(await despiteBusyDisks(() => sealPack(this.#parts, pack, pack < firstNew, turn), signal))) skipped++
       } catch (error) {
         signal.throwIfAborted()
         skipped++
@@ -122,7 +121,7 @@ async function sealPack(
   }
   const hasRoom = (bytes: number): boolean => {
     const { repoSizeBytes, storageMaxBytes } = repoStat()
-    const freeBytes = spaceOf(dirname(blocks.packs.path(pack)))?.freeBytes ?? Number.POSITIVE_INFINITY
+    const freeBytes = blocks.packs.freeBytesBeside(pack)
     return freeBytes >= FREE_BYTES + bytes && repoSizeBytes + bytes <= storageMaxBytes * FULL_SHARE
   }
   if (!hasRoom(0)) return false
@@ -159,24 +158,26 @@ async function noteLeaves(blocks: BlockStore, list: PackList, turn: Turn): Promi
 /** The pack grows in one synchronous step, so that no other work sees a part of the table. */
 async function append(blocks: BlockStore, pack: number, start: number, record: Buffer): Promise<boolean> {
   const end = start + record.length
+  const io = blocks.packs.ioOf(pack)
   let file: number
   try {
-    file = openSync(blocks.packs.path(pack), 'r+')
+    file = io.call<number>('openSync', blocks.packs.path(pack), 'r+')
   } catch (error) {
     if (isMissing(error)) return false
     throw error
   }
   try {
-    if (fstatSync(file).size !== start) return false
+    if (io.call<Stats>('fstatSync', file).size !== start) return false
     try {
-      for (let at = 0; at < record.length; ) at += writeSync(file, record, at, record.length - at, start + at)
+      for (let at = 0; at < record.length; )
+        at += io.call<number>('writeSync', file, record, at, record.length - at, start + at)
     } catch (error) {
-      ftruncateSync(file, start)
+      io.call('ftruncateSync', file, start)
       throw error
     }
     blocks.packs.setSize(pack, end)
     const { losses } = blocks
-    await syncData(file)
+    await io.run(() => syncData(file))
     await blocks.commit([
       tableChange(pack, { start, end }),
       ...(blocks.losses === losses ? [packChange(pack, end)] : [])
@@ -184,6 +185,6 @@ async function append(blocks: BlockStore, pack: number, start: number, record: B
     if (blocks.losses !== losses) blocks.tables.revoke(pack)
     return true
   } finally {
-    closeSync(file)
+    io.close(file)
   }
 }

@@ -5,10 +5,10 @@
  * can look like a record, so a block counts only if it matches its hash.
  */
 
-import { readSync } from 'node:fs'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { MAX_BLOCK_BYTES, matchesCid, RAW } from '../../dag/cids.ts'
+import { type DiskIo, directIo } from './disk-io.ts'
 import { HEADER_BYTES, PADDING_KEY, type Place, readBlock, TABLE_KEY } from './pack-format.ts'
 
 const LONGEST_HEADER_BYTES = HEADER_BYTES + 255
@@ -26,6 +26,8 @@ export interface SearchInit {
   readonly pack: number
   /** Open for reading. */
   readonly file: number
+  /** Of its disk. */
+  readonly io?: DiskIo
   readonly start: number
   readonly end: number
   /** Whether the index has exactly this location. */
@@ -43,12 +45,12 @@ export function cidOfKey(key: string): CID | undefined {
 
 /** Yields `damage` at the first byte that belongs to no record, and again from time to time, so that the caller can pause. */
 export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> {
-  const { pack, file, end, isKnown } = init
+  const { pack, file, end, isKnown, io = directIo } = init
   const window = Buffer.alloc(WINDOW_BYTES)
   let windowStart = Number.NEGATIVE_INFINITY
   const headerAt = (start: number): Omit<PackRecord, 'bytes'> | undefined => {
     if (start < windowStart || start + LONGEST_HEADER_BYTES > windowStart + WINDOW_BYTES) {
-      window.fill(0, readSync(file, window, 0, WINDOW_BYTES, start))
+      window.fill(0, io.read(file, WINDOW_BYTES, start).copy(window))
       windowStart = start
     }
     const at = start - windowStart
@@ -63,7 +65,7 @@ export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> 
     const cid = header && header.key.length > 1 ? cidOfKey(header.key) : undefined
     if (header === undefined || cid === undefined) return undefined
     if (isKnown(header.key, header.place)) return { ...header, bytes: undefined }
-    const bytes = readBlock(file, header.place)
+    const bytes = readBlock(file, header.place, io)
     return bytes !== undefined && matches(cid, bytes) ? { ...header, bytes } : undefined
   }
   /** The location of the bytes of an intact table or padding. */
@@ -71,7 +73,7 @@ export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> 
     const header = headerAt(start)
     if (header?.key !== TABLE_KEY && header?.key !== PADDING_KEY) return undefined
     const { key, place } = header
-    return readBlock(file, key === TABLE_KEY ? place : { ...place, checksum: ~place.checksum >>> 0 }) && place
+    return readBlock(file, key === TABLE_KEY ? place : { ...place, checksum: ~place.checksum >>> 0 }, io) && place
   }
   let skippedBytes = 0
   for (let { start } = init; start < end; ) {

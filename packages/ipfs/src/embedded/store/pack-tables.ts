@@ -12,8 +12,7 @@
  */
 
 import { createHmac, randomBytes } from 'node:crypto'
-import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '@quorate/base/disk'
 import type { BlockIndex, Change } from './block-index.ts'
@@ -123,9 +122,9 @@ export class PackTables {
     const key = this.#loadKey()
     if (key === undefined || end < HEAD_BYTES + TAIL_BYTES) return undefined
     try {
-      await using file = await open(this.#packs.path(pack), 'r')
+      await using file = await this.#packs.openFile(pack, 'r')
       const read = async (start: number, bytes: number): Promise<Buffer> =>
-        (await file.read(Buffer.alloc(bytes), 0, bytes, start)).buffer
+        (await file.use((handle) => handle.read(Buffer.alloc(bytes), 0, bytes, start))).buffer
       const tail = await read(end - TAIL_BYTES, TAIL_BYTES)
       const start = end - tail.readUInt32LE(1)
       const bytes = end - start - HEAD_BYTES
@@ -160,11 +159,12 @@ export class PackTables {
     const range = this.rangeOf(pack)
     try {
       if (range === undefined || this.#packs.sizeOnDisk(pack) !== range.end) return
-      const file = openSync(this.#packs.path(pack), 'r+')
+      const io = this.#packs.ioOf(pack)
+      const file = io.call<number>('openSync', this.#packs.path(pack), 'r+')
       try {
-        writeSync(file, Buffer.alloc(MAC_BYTES), 0, MAC_BYTES, range.end - MAC_BYTES)
+        io.call('writeSync', file, Buffer.alloc(MAC_BYTES), 0, MAC_BYTES, range.end - MAC_BYTES)
       } finally {
-        closeSync(file)
+        io.close(file)
       }
     } catch {
       // The disk is failing. The index knows of the damage, and a scrub follows each rebuild.

@@ -1,7 +1,8 @@
 /** Appends groups of blocks to a new pack, and syncs them. Used by `block-store.ts`. */
 
-import { closeSync, fdatasync, fstatSync, ftruncateSync, openSync, writeSync, writev } from 'node:fs'
+import { fdatasync, type Stats, writeSync, writev } from 'node:fs'
 import { promisify } from 'node:util'
+import { DiskBusyError, type DiskIo, directIo } from './disk-io.ts'
 import type { PackBuffer } from './pack-buffer.ts'
 
 const syncData = promisify(fdatasync)
@@ -13,13 +14,15 @@ const LARGE_BYTES = 1024 * 1024
 export class PackWriter {
   readonly number: number
   readonly #file: number
+  readonly #io: DiskIo
   #bytes = 0
   #isClosed = false
 
   /** Creates the file. The caller syncs its folder. */
-  constructor(number: number, path: string) {
+  constructor(number: number, path: string, io = directIo) {
+    this.#io = io
     this.number = number
-    this.#file = openSync(path, 'wx')
+    this.#file = io.call<number>('openSync', path, 'wx')
   }
 
   /** The synced size of the pack. */
@@ -29,22 +32,22 @@ export class PackWriter {
 
   /** Whether the file was deleted, or replaced by another one. It still accepts writes then. */
   get isUnlinked(): boolean {
-    return fstatSync(this.#file).nlink === 0
+    return this.#io.call<Stats>('fstatSync', this.#file).nlink === 0
   }
 
   /**
    * Resolves to the offset of the group in the pack, once it is durable. Only one call may run at a time.
    *
+   * @param mayLeave - see `DiskIo.run`. A write that was left may later put other bytes behind the synced end, to which no location points
    * @throws the error of the system. The pack is closed then, because its content on disk is unknown after a failed sync
    */
-  async append(group: PackBuffer): Promise<number> {
+  async append(group: PackBuffer, mayLeave?: () => boolean): Promise<number> {
     const start = this.#bytes
     try {
-      const written = group.bytes < LARGE_BYTES ? 0 : (await writeParts(this.#file, group.parts(), start)).bytesWritten
-      this.#write(group.parts(written), start + written)
-      await syncData(this.#file)
+      await this.#io.run(() => this.#writeDurably(group, start), mayLeave)
     } catch (error) {
-      this.#abandon()
+      if (error instanceof DiskBusyError) this.close()
+      else this.#abandon()
       throw error
     }
     this.#bytes = start + group.bytes
@@ -55,7 +58,15 @@ export class PackWriter {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    closeSync(this.#file)
+    this.#io.close(this.#file)
+  }
+
+  async #writeDurably(group: PackBuffer, start: number): Promise<void> {
+    if (group.bytes >= LARGE_BYTES || this.#io.isGuarded) {
+      for (let written = 0; written < group.bytes && !this.#isClosed; )
+        written += (await writeParts(this.#file, group.parts(written), start + written)).bytesWritten
+    } else this.#write(group.parts(), start)
+    await syncData(this.#file)
   }
 
   /** The system may accept only some bytes at a time. */
@@ -69,7 +80,7 @@ export class PackWriter {
 
   #abandon(): void {
     try {
-      ftruncateSync(this.#file, this.#bytes)
+      this.#io.call('ftruncateSync', this.#file, this.#bytes)
     } catch {
       // The bytes remain in the pack. They do no harm, because no location points to them.
     }

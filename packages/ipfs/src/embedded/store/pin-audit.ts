@@ -13,14 +13,14 @@ const MISSING = new Error('a block is missing')
 
 /** Whether the store has all blocks of a pin. Reads no block that is known to be a leaf. */
 export async function isComplete(
-  blocks: Pick<BlockStore, 'has' | 'get' | 'leaves'>,
+  blocks: Pick<BlockStore, 'has' | 'read' | 'leaves'>,
   { cid: root, mode }: StoredPin,
   signal: AbortSignal
 ): Promise<boolean> {
   const isHere = (cid: CID): boolean => inlineBytes(cid) !== undefined || blocks.has(cid)
   if (mode === 'direct' || isLeafCodec(root)) return isHere(root)
   const read = async (cid: CID): Promise<Uint8Array> => {
-    const bytes = inlineBytes(cid) ?? blocks.get(cid)
+    const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
     if (bytes === undefined) throw MISSING
     return bytes
   }

@@ -84,7 +84,7 @@ export class StoredSizes {
     const { blocks, pins } = this.#parts
     const size = new SizeCount()
     const read = async (cid: CID): Promise<Uint8Array> => {
-      const bytes = inlineBytes(cid) ?? blocks.get(cid)
+      const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
       if (bytes === undefined) throw MISSING
       return bytes
     }

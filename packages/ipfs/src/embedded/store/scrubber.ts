@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, errorMessage } from '@quorate/base'
 import type { BlockStore } from './block-store.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace } from './pack-format.ts'
 import { listPack, readListed } from './pack-listing.ts'
@@ -134,7 +135,7 @@ export class Scrubber implements BackgroundWorker {
     }
     try {
       for (const pack of packs) {
-        if (!(await this.#readPack(pack, turn, onRead))) pass.unlisted.push(pack)
+        if (!(await despiteBusyDisks(() => this.#readPack(pack, turn, onRead), signal))) pass.unlisted.push(pack)
         pass.pack = pack
         if (pass.unlisted.length >= UNLISTED_PACKS) await this.#readUnlisted(pass, turn, signal)
         if (performance.now() - savedAtMs >= SAVE_INTERVAL_MS) await save()

@@ -19,6 +19,7 @@ import {
   packChange
 } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
+import { despiteBusyDisks } from './disk-io.ts'
 import { IndexRebuild, REBUILD_KEY } from './index-rebuild.ts'
 import { adoptPack } from './pack-adoption.ts'
 import { decodePlace, PLACE_BYTES } from './pack-format.ts'
@@ -79,7 +80,7 @@ async function compare(
   let lost = 0
   rebuild.activity.begin('entries checked')
   const scan = await index.scan(async (page) => {
-    await packs.measure(signal)
+    await despiteBusyDisks(() => packs.measure(signal), signal)
     const lostBefore = lost
     const stale: Change[] = []
     for (const [key, value] of page) {
@@ -110,14 +111,17 @@ async function compare(
   }
   let found = 0
   rebuild.activity.begin('packs checked', count)
-  await packs.measure(signal)
+  await despiteBusyDisks(() => packs.measure(signal), signal)
   for (const [pack, end] of packs.sizes) {
     if (pack > last) break
     const start = isAltered ? 0 : (index.coveredBytes(pack) ?? 0)
     if (isAltered || pack !== store.newestPack) {
       if (start < end) {
         rebuild.begin()
-        found += await adoptPack(store, { pack, start, end }, (cid) => listener.onFound?.(cid), turn)
+        found += await despiteBusyDisks(
+          () => adoptPack(store, { pack, start, end }, (cid) => listener.onFound?.(cid), turn),
+          signal
+        )
       } else if (start > end) await store.commit([packChange(pack, end)])
     }
     rebuild.activity.advance()

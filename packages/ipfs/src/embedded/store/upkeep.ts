@@ -9,6 +9,7 @@ import type { Logger } from '@quorate/base'
 import { errorMessage, retry } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import type { BlockStore } from './block-store.ts'
+import { DiskBusyError } from './disk-io.ts'
 import { isComplete } from './pin-audit.ts'
 import type { PinStore } from './pin-store.ts'
 import { type CheckListener, checkStore } from './store-check.ts'
@@ -27,6 +28,8 @@ export interface UpkeepComponents extends Required<CheckListener> {
   readonly logger: Logger
   /** Resolves to true if the store must be checked again. */
   readonly settleDuplicates: () => Promise<boolean>
+  /** A check has ended. Blocks that the index has always known may be back. */
+  readonly onChecked: () => Promise<void>
   /** Some pins count as absent from now on. */
   readonly onPinsLost: () => void
   /** The index cannot be corrected while it is open. */
@@ -105,6 +108,7 @@ export class Upkeep {
       do {
         this.#hasNewPacks = false
         const { found, lost } = await checkStore(blocks, this.#parts, this.#signal)
+        await this.#parts.onChecked()
         if (found > 0) logger.info({ found }, 'added blocks to the index that were only in the packs')
         if (lost > 0) logger.error({ lost }, `blocks are lost: files in ${folders} are missing or too short`)
       } while ((await this.#parts.settleDuplicates()) || this.#hasNewPacks)
@@ -158,13 +162,19 @@ export class Upkeep {
     await this.#persist('look at the packs', async () => {
       for (;;) {
         await delay(WATCH_INTERVAL_MS, undefined, { signal: this.#signal })
+        const turn = blocks.pace.turn(this.#signal)
         for (let count = 0; count < WATCHED_PACKS; count++) {
           const next = packs.next()
           if (next.done === true) {
             packs = blocks.packs.sizes.keys()
             break
           }
-          blocks.lookAt(next.value)
+          try {
+            blocks.lookAt(next.value)
+          } catch (error) {
+            if (!(error instanceof DiskBusyError)) throw error
+          }
+          if (turn.isOver) await turn.pause()
         }
       }
     })

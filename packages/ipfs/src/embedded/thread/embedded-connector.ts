@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
@@ -190,8 +191,15 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     const timeout = setTimeout(() => {
       void running.worker.terminate()
     }, STOP_TIMEOUT_MS)
-    await running.ended
+    const hasEnded = await Promise.race([
+      running.ended.then(() => true),
+      delay(2 * STOP_TIMEOUT_MS, false, { ref: false })
+    ])
     clearTimeout(timeout)
+    if (!hasEnded)
+      this.#logger.error(
+        'the IPFS node waits for a disk that hangs. The process ends when the disk answers, or by SIGKILL'
+      )
     this.#packs.close()
   }
 

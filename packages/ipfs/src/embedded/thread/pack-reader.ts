@@ -16,6 +16,8 @@ import { BlockLocator, type Locate } from './block-locator.ts'
 
 /** Well below the size of the thread pool, in which the log of consensus must not wait. */
 const MAX_READS = 4
+/** For the listed disks. */
+const OVERDUE_MS = 1000
 const MAX_WAITING = 4096
 const MAX_OPEN_PACKS = 64
 /** A pack is opened again after this time, because an open file keeps its space when it is deleted. */
@@ -25,9 +27,13 @@ const PLACE_CACHE_BYTES = 4 * 1024 * 1024
 const PLACE_BYTES = 64
 
 const openFile = promisify(open)
+const closeFile = promisify(close)
+/** The last close in each folder. They run one after the other, because they can hang too. */
+const closing = new Map<string, Promise<void>>()
 
 interface OpenPack {
   readonly file: Promise<number>
+  readonly folder: string
   readonly timer: NodeJS.Timeout
   /** The reads in progress, and one more while the pack is in `#open`. */
   users: number
@@ -38,8 +44,10 @@ export class PackReader {
   readonly #locator: BlockLocator
   readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
-  /** Reads that wait for one of the running ones to end. */
-  readonly #queued: (() => void)[] = []
+  /** Reads that wait for one of the running ones to end. False: none is expected to end. */
+  readonly #queued: ((mayRead: boolean) => void)[] = []
+  /** The folder of each running read that is overdue. */
+  readonly #overdue: string[] = []
   #places = new ByteCache<Place>(PLACE_CACHE_BYTES)
   /** When `#places` was made. */
   #removalCount = 0
@@ -105,13 +113,32 @@ export class PackReader {
   async #load(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     const place = this.#knownPlaces()?.get(cid) ?? (await this.#find(cid))
     if (place === undefined) return undefined
+    if (this.#overdue.length === MAX_READS) return undefined
     if (this.#readCount < MAX_READS) this.#readCount++
-    else await new Promise<void>((resolve) => this.#queued.push(resolve))
-    const bytes = signal?.aborted === true ? undefined : await this.#readAt(place).catch(() => undefined)
-    const next = this.#queued.shift()
-    if (next === undefined) this.#readCount--
-    else next()
-    return bytes
+    else if (!(await new Promise<boolean>((resolve) => this.#queued.push(resolve)))) return undefined
+    const { folder } = place
+    const isWanted = signal?.aborted !== true && (folder === undefined || !this.#overdue.includes(folder))
+    const reading = (isWanted ? this.#readAt(place).catch(() => undefined) : Promise.resolve(undefined)).finally(() => {
+      const next = this.#queued.shift()
+      if (next === undefined) this.#readCount--
+      else next(true)
+    })
+    return await (folder === undefined ? reading : this.#unlessOverdue(reading, folder))
+  }
+
+  /** A read that hangs keeps its thread of the pool, but nothing waits for it. The store finds out what is wrong with the disk. */
+  #unlessOverdue(reading: Promise<Uint8Array | undefined>, folder: string): Promise<Uint8Array | undefined> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => {
+        resolve(undefined)
+        if (this.#overdue.push(folder) === MAX_READS) for (const next of this.#queued.splice(0)) next(false)
+        void reading.then(() => this.#overdue.splice(this.#overdue.indexOf(folder), 1))
+      }, OVERDUE_MS)
+      void reading.then((bytes) => {
+        clearTimeout(timer)
+        resolve(bytes)
+      })
+    })
   }
 
   async #readAt({
@@ -138,7 +165,7 @@ export class PackReader {
   #openPack(number: number, folder: string): OpenPack {
     if (this.#open.size >= MAX_OPEN_PACKS) this.#retire(this.#open.keys().next().value!)
     const timer = setTimeout(() => this.#retire(number), OPEN_MS).unref()
-    const pack = { file: openFile(packPath(folder, number), 'r'), timer, users: 1 }
+    const pack = { file: openFile(packPath(folder, number), 'r'), folder, timer, users: 1 }
     this.#open.set(number, pack)
     return pack
   }
@@ -152,5 +179,10 @@ export class PackReader {
 }
 
 function release(pack: OpenPack): void {
-  if (--pack.users === 0) pack.file.then((file) => close(file, () => undefined)).catch(() => undefined)
+  if (--pack.users > 0) return
+  const closed = Promise.resolve(closing.get(pack.folder)).then(async () => closeFile(await pack.file))
+  closing.set(
+    pack.folder,
+    closed.catch(() => undefined)
+  )
 }

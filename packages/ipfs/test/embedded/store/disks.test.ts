@@ -1,6 +1,7 @@
 /** A real node with several disks. A disk is "unmounted" by putting an empty folder in its place. */
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import fs, { mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
 import { copyFile, cp, mkdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
@@ -9,6 +10,9 @@ import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DiskInit } from '../../../src/connector.ts'
 import { EmbeddedNode } from '../../../src/embedded/node.ts'
+import { BlockStore } from '../../../src/embedded/store/block-store.ts'
+import { DiskIo, diskTiming } from '../../../src/embedded/store/disk-io.ts'
+import { FileThread } from '../../../src/embedded/store/file-thread.ts'
 import { noteCluster } from '../../../src/embedded/store/folder-notes.ts'
 import { packPath } from '../../../src/embedded/store/pack-files.ts'
 import { collect, type Dag, randomBlock, randomDag, streamOf } from '../../blocks.ts'
@@ -20,6 +24,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   let root: string
   let ipfs: EmbeddedNode
   let dags: Dag[]
+  /** Ends the calls that hang. */
+  let answer: (() => void) | undefined
 
   const disk = (name: string, more: Partial<DiskInit> = {}): DiskInit => ({
     folder: join(root, name),
@@ -99,21 +105,27 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   }
 
   /** Makes these calls fail for all paths on a disk. */
-  const refuse = (name: string, error: object, owner: object, ...calls: string[]) => {
+  const refuse = (name: string, error: object, ...calls: string[]) => {
     for (const call of calls) {
-      const original = Reflect.get(owner, call)
-      mock.method(owner as Record<string, () => unknown>, call, (...args: unknown[]) => {
+      const original = Reflect.get(fs.promises, call)
+      mock.method(fs.promises as object as Record<string, () => unknown>, call, (...args: unknown[]) => {
         if (!String(args[0]).startsWith(join(root, name))) return original(...args)
-        const failure = Object.assign(new Error(`${call} is refused`), error)
-        if (owner === fs.promises) return Promise.reject(failure)
-        throw failure
+        return Promise.reject(Object.assign(new Error(`${call} is refused`), error))
       })
     }
     syncBuiltinESMExports()
   }
+  /** The same for synchronous calls, which another thread makes. */
+  const refuseInThread = (name: string, error: object, ...calls: string[]) => {
+    const original = FileThread.prototype.call
+    mock.method(FileThread.prototype, 'call', function (this: FileThread, ...args: Parameters<typeof original>) {
+      const isRefused = calls.includes(args[0]) && String(args[1][0]).startsWith(join(root, name))
+      return isRefused ? { error: { message: `${args[0]} is refused`, ...error } } : original.apply(this, args)
+    })
+  }
   const makeReadOnly = (name: string) => {
-    refuse(name, { code: 'EROFS' }, fs, 'rmSync', 'unlinkSync', 'truncateSync', 'renameSync')
-    refuse(name, { code: 'EROFS' }, fs.promises, 'access')
+    refuseInThread(name, { code: 'EROFS' }, 'unlinkSync', 'truncateSync')
+    refuse(name, { code: 'EROFS' }, 'access', 'unlink', 'rename')
   }
 
   beforeEach(async () => {
@@ -126,6 +138,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
   })
 
   afterEach(async () => {
+    answer?.()
+    answer = undefined
     mock.restoreAll()
     syncBuiltinESMExports()
     await ipfs.stop()
@@ -280,13 +294,84 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
 
   it('writes to another disk if the name of a new pack cannot be synced', async () => {
     await start(disk('a'), disk('b', { capacityBytes: 50_000_000 }))
-    refuse('a', { code: 'EIO' }, fs.promises, 'open')
+    refuse('a', { code: 'EIO' }, 'open')
     await add()
     assert.deepEqual(
       ipfs.disks().map(({ usedBytes }) => usedBytes > 0),
       [false, true]
     )
     assert.ok(await isReadable())
+  })
+
+  /** Puts a FIFO in the place of a file, so that opening it hangs. @returns puts the file back, and ends the calls */
+  const makeHang = (path: string): (() => void) => {
+    renameSync(path, `${path}.away`)
+    execFileSync('mkfifo', [path])
+    // A FIFO has no size, unlike a pack on a disk that hangs.
+    mock.method(BlockStore.prototype, 'lookAt', () => undefined)
+    for (const [name, value] of Object.entries({ tickMs: 200, slowTicks: 2, hangTicks: 1e6 }))
+      mock.property(diskTiming, name as keyof typeof diskTiming, value)
+    answer = () => {
+      answer = undefined
+      const fifo = fs.openSync(path, 'r+')
+      renameSync(`${path}.away`, path)
+      fs.closeSync(fifo)
+    }
+    return answer
+  }
+
+  it('serves the other disks while one hangs, gives it up without a deletion, and takes it back', async () => {
+    const dag = await addSplit()
+    await restart([], disk('a'), disk('b'))
+    const putBack = makeHang(join(root, 'a', packsIn('a')[0]!))
+    const reads = Array.from({ length: 20 }, () => ipfs.getBlock(dag.root, true, never).catch(({ code }) => code))
+    const collected = gc().catch(({ message }) => message)
+    await ipfs.getBlock(dag.blocks.find(({ cid }) => cid !== dag.root)!.cid, true, never)
+    await add()
+    await until(() => ipfs.disks()[0]!.detail === 'it does not answer')
+    assert.deepEqual([states()[0], await ipfs.pinLsCid(dag.root)], ['active', 'recursive'], 'a slow disk is no loss')
+    diskTiming.hangTicks = 3
+    assert.deepEqual(new Set(await Promise.all(reads)), new Set(['not-found']))
+    diskTiming.hangTicks = 1e6
+    assert.match(await collected, /Nothing was deleted/)
+    await assert.rejects(gc(), /the disk .* may have parts of pins/)
+    assert.equal(states()[0], 'missing')
+    const repaired = pin(dag)
+    putBack()
+    await repaired
+    assert.deepEqual([await gc(), await isReadable(), states()[0]], [[], true, 'active'])
+  })
+
+  it('completes a read when a slow disk answers, and counts no loss', async () => {
+    const dag = await addSplit()
+    await restart([], disk('a'), disk('b'))
+    const putBack = makeHang(join(root, 'a', packsIn('a')[0]!))
+    const checked = ipfs.verifyPin({ cid: dag.root, mode: 'recursive' }, never)
+    await assert.rejects(ipfs.getBlock(dag.root, true, AbortSignal.timeout(1)), { name: 'TimeoutError' })
+    putBack()
+    assert.deepEqual(await checked, { isWhole: true, detail: '' })
+  })
+
+  it('writes to another disk if a write hangs', async () => {
+    await start(disk('a'), disk('b', { capacityBytes: 50_000_000 }))
+    await add()
+    mock.property(diskTiming, 'slowTicks', 1)
+    const answered = Promise.withResolvers<void>()
+    const { run } = DiskIo.prototype
+    mock.method(
+      DiskIo.prototype,
+      'run',
+      function (this: DiskIo, work: () => Promise<unknown>, mayLeave?: () => boolean) {
+        const isFirstWrite = mayLeave !== undefined && answer === undefined
+        if (isFirstWrite) answer = answered.resolve
+        return run.call(this, isFirstWrite ? () => answered.promise.then(work) : work, mayLeave)
+      }
+    )
+    await add()
+    assert.deepEqual([packsIn('b').length, ipfs.disks()[0]!.detail], [1, 'it does not answer'])
+    answered.resolve()
+    await restart(['node/index'], disk('a'), disk('b'))
+    await until(isReadable)
   })
 
   it('reports a read-only disk, and frees the space of the others', async () => {
@@ -323,12 +408,8 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     const dag = await add()
     await ipfs.stop()
     await start(disk('a'))
-    const { openSync } = fs
-    mock.method(fs, 'openSync', (path: string, flags: string) => {
-      if (!path.endsWith('.pack')) return openSync(path, flags)
-      throw Object.assign(new Error('structure needs cleaning'), { code: 'Unknown system error -117', errno: -117 })
-    })
-    syncBuiltinESMExports()
+    const error = { message: 'structure needs cleaning', code: 'Unknown system error -117', errno: -117 }
+    refuseInThread('a', error, 'openSync')
     assert.equal(await isReadable(), false)
     await until(async () => (await ipfs.pinLsCid(dag.root)) === undefined)
     assert.match(ipfs.disks()[0]!.detail, /needs cleaning/)

@@ -1,7 +1,7 @@
 /**
  * Makes this process kill itself with SIGKILL in the middle of some background work of the store. Used by `churn-until-killed.ts`.
  *
- * It watches the calls that change files or the index, and kills at a moment such as `after renameSync`. Only the calls of that work count, and the appends
+ * It watches the calls that change files or the index, and kills at a moment such as `after rename`. Only the calls of that work count, and the appends
  * to a pack that it waits for. So the kill falls into the work on any machine, however slow.
  */
 
@@ -9,6 +9,7 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { BlockIndex } from '../../../src/embedded/store/block-index.ts'
 import { BlockStore } from '../../../src/embedded/store/block-store.ts'
+import { DiskIo } from '../../../src/embedded/store/disk-io.ts'
 import { PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
 import { PackWriter } from '../../../src/embedded/store/pack-writer.ts'
 
@@ -35,8 +36,9 @@ export interface KillPoints {
 }
 
 const WATCHED: readonly (readonly [owner: object, names: readonly string[]])[] = [
-  [fs, ['writeSync', 'unlinkSync', 'renameSync']],
-  [fs.promises, ['open']],
+  [fs, ['writeSync', 'unlinkSync']],
+  [fs.promises, ['rename']],
+  [DiskIo.prototype, ['open']],
   [BlockIndex.prototype, ['write']],
   [BlockStore.prototype, ['commit']],
   [PackWriter.prototype, ['append']],

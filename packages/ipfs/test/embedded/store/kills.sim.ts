@@ -32,7 +32,7 @@ const KILLS: readonly (readonly [Work, moment: string, what: string])[] = [
   ['migration', 'halfway through writeSync', 'has written half of a table'],
   ['migration', 'after writeSync', 'has written a table that the index does not know'],
   ['emptying', 'after open', 'is copying a pack'],
-  ['emptying', 'after renameSync', 'has a pack on both disks']
+  ['emptying', 'after rename', 'has a pack on both disks']
 ]
 
 const never = new AbortController().signal

@@ -188,6 +188,16 @@ describe('an embedded node on a damaged disk', { timeout: 120_000 }, () => {
     await assertReadable()
   })
 
+  it('uses an emptied pack that is put back while it runs', async () => {
+    const bytes = await readFile(firstPack())
+    await restart(() => truncate(firstPack(), 0))
+    const repaired = ipfs.pin(dags[0]!.root, { mode: 'recursive' }, never, () => undefined)
+    await writeFile(firstPack(), bytes)
+    await repaired
+    await gc()
+    await assertReadable()
+  })
+
   it('withdraws a pin as soon as a read finds a damaged block', async () => {
     const [leaf] = dags[2]!.blocks
     await flip(firstPack(), (bytes) => bytes.indexOf(leaf!.bytes))

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
-import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs'
+import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -71,6 +73,22 @@ describe('reading packs on the main thread', () => {
     while ((await connector.pinLsCid(block.cid)) !== undefined) await delay(10, undefined, { signal: deadline })
     done.abort()
     await assert.rejects(reading)
+  })
+
+  it('waits for no read of a disk that hangs, and leaves the thread pool to others', async () => {
+    const fifo = packPath(folder, 7)
+    execFileSync('mkfifo', [fifo])
+    const place = { pack: 7, folder, offset: 0, bytes: 1, checksum: 0 }
+    const reader = new PackReader(packs, async (cids) => cids.map(() => place))
+    try {
+      const reads = Array.from({ length: 100 }, (_, at) => reader.read(String(at), AbortSignal.timeout(60_000)))
+      const read = await Promise.race([Promise.all(reads), delay(30_000, 'blocked', { ref: false })])
+      assert.deepEqual(read, Array(100).fill(undefined))
+      await stat(folder)
+    } finally {
+      closeSync(openSync(fifo, 'r+'))
+      reader.close()
+    }
   })
 
   it('locates blocks together, and gives none from a pack that is gone or too short', async () => {
