@@ -172,11 +172,12 @@ export class Expiry implements BackgroundWorker {
     // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
     const isGiven = isPart(pin) && holder === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined
+    const root = isGiven ? pin.metadata[SHARD_OF] : idIn(holder, 'root')
+    if (root !== undefined && (await this.#parts.shards.isPinned(root))) return undefined
     if (pin.expireAtMs !== undefined && pin.expireAtMs <= nowMs)
       return `a pin that has expired at ${new Date(pin.expireAtMs).toISOString()}`
     this.#expiresAt(pin.expireAtMs)
-    const root = isGiven ? pin.metadata[SHARD_OF] : idIn(holder, 'root')
-    if (root === undefined || (await this.#parts.shards.isPinned(root))) return undefined
+    if (root === undefined) return undefined
     const lostAtMs = pin.timestampMs + ROOT_MS
     if (lostAtMs < nowMs) return 'a shard whose root is gone'
     this.#expiresAt(lostAtMs)
