@@ -10,13 +10,14 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { allocationsOf, readContent, untilStatus, whileFrozen } from './support/content.ts'
+import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, type Programs, until } from './support/daemon.ts'
 import { makeLeader } from './support/released-folders.ts'
+import { addSharded, collectAll, succeed } from './support/sharded.ts'
 import { tier } from './support/tier.ts'
 
 /** The latest release is tested with each change, and the oldest one that can share a cluster with this one before each release. */
-const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : { commit: '5c2783d8', version: '0.6.0' }
+const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : { commit: '14112792', version: '0.7.0' }
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -45,6 +46,39 @@ function buildRelease(folder: string): Programs {
   copyFileSync(join(folder, 'packages/quorate/package.json'), join(folder, 'built/package.json'))
   const program = (name: string): string[] => [process.execPath, join(dist, `quorate-${name}.js`)]
   return { service: program('service'), ctl: program('ctl') }
+}
+
+/** Lets the release share shards between two roots, publish versions and make a backup. @returns the check after the upgrade */
+async function shareContent(peer: Daemon, folder: string): Promise<(peers: readonly Daemon[]) => Promise<void>> {
+  const content = randomBytes(2_500_000)
+  const old = await addSharded(peer, content)
+  await peer.client.unpin(old)
+  const grown = await addSharded(peer, Buffer.concat([content, randomBytes(1_000_000)]))
+  await succeed(peer, 'pin', 'restore', old)
+  await succeed(peer, 'name', 'create', 'www')
+  const publish = (number: number) => peer.client.versions.publish('www', inlineCid(number), { keep: 2 })
+  for (const number of [1, 2]) await publish(number)
+  await peer.client.pin(inlineCid(2))
+  const target = join(folder, 'backup')
+  // The files that are added meanwhile may be incomplete in it.
+  await peer.ctl('backup', 'create', target)
+
+  return async (peers) => {
+    await until('the cluster has claims', async () => /level\D*8/i.test((await peer.ctl('peers', 'raft')).stdout))
+    await peer.client.unpin(grown)
+    for (const number of [3, 4]) await publish(number)
+    const pinned = await allocationsOf(peer, 'linearizable')
+    assert.deepEqual([pinned.has(inlineCid(1)), pinned.has(inlineCid(2))], [false, true])
+    await collectAll(peers)
+    assert.deepEqual(await readContent(peer, old), content)
+
+    await peer.client.unpin(old)
+    await collectAll(peers)
+    await peer.ctl('backup', 'restore', target)
+    await peer.client.unpin(grown)
+    await collectAll(peers)
+    assert.deepEqual(await readContent(peer, old), content)
+  }
 }
 
 it('loses no acknowledged file while the peers are upgraded, and one goes back in between', async (t) => {
@@ -87,6 +121,7 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
   const [first, second, third] = peers as [Daemon, Daemon, Daemon]
 
   await moreFiles()
+  const checkShared = tier === 'release' ? undefined : await shareContent(first, folder)
   await restart(first, defaultPrograms)
   const { version } = await first.client.id()
   await until('`members` shows both versions', async () => {
@@ -95,12 +130,16 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
   })
   await restart(second, defaultPrograms)
   await makeLeader(first, peers)
+  const large = randomBytes(1_500_000)
+  const sharded = await addSharded(first, large)
   await moreFiles()
   await restart(first, release)
   await restart(first, defaultPrograms)
   await restart(third, defaultPrograms)
   await stopLoad()
 
+  await checkShared?.(peers)
+  assert.deepEqual(await readContent(third, sharded), large)
   t.diagnostic(`${acknowledged.size} files were acknowledged`)
   for (const peer of peers) {
     const pinned = await allocationsOf(peer, 'linearizable')

@@ -23,7 +23,7 @@ async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void>
 }
 
 describe('the folder of a release', () => {
-  for (const archive of ['format-1-one-peer', 'format-2-one-peer']) {
+  for (const archive of ['format-1-one-peer', 'format-2-one-peer', 'format-3-one-peer']) {
     it(`opens whole: ${archive}`, async (t) => {
       const { peers, cids, ipfsId } = await unpack(t, archive)
       const peer = peers[0]!
