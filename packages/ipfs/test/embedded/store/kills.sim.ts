@@ -47,12 +47,14 @@ async function assertStored(ipfs: EmbeddedNode, cids: Iterable<string>): Promise
     assert.equal(Buffer.compare(await ipfs.getBlock(block.cid, true, never), block.bytes), 0, `${block.cid} differs`)
 }
 
-/** Moves the packs to a disk that is being emptied, and adds an empty disk. */
+/** Moves the packs to a disk of the node that is being emptied, and adds an empty disk. */
 async function twoDisks(folder: string): Promise<Disks> {
   const disks = ['old', 'new'].map((name) => ({ folder: join(folder, name), capacityBytes: 0, drain: name === 'old' }))
   await rename(join(folder, 'packs'), join(folder, 'old'))
   await mkdir(join(folder, 'new'))
-  for (const disk of disks) await writeFile(join(disk.folder, 'quorate-disk'), '')
+  await writeFile(join(folder, 'store.id'), 'store\n')
+  await writeFile(join(folder, 'old/quorate-disk'), 'store old\n')
+  await writeFile(join(folder, 'new/quorate-disk'), '')
   return disks
 }
 
