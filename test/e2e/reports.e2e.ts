@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { AddOptions, GlobalPinInfo, TrackerStatus } from '@quorate/client'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes, cidToBytes } from '@quorate/client/api'
 import type { Browser, Page } from 'playwright-core'
 import { findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
 import { absentCid } from './support/content.ts'
@@ -142,7 +142,7 @@ describe('a name', () => {
       inner: site['site/docs']!,
       never: absentCid(),
       path: `/ipfs/${site.site}/docs`,
-      v1: CID.parse(site.site!).toV1().toString()
+      v1: cidFromBytes(Uint8Array.of(1, 0x70, ...cidToBytes(site.site!)))
     }
     for (const [label, value] of Object.entries(values)) {
       await names.create(label)
