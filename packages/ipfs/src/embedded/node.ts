@@ -504,8 +504,11 @@ export class EmbeddedNode {
     assertHashKnown(cid)
     this.#blocks.pace.noteUse()
     this.#garbage.touch(cid)
+    // On a listed disk each read waits for another thread, and in the pool several can wait at once.
+    const stored =
+      this.#blocks.packs.listed.length > 0 ? this.#served.read(cid, signal) : this.#blocks.read(cid, signal)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
-    return (await this.#blocks.read(cid, signal)) ?? new Uint8Array(await this.#fetch(cid, signal))
+    return (await stored) ?? new Uint8Array(await this.#fetch(cid, signal))
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
