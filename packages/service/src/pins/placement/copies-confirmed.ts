@@ -7,9 +7,10 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { nameOfPeer } from '../../peer-names.ts'
-import type { Kept, KeptLookUp, Members } from '../../ports.ts'
+import type { Kept, KeptLookUp } from '../../ports.ts'
 import { concerns } from '../../tracker/decide.ts'
 import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
+import type { HandOverComponents } from './hand-over.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
@@ -68,13 +69,19 @@ export async function reasonToKeep(
  * @param sinceMs - by `performance.now()`: when the removal was queued
  */
 export async function reasonToAwaitCheck(
-  { id, members, ...calls }: CopyCalls & { readonly id: PeerIdString; readonly members: Members },
+  {
+    id,
+    members,
+    contentAt,
+    ...calls
+  }: CopyCalls & Pick<HandOverComponents, 'members' | 'contentAt'> & { readonly id: PeerIdString },
   pin: Pin,
   sinceMs: number,
   signal: AbortSignal
 ): Promise<string | undefined> {
   const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
-  // A client that holds no pins any more drops those that every peer holds.
+  // A client that holds no pins any more drops those that every peer holds. It must not wait for content that it has never got.
+  if (pin.allocations.length === 0 && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined
   const holders = others
     .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
     .map((member) => member.id)

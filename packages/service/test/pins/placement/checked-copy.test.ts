@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Pin } from '@quorate/client/api'
+import type { ContentState, Pin } from '@quorate/client/api'
 import type { CopyCalls } from '../../../src/pins/placement/checked-copy.ts'
 import { reasonToAwaitCheck } from '../../../src/pins/placement/copies-confirmed.ts'
 import { HandOver } from '../../../src/pins/placement/hand-over.ts'
@@ -38,8 +38,12 @@ function cluster(holders: Readonly<Record<string, Holder>>) {
 }
 
 describe('a moved copy', () => {
-  async function drop(holders: Readonly<Record<string, Holder>>, allocations = Object.keys(holders)) {
-    const parts = cluster(holders)
+  async function drop(
+    holders: Readonly<Record<string, Holder>>,
+    allocations = Object.keys(holders),
+    own: ContentState = 'present'
+  ) {
+    const parts = { ...cluster(holders), contentAt: async () => [own] }
     const reason = await reasonToAwaitCheck(parts, testPin(1, { allocations }), 0, new AbortController().signal)
     return { goes: reason === undefined, reads: parts.readers.length }
   }
@@ -71,6 +75,7 @@ describe('a moved copy', () => {
 
   it('needs a check too if every peer holds the pin, and this client holds none any more', async () => {
     assert.deepEqual([(await drop({ b: 'failed' }, [])).goes, (await drop({ b: 'intact' }, [])).goes], [false, true])
+    assert.equal((await drop({ b: 'fetching' }, [], 'collected')).goes, true)
   })
 })
 
