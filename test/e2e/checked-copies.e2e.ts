@@ -5,9 +5,8 @@ import { randomBytes } from 'node:crypto'
 import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { encode } from '@ipld/dag-cbor'
 import type { AddOptions } from '@quorate/client'
-import { CID, varint } from 'multiformats'
+import { archive } from '../../packages/ipfs/test/blocks.ts'
 import { rawCid, readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 
@@ -109,7 +108,7 @@ describe('adding content again at a peer that is no holder', () => {
   it('repairs every holder of a CAR file', async () => {
     const content = randomBytes(100_000)
     const file = { cid: rawCid(content), content }
-    const car = carOf(content)
+    const car = Buffer.from(archive([file.cid], [{ cid: file.cid, bytes: content }]))
     await add(a, { format: 'car', ...on(a, b) }, car)
     for (const holder of [a, b]) await damage(holder, file)
     await add(c, { format: 'car', ...again }, car)
@@ -132,16 +131,6 @@ describe('adding content again at a peer that is no holder', () => {
     assert.ok(await isIntact(a, file))
   })
 })
-
-/** A CAR file with one raw block. */
-function carOf(content: Buffer): Buffer {
-  const { bytes } = CID.parse(rawCid(content))
-  const section = (...parts: Uint8Array[]): Buffer => {
-    const body = Buffer.concat(parts)
-    return Buffer.concat([varint.encodeTo(body.length, new Uint8Array(varint.encodingLength(body.length))), body])
-  }
-  return Buffer.concat([section(encode({ version: 1, roots: [CID.decode(bytes)] })), section(bytes, content)])
-}
 
 describe('the removal of a peer', () => {
   let kept: File[] = []
