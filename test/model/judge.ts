@@ -24,10 +24,12 @@ export async function judge(world: World): Promise<void> {
   }
   await untilExpired(world)
   // The first reading reveals silent damage, so the peers get their chance to delete the wrong copy before it.
-  await world.eventually(async () => {
-    for (const { cid, statuses } of await cluster.pins())
-      demand(![...statuses.values()].some((status) => status?.startsWith('unpin')), 'stuck', `${cid} is being unpinned`)
-  })
+  // A copy stays while its new holders cannot get the content.
+  if (world.entries.every(({ owed, pin, mayStay }) => owed >= Math.max(pin.extent, mayStay ? ALL : NOTHING)))
+    await world.eventually(async () => {
+      for (const { cid, statuses } of await cluster.pins())
+        demand(![...statuses.values()].some((it) => it?.startsWith('unpin')), 'stuck', `${cid} is being unpinned`)
+    })
   await cluster.client().repoGc()
   await world.eventually(async () => {
     const copiesOf = await readCopies(world, world.blocks)
