@@ -23,7 +23,7 @@ export class Cluster {
   readonly setup: Args
   /** The members. */
   readonly peers: Peer[] = []
-  /** Whether it has other members, damage or leftovers, so that no further sequence may run on it. */
+  /** Whether it has leftovers or has failed, so that no further sequence may run on it. */
   isUsedUp = false
   /** Whether the manual allows a peer to keep blocks that nobody needs. */
   mayKeepGarbage = false
@@ -37,12 +37,11 @@ export class Cluster {
     this.setup = setup
   }
 
+  /** Starts peers until there are as many as the setup has. */
   async start(): Promise<void> {
     try {
-      await this.join()
-      const joins = await Promise.allSettled(
-        Array.from({ length: Number(this.setup.peers ?? 1) - 1 }, () => this.join())
-      )
+      if (this.peers.length === 0) await this.join()
+      const joins = await Promise.allSettled(Array.from({ length: this.missingPeers }, () => this.join()))
       for (const join of joins) if (join.status === 'rejected') throw join.reason
     } catch (error) {
       throw new SetupError(error)
@@ -62,13 +61,17 @@ export class Cluster {
     this.#all.push(peer)
     await peer.daemon.start(this.running.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address])).ready()
     this.peers.push(peer)
-    this.peers.sort((one, other) => one.daemon.name.localeCompare(other.daemon.name))
+    this.peers.sort((one, other) => one.daemon.name.localeCompare(other.daemon.name, 'en', { numeric: true }))
   }
 
   /** Kills a peer that is no member any more. */
   async forget(peer: Peer): Promise<void> {
     this.peers.splice(this.peers.indexOf(peer), 1)
     await peer.daemon.stop('SIGKILL')
+  }
+
+  get missingPeers(): number {
+    return Number(this.setup.peers ?? 1) - this.peers.length
   }
 
   get running(): Peer[] {

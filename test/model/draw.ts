@@ -7,15 +7,15 @@ import { Random } from '../nemesis/random.ts'
 import { SETUP } from './cluster.ts'
 import { ENCODINGS, INPUTS } from './items.ts'
 import { BASICS, FEATURES, OPERATIONS } from './operations/index.ts'
-import { ITEM } from './operations/operation.ts'
+import { ITEM, PEER } from './operations/operation.ts'
 import type { Args, Script, Step } from './script.ts'
 
 /** So many seeds in a row have the same setup, and can share a cluster. */
-const SEEDS_PER_SETUP = 8
+const SEEDS_PER_SETUP = 10
 /** About a third of the steps does not apply, and is skipped. */
 const STEPS = 30
 /** The mean number of steps that take seconds, at most. */
-const SLOW_STEPS = 5
+const SLOW_STEPS = 4
 
 export function draw(seed: number): Script {
   const setup = drawSetup(new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1)))
@@ -30,13 +30,20 @@ export function draw(seed: number): Script {
 
   const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
 
+  // More peers than the setup has are rarely drawn.
+  function choicesOf(key: string, values: readonly string[]): readonly string[] {
+    if (values === ITEM) return items
+    if ((values !== PEER && key !== 'copies') || random.next() < 0.1) return values
+    return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
+  }
+
   const steps: Step[] = []
   for (let count = 0; count < STEPS; count++) {
     const name = random.pick(names)
     const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
     if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
     const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.02))
-    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(of === ITEM ? items : of)])
+    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(choicesOf(key, of))])
     steps.push({ name, args: Object.fromEntries(values) })
   }
   return [{ name: 'cluster', args: setup }, ...steps]

@@ -56,7 +56,7 @@ export class Runner {
       }
       await judge(world)
       await judgeRemoval(world)
-      cluster.isUsedUp ||= cluster.mayKeepGarbage
+      cluster.isUsedUp ||= cluster.mayKeepGarbage || cluster.missingPeers < 0
       return { verdict: 'passed', message: '', script, logs: '' }
     } catch (error) {
       cluster.isUsedUp = true
@@ -72,9 +72,10 @@ export class Runner {
   }
 
   async #clusterFor({ args }: Step): Promise<Cluster> {
-    if (this.#cluster?.isUsedUp === false && isDeepStrictEqual(this.#cluster.setup, args)) return this.#cluster
-    await this.#cluster?.remove()
-    this.#cluster = new Cluster(args)
+    if (this.#cluster?.isUsedUp !== false || !isDeepStrictEqual(this.#cluster.setup, args)) {
+      await this.#cluster?.remove()
+      this.#cluster = new Cluster(args)
+    }
     await this.#cluster.start()
     return this.#cluster
   }

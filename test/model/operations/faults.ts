@@ -78,7 +78,6 @@ export const faultOperations: Operations = {
         (args.block === 'root' ? blocks[0] : args.block === 'last' ? blocks.at(-1) : blocks[2]) ?? blocks[0]!
       const peer = world.cluster.peer(args.peer)
       if ((await peer.placesOf(block)).length === 0) return false
-      world.cluster.isUsedUp = true
       await harm(world, peer, [block])
       await peer.damage(block)
       return true
@@ -112,7 +111,6 @@ export const faultOperations: Operations = {
       if (cluster.peers.length === 2 || !cluster.isWhole || world.entries.length === 0) return false
       if (peer.disks.length === 0) await harm(world, peer, world.blocks)
       world.hadFault = true
-      cluster.isUsedUp = true
       await cluster.forget(peer)
       if (cluster.peers.length > 0) await world.eventually(() => cluster.client().peerRemove(peer.daemon.id))
       else {

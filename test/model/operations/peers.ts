@@ -121,7 +121,6 @@ export const peerOperations: Operations = {
       const peer = cluster.peer(args.peer)
       const others = cluster.peers.filter((other) => other !== peer)
       if (others.length === 0 || !others.every(({ isRunning }) => isRunning) || peer.missingDisk) return false
-      cluster.isUsedUp = true
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
       const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
@@ -140,7 +139,6 @@ export const peerOperations: Operations = {
   join: {
     async run({ cluster }) {
       if (cluster.peers.length === 3 || !cluster.isWhole) return false
-      cluster.isUsedUp = true
       await cluster.join()
       return true
     }
