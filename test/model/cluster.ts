@@ -9,9 +9,9 @@ import type { Args } from './script.ts'
 
 /** The options of the step `cluster`, with the values to draw from. Without options, it is one peer with the default settings. */
 export const SETUP: Readonly<Record<string, readonly (string | undefined)[]>> = {
-  peers: [undefined, undefined, '2', '2', '2', '3'],
+  peers: [undefined, undefined, undefined, '2', '2', '2', '3'],
   disks: [undefined, '2', '2'],
-  'keep-removed': [undefined, 'yes'],
+  'keep-removed': [undefined, 'yes', 'yes'],
   'quick-repin': [undefined, 'yes']
 }
 

@@ -6,27 +6,30 @@
 import { Random } from '../nemesis/random.ts'
 import { SETUP } from './cluster.ts'
 import { ENCODINGS, INPUTS } from './items.ts'
-import { BASICS, FEATURES, OPERATIONS } from './operations/index.ts'
+import { BASICS, FEATURES, type Feature, OPERATIONS } from './operations/index.ts'
 import { ITEM, PEER } from './operations/operation.ts'
 import type { Args, Script, Step } from './script.ts'
 
 /** So many seeds in a row have the same setup, and can share a cluster. */
 const SEEDS_PER_SETUP = 10
-/** About a third of the steps does not apply, and is skipped. */
-const STEPS = 30
+/** About half of the steps do not apply, and are skipped. */
+const STEPS = 45
 /** The mean number of steps that take seconds, at most. */
-const SLOW_STEPS = 4
+const SLOW_STEPS = 5
 
 export function draw(seed: number): Script {
   const setup = drawSetup(new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1)))
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
   const items = drawItems(random)
 
-  const possible = Object.values(FEATURES).filter(({ needs }) => needs === undefined || setup[needs] !== undefined)
-  const features = random.shuffled(possible.flatMap((each) => Array(each.weight ?? 1).fill(each) as typeof possible))
+  const features = random.shuffled(
+    Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
+  )
   const chosen = [BASICS, ...new Set(features.slice(0, random.pick([2, 3, 3, 4])))]
-  const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.8)]
-  const rates = new Map(chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.4, 0.7, 1])]))
+  const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.85)]
+  const rates = new Map(
+    chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.5, 0.8, 1, 1])])
+  )
 
   const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
 

@@ -1,6 +1,7 @@
 /** Every operation that sequences are drawn from. A feature that creates, changes, moves or removes content adds its own to one of these tables, and a line to `FEATURES`. */
 
 import { untilExpired } from '../expiry.ts'
+import type { Args } from '../script.ts'
 import { faultOperations } from './faults.ts'
 import { nameOperations } from './names.ts'
 import type { Operations } from './operation.ts'
@@ -18,42 +19,45 @@ export const OPERATIONS: Operations = {
 }
 
 export interface Feature {
+  /** An operation that is listed twice is drawn twice as often. */
   readonly operations?: readonly string[]
   /** Options of any operation. A sequence without their feature rarely has them. */
   readonly options?: readonly string[]
-  /** An option of the cluster. */
-  readonly needs?: string
-  /** @default 1 */
-  readonly weight?: number
+  /** How often a cluster with this setup gets the feature, relative to the others. @default 1 */
+  readonly weight?: (setup: Args) => number
 }
 
 /** Every sequence has `add`, and most of these. */
-export const BASICS: Feature = { operations: ['rm', 'gc'], options: ['copies'] }
+export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
 
-/** Each sequence combines two to four of these. */
+/** Each sequence combines two to four of these. Those that can delete content have more weight. */
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  shards: { options: ['shard'], weight: 4 },
+  shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 12) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on'] },
   pins: { operations: ['pin', 'pin-update', 'pin-import'], options: ['direct', 'merge'] },
   marks: { operations: ['pin'], options: ['mark'] },
-  expiry: { operations: ['await-expiry', 'protect'], options: ['expire'], weight: 2 },
+  expiry: { operations: ['await-expiry', 'protect'], options: ['expire'], weight: () => 3 },
   protection: { operations: ['protect', 'unprotect'], options: ['protect'] },
-  trash: { operations: ['rm', 'restore', 'restore', 'purge'], options: ['all'], weight: 3 },
-  versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'] },
+  trash: { operations: ['rm', 'rm', 'restore', 'restore'], weight: ({ peers }) => (peers ? 4 : 8) },
+  purges: { operations: ['rm', 'restore', 'purge'], options: ['all'] },
+  versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'], weight: () => 2 },
   follows: { operations: ['follow', 'unfollow'] },
   parts: { operations: ['add-part', 'add-part', 'add-part'] },
   backups: { operations: ['backup', 'restore-backup'] },
-  moves: { operations: ['drain', 'undrain', 'rebalance'], needs: 'peers' },
-  members: { operations: ['peers-rm', 'join'], needs: 'peers', weight: 2 },
+  moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
+  members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
   crashes: { operations: ['restart', 'stop', 'check-reports'], options: ['kill', 'lose'] },
   disks: {
-    operations: ['restart', 'toggle-disk', 'drain-disk'],
+    operations: ['restart', 'toggle-disk', 'gc'],
     options: ['lose', 'unmount'],
-    needs: 'disks',
-    weight: 2
+    weight: ({ disks }) => (disks ? 4 : 0)
   },
-  newNode: { operations: ['lose-folder', 'auto-gc', 'collect-unknown'], needs: 'disks', weight: 2 },
-  damage: { operations: ['damage', 'pin'], options: ['on'], weight: 3 },
+  space: { operations: ['drain-disk', 'auto-gc'], weight: ({ disks }) => (disks ? 1 : 0) },
+  newNode: {
+    operations: ['lose-folder', 'auto-gc', 'auto-gc', 'collect-unknown'],
+    weight: ({ disks, peers }) => (disks && peers !== '2' ? 4 : 0)
+  },
+  damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 8 : 1) },
   losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] }
 }

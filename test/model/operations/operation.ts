@@ -24,7 +24,7 @@ export const ITEM: readonly string[] = []
 export const PEER = ['1', '2', '3']
 export const FLAG = ['yes']
 
-export const COPIES = { copies: ['1', '1', '2', '1-2', '2-3'], on: PEER }
+export const COPIES = { copies: ['1', '1', '1', '2', '2', '1-2', '2-3'], on: PEER }
 export const PIN_OPTIONS = {
   ...COPIES,
   expire: ['soon', 'soon', 'late'],

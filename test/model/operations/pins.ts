@@ -26,9 +26,11 @@ export const pinOperations: Operations = {
   add: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG },
+    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG },
     async run(world, args) {
       const entry = await world.entry(args.item)
+      // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
+      if (args['if-new'] && entry.mayBePinned) return false
       const { options, claim } = pinOptions(world, args)
       const how: Partial<AddOptions> = {
         ...(args.shard && { shard: true, shardSizeBytes: 2 ** 20 }),
