@@ -65,7 +65,6 @@ import type {
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 import type { OwnNames } from './name-ports.ts'
-import type { Claim, Holder } from './state/claims.ts'
 import type { Follows, VersionsApi } from './version-ports.ts'
 
 // --- members ----------------------------------------------------------------------------------------------------------------
@@ -171,6 +170,15 @@ export interface ReplicatedPinset {
   view(): Promise<PinsetView>
   /** Whether this node has made all changes up to `index`. Waits for a moment if it has not. */
   reaches(index: number, options?: AbortOptions): Promise<boolean>
+}
+
+/** Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, or the CID of a sharded root. */
+export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root'}:${string}`
+
+export interface Claim {
+  readonly holder: Holder
+  /** The pin as it would be if this were the only claim. */
+  readonly pin: Pin
 }
 
 export type PinsetChange =

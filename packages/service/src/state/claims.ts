@@ -6,6 +6,7 @@
  */
 
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
+import type { Claim, Holder } from '../ports.ts'
 import { withoutMarks } from './marks.ts'
 import { isPart } from './removed-pin.ts'
 
@@ -13,9 +14,6 @@ import { isPart } from './removed-pin.ts'
 export const OPERATORS = 'operators'
 /** An upload that is not complete: the parts of a DAG, and shards that have no root yet. */
 export const UPLOAD = 'upload'
-
-/** After the colon is the hash of the ID of a series, the name of a datacenter, or the CID of a sharded root. */
-export type Holder = typeof OPERATORS | typeof UPLOAD | `${'series' | 'mirror' | 'root'}:${string}`
 
 /** The pin has the name and the metadata of the first holder in this order. */
 const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD]
@@ -31,12 +29,6 @@ export const mirrorHolder = (datacenter: string): Holder => `mirror:${datacenter
 /** What follows the colon, if the holder is of this kind. */
 export const idIn = (holder: Holder, kind: 'series' | 'mirror' | 'root'): string | undefined =>
   holder.startsWith(`${kind}:`) ? holder.slice(kind.length + 1) : undefined
-
-export interface Claim {
-  readonly holder: Holder
-  /** The pin as it would be if this were the only claim. */
-  readonly pin: Pin
-}
 
 export interface ClaimedPin {
   readonly pin: Pin

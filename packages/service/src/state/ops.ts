@@ -18,9 +18,9 @@ import {
   type StoringCopies
 } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
-import type { Removal, StoredToken } from '../ports.ts'
+import type { Holder, Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
-import { type Holder, idIn } from './claims.ts'
+import { idIn } from './claims.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
 import { readSeriesWrite, type SeriesWrite, writeSeriesWrite } from './series.ts'

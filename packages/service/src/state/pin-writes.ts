@@ -6,18 +6,8 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { PinsetChange, Removal } from '../ports.ts'
-import {
-  type ClaimedPin,
-  claimOf,
-  derivePin,
-  type Holder,
-  handedOver,
-  idIn,
-  OPERATORS,
-  withClaim,
-  withoutClaim
-} from './claims.ts'
+import type { Holder, PinsetChange, Removal } from '../ports.ts'
+import { type ClaimedPin, claimOf, derivePin, handedOver, idIn, OPERATORS, withClaim, withoutClaim } from './claims.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, DecodedOperation, OpErrorCode } from './ops.ts'

@@ -10,7 +10,7 @@ import { type ByteReader, type ByteWriter, errorMessage, MalformedError } from '
 import type { CidString, Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod'
-import type { Holder } from './claims.ts'
+import type { Holder } from '../ports.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
 

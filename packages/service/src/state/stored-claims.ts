@@ -11,17 +11,8 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import {
-  type Claim,
-  type ClaimedPin,
-  derivePin,
-  type Holder,
-  isHolder,
-  mirrorHolder,
-  OPERATORS,
-  sharing,
-  UPLOAD
-} from './claims.ts'
+import type { Claim, Holder } from '../ports.ts'
+import { type ClaimedPin, derivePin, isHolder, mirrorHolder, OPERATORS, sharing, UPLOAD } from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
 import { decodePin, encodePin } from './pin-codec.ts'
 import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'

@@ -2,7 +2,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims } from '@quorate/client/api'
-import { type Claim, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
+import type { Claim } from '../../ports.ts'
+import { idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
 import { holderOf, pointsInto, seriesWith } from '../../state/series.ts'

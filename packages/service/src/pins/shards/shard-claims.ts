@@ -8,8 +8,8 @@
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, InvalidPinError, type Pin } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { PinsetChange, RemovalOptions } from '../../ports.ts'
-import { type ClaimedPin, claimOf, type Holder, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
+import type { Holder, PinsetChange, RemovalOptions } from '../../ports.ts'
+import { type ClaimedPin, claimOf, idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -73,7 +73,7 @@ export class ShardClaims {
 
   /** False if the root lacks a shard. */
   async isWhole(root: Pin, call: AbortOptions): Promise<boolean> {
-    return (await listShards(root, this.#parts, call).catch(() => undefined))?.isWhole !== false
+    return (await listShards(root, this.#parts, call).catch(() => undefined))?.fault === undefined
   }
 
   /** Prepares the removal of a shard by a caller: ends the claims of roots that are gone. @throws {InvalidPinError} if a root needs it */
@@ -153,10 +153,10 @@ export class ShardClaims {
         continue
       }
       try {
-        const { shards, isWhole } = await listShards(root, this.#parts, call)
+        const { shards, fault } = await listShards(root, this.#parts, call)
         for (const shard of shards) roots.set(shard.cid, [...(roots.get(shard.cid) ?? []), cid])
         // A restore pins the root before its shards.
-        unsettled.push({ root, shards, settled: isWhole ? forget : () => undefined })
+        unsettled.push({ root, shards, settled: fault === undefined ? forget : () => undefined })
       } catch {
         call.signal?.throwIfAborted()
         isInDoubt = true

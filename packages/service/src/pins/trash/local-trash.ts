@@ -13,8 +13,8 @@ import {
 import type { IpfsConnector } from '@quorate/ipfs'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
-import { claimOf, type Holder, OPERATORS, rootHolder } from '../../state/claims.ts'
+import type { Holder, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
+import { claimOf, OPERATORS, rootHolder } from '../../state/claims.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { cidToBytes, encodePin } from '../../state/pin-codec.ts'
@@ -186,7 +186,7 @@ export class LocalTrash implements Trash {
     }
     const shards = list.shards.map((shard) => claimOfRoot(root, shard))
     const asRoot = { ...call, holder: rootHolder(root.cid) }
-    let content: TrashOutcome['content'] = list.isWhole ? 'present' : 'collected'
+    let content: TrashOutcome['content'] = list.fault === undefined ? 'present' : 'collected'
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
       for (const shard of await this.#restorePins(shards.slice(at, at + batchLimits.changes), find, asRoot)) {
         if (shard.error !== '') return failure(root, `cannot restore its shard ${shard.cid}: ${shard.error}`)
