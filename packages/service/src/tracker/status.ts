@@ -12,7 +12,7 @@ import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } fro
 import type { IpfsConnector } from '@quorate/ipfs'
 import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
 import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, UnsettledCopy } from '../ports.ts'
-import { awaitsParts } from '../state/part-markers.ts'
+import { awaitsParts } from '../state/marks.ts'
 import { decodePin, encodePin, readPinHead } from '../state/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
 import type { AskedPin, IpfsPins, Listings } from './listing.ts'

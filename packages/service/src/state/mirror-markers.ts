@@ -1,1 +1,0 @@
-export { MIRRORED_FROM } from './marks.ts'

@@ -1,1 +1,0 @@
-export { awaitsParts, PARTS_UNTIL } from './marks.ts'
