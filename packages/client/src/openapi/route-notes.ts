@@ -64,7 +64,7 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   peersRaft: { meaning: 'The Raft state of each member. Not part of IPFS Cluster’s API.', parameters: none },
   peerDrain: {
     meaning:
-      'Moves the pins of a peer to others, and reports the number of remaining pins until it is 0. Not part of IPFS Cluster’s API.',
+      'Moves the pins of a peer to others, and reports the number of remaining pins until it is 0. `removed` counts those that only the trash keeps. Not part of IPFS Cluster’s API.',
     parameters: none
   },
   peerUndrain: { meaning: 'Lets a drained peer hold pins again. Not part of IPFS Cluster’s API.', parameters: none },
