@@ -77,7 +77,7 @@ describe('the migration of format 1', () => {
     writeFileSync(path, bytes)
     migrate(folder)
     await assertMigrated(folder, blocks)
-    assert.deepEqual(readdirSync(folder).sort(), ['index', 'packs'])
+    assert.deepEqual(readdirSync(folder).sort(), ['index', 'packs', 'packs.last'])
   })
 
   it('continues after kill -9 while it copies, deletes, and moves pins', async (t) => {
