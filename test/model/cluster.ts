@@ -1,6 +1,6 @@
 /** The daemons that a sequence runs on, and what they say about their pins. */
 
-import type { Pin, QuorateClient, TrackerStatus } from '@quorate/client'
+import { createClient, type Pin, type QuorateClient, type TrackerStatus } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { secret } from '../e2e/support/daemon.ts'
 import { SetupError } from '../e2e/support/setup-error.ts'
@@ -95,7 +95,8 @@ export class Cluster {
 
   /** The API of a running member. */
   client(number?: string): QuorateClient {
-    return this.peer(number, this.running).daemon.client
+    // A collection waits half a minute for each block that a pin has lost.
+    return createClient({ baseUrl: this.peer(number, this.running).daemon.api, timeoutMs: 300_000 })
   }
 
   /** The pinset with the status of each copy, after all running members have applied each acknowledged write. */

@@ -25,7 +25,7 @@ export async function judge(world: World): Promise<void> {
   await untilExpired(world)
   // The first reading reveals silent damage, so the peers get their chance to delete the wrong copy before it.
   // A copy stays while its new holders cannot get the content.
-  if (world.entries.every(({ owed, pin, mayStay }) => owed >= Math.max(pin.extent, mayStay ? ALL : NOTHING)))
+  if (world.isComplete)
     await world.eventually(async () => {
       for (const { cid, statuses } of await cluster.pins())
         demand(![...statuses.values()].some((it) => it?.startsWith('unpin')), 'stuck', `${cid} is being unpinned`)

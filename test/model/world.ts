@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError } from '@quorate/client'
 import type { Cluster } from './cluster.ts'
 import type { Block, Items } from './items.ts'
-import { type Claim, Entry, ONE_COPY } from './model.ts'
+import { ALL, type Claim, Entry, ONE_COPY } from './model.ts'
 import type { Peer } from './peer.ts'
 
 /** The product has broken a promise. */
@@ -66,6 +66,11 @@ export class World {
 
   get blocks(): Block[] {
     return this.entries.flatMap(({ item }) => item.blocks)
+  }
+
+  /** Whether the cluster owes the content of all its pins. */
+  get isComplete(): boolean {
+    return this.entries.every(({ owed, pin, mayStay }) => owed >= (mayStay ? ALL : pin.extent))
   }
 
   async entry(name = 'a'): Promise<Entry> {

@@ -6,7 +6,7 @@ import { until } from '../../e2e/support/daemon.ts'
 import { harm, readCopies } from '../copies.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
-import { demand } from '../world.ts'
+import { demand, Undecided } from '../world.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
 
 /** A move may be stuck for good reasons. The user then interrupts the command, and goes on. */
@@ -124,6 +124,7 @@ export const peerOperations: Operations = {
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
       const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
+      if (code === null && !world.isComplete) throw new Undecided('the removal waits for content that no peer has')
       const members = await world.eventually(() => others[0]!.daemon.client.id())
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
