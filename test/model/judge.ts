@@ -42,9 +42,11 @@ export async function judge(world: World): Promise<void> {
       for (const [path, content] of item.files)
         demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
   })
+  // Each peer has read all its blocks.
+  world.harmed.clear()
 }
 
-/** Whether owed content seems to have no pin or no unharmed copy. It is then judged at once, because a further `add` could hide the loss. */
+/** Whether owed content seems to have no pin, or no unharmed copy or holder. It is then judged at once, because a further `add` could hide the loss. */
 export async function looksLost(world: World): Promise<boolean> {
   const { cluster, entries } = world
   if (!cluster.isWhole || entries.every(({ owed }) => owed === NOTHING)) return false
@@ -53,6 +55,8 @@ export async function looksLost(world: World): Promise<boolean> {
     for (const block of entry.blocks(entry.owed)) {
       const isDue = entry.expiresAtMs <= Date.now()
       if (entry.pin.extent >= entry.owed && !isDue && pinsOf(pinset, entry, block).length === 0) return true
+      const holders = holdersOf(pinset, entry, block)
+      if (holders.length > 0 && holders.every((peer) => world.isHarmed(peer, [block]))) return true
       const unharmed = cluster.peers.filter((peer) => !world.isHarmed(peer, [block]))
       let isFound = isDue || unharmed.length === 0
       for (const peer of unharmed) isFound ||= (await peer.read(block.cid)) !== undefined

@@ -39,6 +39,8 @@ async function pointFeed(world: World, entry: Entry): Promise<boolean> {
   if (!(await isObtainable(world, entry, ALL))) return false
   await pathOf(world, 'feed')
   await world.request(false, () => world.cluster.client().names.publish('feed', entry.item.cid, { ttlMs: 1000 }))
+  // Another peer may resolve the name next.
+  await world.cluster.pins()
   world.feed = entry
   return true
 }

@@ -30,7 +30,7 @@ export const pinOperations: Operations = {
     async run(world, args) {
       const entry = await world.entry(args.item)
       // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
-      if (args['if-new'] && entry.mayBePinned) return false
+      if (args['if-new'] && entry.mayBePinned && entry.owed === ALL) return false
       const { options, claim } = pinOptions(world, args)
       const how: Partial<AddOptions> = {
         ...(args.shard && { shard: true, shardSizeBytes: 2 ** 20 }),
