@@ -17,8 +17,7 @@ const STEPS = 45
 /** The mean number of steps that take seconds, at most. */
 const SLOW_STEPS = 5
 
-export function draw(seed: number): Script {
-  const setup = drawSetup(new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1)))
+export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
   const items = drawItems(random)
 
@@ -52,7 +51,8 @@ export function draw(seed: number): Script {
   return [{ name: 'cluster', args: setup }, ...steps]
 }
 
-function drawSetup(random: Random): Args {
+function drawSetup(seed: number): Args {
+  const random = new Random(Math.imul(Math.floor(seed / SEEDS_PER_SETUP), 0x9e37_79b1))
   const values = Object.entries(SETUP).map(([key, of]) => [key, random.pick(of)])
   return Object.fromEntries(values.filter(([, value]) => value !== undefined))
 }

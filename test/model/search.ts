@@ -14,6 +14,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '10' },
     seed: { type: 'string', default: String(randomInt(2 ** 30)) },
+    cluster: { type: 'string' },
     script: { type: 'string' },
     'keep-going': { type: 'boolean', default: false },
     'shrink-minutes': { type: 'string', default: '5' },
@@ -32,6 +33,7 @@ const endMs = startMs + 60_000 * numberOf('minutes')
 const shrinkMs = 60_000 * numberOf('shrink-minutes')
 const say = (line: string): void => console.log(`${((Date.now() - startMs) / 1000).toFixed(1).padStart(7)} s  ${line}`)
 const runner = new Runner(1000 * numberOf('patience'), values.script === undefined ? undefined : say)
+const setup = values.cluster === undefined ? undefined : parseScript(`cluster ${values.cluster}`)[0]!.args
 const verdicts = new Map<string, number>()
 const operations = new Map<string, number>()
 const count = (counts: Map<string, number>, key: string): unknown => counts.set(key, (counts.get(key) ?? 0) + 1)
@@ -66,7 +68,7 @@ try {
   if (values.script !== undefined) await report('script', await runner.run(parseScript(values.script)))
   else
     for (let seed = numberOf('seed'); ; seed++) {
-      const hasFailed = await report(`seed ${seed}`, await runner.run(draw(seed)))
+      const hasFailed = await report(`seed ${seed}`, await runner.run(draw(seed, setup)))
       if (Date.now() >= endMs || (hasFailed && !values['keep-going'])) break
     }
 } finally {

@@ -1,0 +1,33 @@
+/** The seeded part of the model test. `search.ts` runs it with fresh seeds. */
+
+import assert from 'node:assert/strict'
+import { after, it } from 'node:test'
+import { draw } from './draw.ts'
+import { isFailure, Runner } from './runner.ts'
+import { formatScript } from './script.ts'
+
+/** The seeds of a group have the same setup, and share a cluster. */
+const GROUPS = [
+  [0, 1, 3, 5, 6, 7],
+  [20, 21, 22, 23, 28],
+  [30, 31, 34, 35, 37],
+  [41, 45, 46, 49]
+]
+const PATIENCE_MS = 60_000
+
+const runner = new Runner(PATIENCE_MS)
+after(() => runner.close())
+
+for (const seeds of GROUPS)
+  it(`keeps what the manual promises in the sequences of the seeds ${seeds.join(', ')}`, async (context) => {
+    let undecided = 0
+    for (const seed of seeds) {
+      const result = await runner.run(draw(seed))
+      const { verdict, message, script, logs } = result
+      const replay = `npm run test:model -- --script '${formatScript(script)}'`
+      assert.ok(!isFailure(result), `seed ${seed}: ${verdict}: ${message}\nReplay and shrink it: ${replay}\n${logs}`)
+      context.diagnostic(`seed ${seed}: ${verdict} after ${script.length - 1} steps. ${message}`)
+      if (verdict === 'undecided') undecided++
+    }
+    assert.ok(undecided <= seeds.length / 2, `${undecided} sequences were undecided`)
+  })
