@@ -93,7 +93,8 @@ export class Peer {
   async damage(block: Block): Promise<void> {
     for (const { path, at } of await this.placesOf(block)) {
       const file = await open(path, 'r+').catch(() => undefined)
-      await file?.write(Buffer.of(block.bytes.at(-1)! ^ 0xff), 0, 1, at).finally(() => file.close())
+      await file?.write(Buffer.of(block.bytes.at(-1)! ^ 0xff), 0, 1, at)
+      await file?.close()
     }
   }
 
