@@ -69,7 +69,8 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
 async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<PinRoot[]> {
   const { rpc, members, pins, trashPages } = parts
   if (trashPages !== undefined) {
-    await pins.refresh('linearizable', options)
+    // A collection asks too, and must work without a majority.
+    await pins.refresh('default', options)
     for await (const page of trashPages(options)) {
       const roots = page
         .filter(({ pin, keptUntilMs = 0 }) => pin.type !== 'meta-pin' && keptUntilMs > Date.now())

@@ -3,6 +3,7 @@
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
+import { parseCid } from '@quorate/ipfs/dag'
 import { createClusterPeer } from '../../api/cluster-peer.ts'
 import type { PinMover } from '../../api/peers.ts'
 import { Workers } from '../../api/workers.ts'
@@ -169,6 +170,13 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
         if (!isFollowed) await pins.allFollowed({ signal })
         isFollowed = true
         yield* tracker.keptPins(signal)
+        // The notes of the tracker may be lost together with the pins of the node.
+        for await (const page of calls.keptRoots({ signal })) {
+          const areHere = await Promise.all(
+            page.map(({ cid }) => connector.embedded?.hasStored?.(parseCid(cid), { signal }))
+          )
+          yield page.filter((_root, at) => areHere[at] !== false)
+        }
       }
     }),
     onPinsLost: () => tracker.compare()
