@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
 import { draw } from './draw.ts'
 import { isFailure, Runner } from './runner.ts'
-import { formatScript } from './script.ts'
+import { formatScript, parseScript } from './script.ts'
 
 /** The seeds of a group have the same setup, and share a cluster. */
 const GROUPS = [
@@ -17,6 +17,18 @@ const PATIENCE_MS = 60_000
 
 const runner = new Runner(PATIENCE_MS)
 after(() => runner.close())
+
+/** Shrunk sequences that have failed. */
+const SCRIPTS = [
+  'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
+  'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc'
+]
+
+for (const script of SCRIPTS)
+  it(`keeps what the manual promises after: ${script}`, async () => {
+    const { verdict, message, logs } = await runner.run(parseScript(script))
+    assert.equal(verdict, 'passed', `${message}\n${logs}`)
+  })
 
 for (const seeds of GROUPS)
   it(`keeps what the manual promises in the sequences of the seeds ${seeds.join(', ')}`, async (context) => {

@@ -3,7 +3,7 @@
 import type { NameVersions } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
-import { ALL, type Entry, ONE_COPY } from '../model.ts'
+import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
 import { demand, type World } from '../world.ts'
 import { COPIES, FLAG, ITEM, lacksPeers, type Operations, PEER, pinOptions } from './operation.ts'
 import { upload } from './pins.ts'
@@ -31,6 +31,13 @@ function dropVersions(world: World, { versions, keep }: NameVersions): void {
     entry.mayStay ||= world.feed === entry
     entry.release('version')
   }
+}
+
+/** A claim on sharded content that names no copies has those of the content. */
+async function claimOn(world: World, { item }: Entry, claim: Claim): Promise<Claim> {
+  const pins = await world.eventually(() => world.cluster.pins())
+  const isSharded = pins.some(({ cid, type }) => cid === item.cid && type === 'meta-pin')
+  return isSharded && claim.copies === Infinity ? ONE_COPY : claim
 }
 
 /** Uploads an item without a pin, and points the name `feed` to it. */
@@ -67,8 +74,7 @@ export const nameOperations: Operations = {
         'unpinned',
         `${name} is not the current version`
       )
-      // A pin that exists "stays as it is, with its number of copies".
-      entry.claim('version', entry.mayBePinned ? ONE_COPY : claim)
+      entry.claim('version', await claimOn(world, entry, claim))
       entry.store(ALL)
       dropVersions(world, list)
       return true
@@ -117,7 +123,7 @@ export const nameOperations: Operations = {
         demand(follow?.cid === entry.item.cid, 'not-followed', `${entry.item.name}: ${JSON.stringify(follow)}`)
       }, 2 * LOOKUP_MS)
       world.followOptions = wanted
-      entry.claim('follow', entry.mayBePinned ? ONE_COPY : wanted)
+      entry.claim('follow', await claimOn(world, entry, wanted))
       await untilStored(world, entry)
       old?.release('follow')
       return true

@@ -9,7 +9,7 @@ import { packBytes } from '../peer.ts'
 import { demand, Undecided } from '../world.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
 
-/** A move may be stuck for good reasons. The user then interrupts the command, and goes on. */
+/** A move may be stuck with reason. The user then interrupts the command, and goes on. */
 const MOVE_MS = 8000
 
 export const peerOperations: Operations = {

@@ -103,6 +103,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       versions: components.series.versions,
       pins,
       members,
+      connector,
       content,
       status: status.one.bind(status),
       refuseFollower

@@ -110,7 +110,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
                 throw new InvalidPinError(
                   `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
                 )
-              shortfall = await copies.wait(await pinRoot(root, plan.pinOptions), call)
+              const pin = await pinRoot(root, plan.pinOptions)
+              // The cluster may have the content in shards already.
+              if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
             } else if (plan !== undefined && car !== undefined)
               shortfall = await this.#pinCar(root === '' ? [] : [...others, root], car, plan, call)
             else if (plan !== undefined) shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)

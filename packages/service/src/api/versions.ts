@@ -15,6 +15,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'
+import { type ChainComponents, chainOf } from '../pins/status/shard-chain.ts'
 import { leastCopies } from '../pins/upload/copies.ts'
 import type { Members, Pins, PinsApi } from '../ports.ts'
 import type { ChangeOptions, Follows, VersionStore, VersionsApi } from '../version-ports.ts'
@@ -28,23 +29,24 @@ const FAILURE_MS = 5000
 export interface CopyCounters {
   readonly pins: Pick<Pins, 'get'>
   readonly members: Members
+  readonly connector: ChainComponents['connector']
   readonly status: PinsApi['status']
 }
 
-/** Whether a pin has its minimum number of copies. */
-export async function copiesOf(
-  { pins, members, status }: CopyCounters,
-  cid: CidString,
-  call: AbortOptions
-): Promise<Verdict> {
+/** Whether a pin, or each of its shards, has its minimum number of copies. */
+export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<Verdict> {
+  const { pins, members, status } = counters
   const pin = await pins.get(cid)
   if (pin === undefined) return { type: 'failed', reason: `the pin of ${cid} was removed` }
-  if (pin.type !== 'pin') return { type: 'failed', reason: `${cid} is sharded content, whose copies cannot be counted` }
+  const { shards, gap } = pin.type === 'meta-pin' ? await chainOf(pin, counters, call) : { shards: [pin] }
+  if (gap !== undefined) return { type: 'failed', reason: gap.reason }
   const { judgeProgress } = await import('@quorate/client')
-  return judgeProgress(await status(cid, { local: false }, call), {
-    status: 'pinned',
-    limit: leastCopies(pin, members)
-  })
+  for (const held of shards) {
+    const limit = leastCopies(held, members)
+    const verdict = judgeProgress(await status(held.cid, { local: false }, call), { status: 'pinned', limit })
+    if (verdict.type !== 'reached') return verdict
+  }
+  return { type: 'reached' }
 }
 
 export interface VersionOperationsComponents extends CopyCounters {

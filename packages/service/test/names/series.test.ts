@@ -10,7 +10,7 @@ import { LocalNames } from '../../src/names/own/local-names.ts'
 import { LocalVersions } from '../../src/names/versions/local-versions.ts'
 import { emptySeries, SeriesWriter } from '../../src/names/versions/series-writer.ts'
 import { decodeOperation, encodeOperation } from '../../src/state/ops.ts'
-import { HOUR_MS, openServer, openState } from '../pins/single-server.ts'
+import { fileOf, HOUR_MS, openServer, openState } from '../pins/single-server.ts'
 
 const [a, b, c, d] = [1, 2, 3, 4].map((byte) =>
   CID.createV1(0x55, identity.digest(Uint8Array.of(byte))).toString()
@@ -19,7 +19,7 @@ const PATH = '/ipns/example.org'
 
 async function openAt(level: number, t: TestContext) {
   const server = await openServer(t, level)
-  const { state, pins, consensus } = server
+  const { state, pins, consensus, shards } = server
   const nothing = async (): Promise<void> => {}
   const names = new LocalNames({
     state,
@@ -30,7 +30,7 @@ async function openAt(level: number, t: TestContext) {
     routing: undefined,
     announcements: async () => new Map()
   })
-  const writer = new SeriesWriter({ state, pins, consensus })
+  const writer = new SeriesWriter({ state, pins, consensus, shards })
   const versions = new LocalVersions(writer, names)
   const record = { root: a, sequence: 1n }
   const resolve = async () => ({
@@ -228,6 +228,23 @@ describe('a version and a pin of the operators', () => {
     await pins.pin(c, defaultPinOptions)
     await publish(d)
     assert.deepEqual(await pinned(), [b, c, d])
+  })
+
+  it('give sharded content the copies that a version names, and by default those that it has', async (t) => {
+    const { addSharded, versions, list, sweep, publish } = await openAt(8, t)
+    const copies = (count: number) => ({ replicationFactorMin: count, replicationFactorMax: count })
+    const ofShards = async () =>
+      (await list()).flatMap((pin) => (pin.type === 'shard-pin' ? pin.replicationFactorMin : []))
+    const root = await addSharded(fileOf(6), copies(2))
+    await publish(root)
+    await addSharded(fileOf(6), copies(1))
+    assert.deepEqual(await ofShards(), [2, 2])
+    await versions.stage('blog', root, { ...defaultPinOptions, ...copies(3) })
+    assert.deepEqual(await ofShards(), [3, 3])
+    await publish(root)
+    await publish(a)
+    await sweep(0)
+    assert.deepEqual(await ofShards(), [1, 1])
   })
 
   it('leave a protected pin as it is when the version ends', async (t) => {

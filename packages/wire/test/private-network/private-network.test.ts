@@ -204,6 +204,8 @@ describe('a stranger', () => {
       []
     )
     assert.ok(codes(host).includes('not-quorate') && codes(host).includes('different-secret'))
+    // The dial ends before the host has finished its side.
+    await until(() => host.libp2p.getConnections().length > 0)
     assert.deepEqual(
       host.libp2p.getConnections().map(({ remotePeer }) => remotePeer.toString()),
       [friend.libp2p.peerId.toString()]

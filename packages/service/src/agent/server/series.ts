@@ -13,10 +13,10 @@ import type { Peer } from '../shared/peer.ts'
 import type { ReplicatedState } from './replicated-state.ts'
 
 export function createSeries(
-  { stored, consensus, pins, members, raft, ownNames, readiness }: ReplicatedState,
+  { stored, consensus, pins, shards, members, raft, ownNames, readiness }: ReplicatedState,
   { names, connector }: ResolvingIpfsNode
 ): SeriesParts & { start(rpc: PeerRpc, peer: Peer): AsyncDisposable } {
-  const writer = new SeriesWriter({ state: stored, consensus, pins })
+  const writer = new SeriesWriter({ state: stored, consensus, pins, shards })
   const versions = new LocalVersions(writer, ownNames)
   const follows = new LocalFollows({ writer, names, connector })
   return {
@@ -29,7 +29,7 @@ export function createSeries(
         notReady: () => readiness.refusal()
       }
       answerSeries(rpc, { versions, follows }, server)
-      const counters = { pins, members, status: api.pins.status.bind(api.pins) }
+      const counters = { pins, members, connector, status: api.pins.status.bind(api.pins) }
       return workers.run(
         new FollowKeeper({
           follows,

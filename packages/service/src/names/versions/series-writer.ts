@@ -11,6 +11,8 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import { withCopiesOfRoot } from '../../pins/requests/pin-request.ts'
+import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import type { Pins } from '../../ports.ts'
 import { MANAGED_BY } from '../../state/marks.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -26,6 +28,7 @@ export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
+  readonly shards: Pick<ShardClaims, 'finish'>
 }
 
 export const emptySeries = (id: string, keep: number): Series => ({
@@ -91,7 +94,8 @@ export class SeriesWriter {
       const write = await change()
       if (write === undefined) return
       const result = await consensus.logSeries({ kind: 'series-write', ...write }, call)
-      if (result.ok) return
+      // If the content is sharded, its shards get the copies of the new claim.
+      if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
       // Changes can be repeated, so an unknown result is treated like a conflict.
       if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
@@ -105,7 +109,7 @@ export class SeriesWriter {
   async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow'): Promise<Pin> {
     const existing = await this.state.get(cid)
     if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
-    const pin = await this.#parts.pins.plan(options)
+    const pin = await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
     return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
   }
 

@@ -67,6 +67,8 @@ export class Expiry implements BackgroundWorker {
       else if (change.type === 'pin') {
         for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
         if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
+        // The copies of its shards follow those of a root.
+        if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
       } else if (change.pin.type === 'meta-pin') this.#expiresAt((components.now ?? Date.now)())
     })
     this.#off = () => {

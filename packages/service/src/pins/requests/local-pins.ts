@@ -27,7 +27,14 @@ import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
-import { isEverywhere, mergeOptions, preparePin, prepareUpdate, type ReplicationDefaults } from './pin-request.ts'
+import {
+  isEverywhere,
+  mergeOptions,
+  preparePin,
+  prepareUpdate,
+  type ReplicationDefaults,
+  withCopiesOfRoot
+} from './pin-request.ts'
 import { whyKept } from './why.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */
@@ -179,7 +186,10 @@ export class LocalPins implements Pins {
   /** The claim of a holder other than the operators does not conflict with the present pin. */
   #claimOfOther({ cid, options, part }: PinsetRequest, existing: Pin | undefined): Pin {
     // Clients of earlier releases give a shard the expiry of its root.
-    const lasting = part !== undefined && SHARD_OF in options.metadata ? { ...options, expireAtMs: undefined } : options
+    const lasting =
+      part !== undefined && SHARD_OF in options.metadata
+        ? { ...options, expireAtMs: undefined }
+        : withCopiesOfRoot(options, existing)
     return this.#allocated(preparePin(cid, lasting, undefined, this.#init.replication, Date.now(), part), existing)
   }
 

@@ -165,17 +165,19 @@ export class ShardClaims {
     return { unsettled, needs: { roots, isInDoubt } }
   }
 
-  /** Makes the claims that the root lacks, or those that take the place of the claims of `replaces`. */
+  /** Makes the claims that the root lacks or that have other copies than it, or those that take the place of the claims of `replaces`. */
   async #claim(root: Pin, shards: readonly Pin[], replaces: Holder | undefined, call: AbortOptions): Promise<void> {
     const { state, consensus } = this.#parts
     const holder = rootHolder(root.cid)
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
       const some = shards.slice(at, at + batchLimits.changes).map(async (shard) => {
         const claimed = await state.claims(shard.cid)
-        const isDone = replaces === undefined ? claimOf(claimed, holder) : !claimOf(claimed, replaces)
-        if (isDone) return []
-        const given = claimOf(claimed, OPERATORS)
-        return [encodePin(given === undefined ? claimOfRoot(root, shard) : claimOfRoot(root, given, given))]
+        const own = claimOf(claimed, holder)
+        const wanted = claimOfRoot(root, own ?? claimOf(claimed, OPERATORS) ?? shard)
+        const hasCopies =
+          own?.replicationFactorMin === wanted.replicationFactorMin &&
+          own.replicationFactorMax === wanted.replicationFactorMax
+        return (replaces === undefined ? hasCopies : !claimOf(claimed, replaces)) ? [] : [encodePin(wanted)]
       })
       const records = (await Promise.all(some)).flat()
       // The root may have been removed meanwhile, and its shards must not come back.
@@ -185,14 +187,16 @@ export class ShardClaims {
   }
 }
 
-/**
- * The claim of a root on one of its shards. It has no expiry, because it ends with the root.
- *
- * @param copies - has its replication factors
- */
-export function claimOfRoot(root: Pin, shard: Pin, copies: Pin = shard.type === 'shard-pin' ? root : shard): Pin {
-  const { replicationFactorMin, replicationFactorMax } = copies
-  const metadata = SHARD_OF in shard.metadata ? { ...shard.metadata, [SHARD_OF]: root.cid } : shard.metadata
-  const allocations = replicationFactorMin === -1 ? [] : shard.allocations
-  return { ...shard, replicationFactorMin, replicationFactorMax, allocations, metadata, expireAtMs: undefined }
+/** The claim of a root on one of its shards. It has no expiry, because it ends with the root. The parts that IPFS Cluster has made keep their copies. */
+export function claimOfRoot(root: Pin, shard: Pin): Pin {
+  if (!(SHARD_OF in shard.metadata)) return { ...shard, expireAtMs: undefined }
+  const { replicationFactorMin, replicationFactorMax } = root
+  return {
+    ...shard,
+    replicationFactorMin,
+    replicationFactorMax,
+    allocations: shard.allocations.slice(0, Math.max(0, replicationFactorMax)),
+    metadata: { ...shard.metadata, [SHARD_OF]: root.cid },
+    expireAtMs: undefined
+  }
 }
