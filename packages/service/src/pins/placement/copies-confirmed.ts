@@ -42,7 +42,8 @@ export async function reasonToKeep(
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
-  if (pin === undefined || kept !== undefined) return kept
+  // No peer holds the root of sharded content, so this copy is that of a removed pin.
+  if (pin === undefined || pin.type === 'meta-pin' || kept !== undefined) return kept
   // Either the pin has moved back, and the tracker learns of it soon, or the leader still has to move it away.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'

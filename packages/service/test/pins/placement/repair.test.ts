@@ -151,6 +151,11 @@ describe('the copy of a pin that was moved away', () => {
     assert.equal(await keep(undefined, []), undefined)
   })
 
+  it('is removed if the content was added again in shards, although no peer holds their root', async () => {
+    const unchecked = async () => 'no other peer holds it'
+    assert.equal(await keep({ ...pinAt(1, []), type: 'meta-pin' }, [], { unchecked }), undefined)
+  })
+
   it('stays while the pinset may lack pins, as after a peer has joined again', async () => {
     const refused = () => Promise.reject(new Error('there is no leader'))
     assert.match((await keep(undefined, [], { caughtUp: refused })) ?? '', /until a leader confirms/)
