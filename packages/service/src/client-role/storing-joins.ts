@@ -3,7 +3,7 @@
 import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
 import { withPeerId } from '../network/address-book.ts'
 import { nameOfPeer } from '../peer-names.ts'
-import type { PeerRecord } from '../state/ops.ts'
+import type { PeerRecord } from '../state/peer-record.ts'
 
 const MAX_ADDRESSES = 16
 const MAX_ADDRESS_LENGTH = 320

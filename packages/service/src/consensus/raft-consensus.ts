@@ -41,9 +41,9 @@ import {
   encodeOperation,
   type Operation,
   type OpResult,
-  type PeerRecord,
   splitBatch
 } from '../state/ops.ts'
+import type { PeerRecord } from '../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
 import { holderOf, type SeriesWrite } from '../state/series.ts'

@@ -6,7 +6,7 @@
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { DEFAULT_DATACENTER } from '../config/sections/cluster.ts'
 import type { Member, Members } from '../ports.ts'
-import type { PeerRecord } from '../state/ops.ts'
+import type { PeerRecord } from '../state/peer-record.ts'
 
 export interface RaftMembersComponents {
   /** Peer IDs in the Raft configuration, sorted. The same array until the configuration changes. */

@@ -1,6 +1,7 @@
 /** Defines how a command changes the record of a peer. No command gives a storing member other rights: it must be removed first. Called by `pin-batch.ts`. */
 
-import type { OpErrorCode, PeerRecord } from './ops.ts'
+import type { OpErrorCode } from './ops.ts'
+import type { PeerRecord } from './peer-record.ts'
 
 interface Refusal {
   readonly code: OpErrorCode

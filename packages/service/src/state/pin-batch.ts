@@ -12,16 +12,9 @@ import type { SessionTable } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { encodeTokenRecord, MAX_TOKENS } from './access-token.ts'
 import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
-import {
-  type DecodedOperation,
-  DIGEST_RESET,
-  encodePeerRecord,
-  MAX_PEER_RECORDS,
-  type OpErrorCode,
-  type OpResult,
-  type PeerRecord
-} from './ops.ts'
+import { type DecodedOperation, DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
+import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { type BatchAccess, PinWrites } from './pin-writes.ts'
 import type { Series } from './series.ts'
 import {
