@@ -5,7 +5,7 @@
  * The allocations, the protection, and the place in sharded content (`type` and `reference`) belong to the pin. All claims of a CID repeat them.
  */
 
-import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import type { Claim, Holder } from '../ports.ts'
 import { withoutMarks } from './marks.ts'
 import { isPart } from './removed-pin.ts'
@@ -38,6 +38,14 @@ export interface ClaimedPin {
 
 export const claimOf = (claimed: ClaimedPin | undefined, holder: Holder): Pin | undefined =>
   claimed?.claims.find((claim) => claim.holder === holder)?.pin
+
+/** The options of a claim on content that may be sharded. Such content may not fit on one peer, so its copies are the default, and not the cluster's. */
+export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined): PinOptions {
+  if (existing?.type !== 'meta-pin' || options.replicationFactorMin !== 0 || options.replicationFactorMax !== 0)
+    return options
+  const { replicationFactorMin, replicationFactorMax } = existing
+  return { ...options, replicationFactorMin, replicationFactorMax }
+}
 
 /** The greater of two replication factors or depths. -1 means "all". */
 const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))

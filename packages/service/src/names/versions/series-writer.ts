@@ -11,9 +11,8 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import { withCopiesOfRoot } from '../../pins/requests/pin-request.ts'
-import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import type { Pins } from '../../ports.ts'
+import { withCopiesOfRoot } from '../../state/claims.ts'
 import { MANAGED_BY } from '../../state/marks.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { Series, SeriesWrite } from '../../state/series.ts'
@@ -28,7 +27,7 @@ export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
-  readonly shards: Pick<ShardClaims, 'finish'>
+  readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
 }
 
 export const emptySeries = (id: string, keep: number): Series => ({

@@ -20,21 +20,22 @@ import {
 import type { RaftConsensus, WriteOptions } from '../../consensus/raft-consensus.ts'
 import type { ClaimOptions, Pins, PinsetListener, PinsetRequest, ReadConsistency, RemovalOptions } from '../../ports.ts'
 import type { ChangeFeed } from '../../state/change-feed.ts'
-import { type ClaimedPin, claimOf, OPERATORS, rootHolder, UPLOAD, withClaim } from '../../state/claims.ts'
+import {
+  type ClaimedPin,
+  claimOf,
+  OPERATORS,
+  rootHolder,
+  UPLOAD,
+  withClaim,
+  withCopiesOfRoot
+} from '../../state/claims.ts'
 import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
 import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
-import {
-  isEverywhere,
-  mergeOptions,
-  preparePin,
-  prepareUpdate,
-  type ReplicationDefaults,
-  withCopiesOfRoot
-} from './pin-request.ts'
+import { isEverywhere, mergeOptions, preparePin, prepareUpdate, type ReplicationDefaults } from './pin-request.ts'
 import { whyKept } from './why.ts'
 
 /** Chooses the peers for a pin that is not held by every peer. */

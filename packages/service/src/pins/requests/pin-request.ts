@@ -113,14 +113,6 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
   }
 }
 
-/** The options of a claim on content that may be sharded. Such content may not fit on one peer, so its copies are the default, and not the cluster's. */
-export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined): PinOptions {
-  if (existing?.type !== 'meta-pin' || options.replicationFactorMin !== 0 || options.replicationFactorMax !== 0)
-    return options
-  const { replicationFactorMin, replicationFactorMax } = existing
-  return { ...options, replicationFactorMin, replicationFactorMax }
-}
-
 function checkRepin(options: Pick<PinOptions, 'mode'>, existing: Pin, type: PinType): void {
   if (existing.type !== type) {
     throw new InvalidPinError(
