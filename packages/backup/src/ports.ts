@@ -30,6 +30,11 @@ export interface Target extends AsyncDisposable {
   list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
   /** Resolves also if there is no such file. */
   delete(path: string, signal: AbortSignal): Promise<void>
+  /**
+   * Whether a deleted file is only hidden and still takes its space, as in a bucket with versions. Undefined if the target does not tell. Ask after the
+   * deletions, because their answers tell it too. It writes nothing, and fails only at an abort. A target without this function frees the space.
+   */
+  hidesDeleted?(signal: AbortSignal): Promise<boolean | undefined>
 }
 
 export interface Block {

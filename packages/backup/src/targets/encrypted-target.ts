@@ -90,6 +90,10 @@ export class EncryptedTarget implements Target {
     return this.#inner.delete(path + ENCRYPTED_SUFFIX, signal)
   }
 
+  async hidesDeleted(signal: AbortSignal): Promise<boolean | undefined> {
+    return this.#inner.hidesDeleted === undefined ? false : await this.#inner.hidesDeleted(signal)
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#inner[Symbol.asyncDispose]()
   }

@@ -46,6 +46,8 @@ export class S3Target implements Target {
   readonly #signingKeys = new Map<string, ArrayBuffer>()
   #region: string
   #hasAnswered = false
+  /** Whether a deletion has left a delete marker. Undefined before the first one. */
+  #hasHidden: boolean | undefined
 
   /** @throws {TargetError} if a setting is invalid */
   constructor(location: BucketLocation, options: TargetOptions) {
@@ -109,7 +111,20 @@ export class S3Target implements Target {
   }
 
   async delete(path: string, signal: AbortSignal): Promise<void> {
-    await this.#call({ method: 'DELETE', rest: this.#keyOf(path), doing: `delete ${path} from` }, signal)
+    // Without a version ID, a bucket with versions only adds a delete marker. So no retention is ever bypassed.
+    const call = { rest: this.#keyOf(path), doing: `delete ${path} from` }
+    const { status, headers } = await this.#call({ method: 'DELETE', ...call }, signal)
+    if (status !== 404) this.#hasHidden ||= headers['x-amz-delete-marker'] === 'true'
+  }
+
+  /** The version ID in the answer to a PUT is no evidence, because Garage sends one without keeping versions. */
+  async hidesDeleted(signal: AbortSignal): Promise<boolean | undefined> {
+    if (this.#hasHidden === true) return true
+    const call: Call = { method: 'GET', rest: '/?versioning=', doing: 'read the versioning of' }
+    // Many keys lack the right to ask.
+    const xml = (await this.#attempt(call, signal).catch(() => signal.throwIfAborted()))?.body.toString() ?? ''
+    // A bucket whose versioning is suspended keeps the versions that it has.
+    return xml.includes('<VersioningConfiguration') ? /Enabled|Suspended/.test(textOf(xml, 'Status')) : this.#hasHidden
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
