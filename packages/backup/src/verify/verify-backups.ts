@@ -2,8 +2,18 @@
 
 import { errorMessage } from '@quorate/base'
 import { BackupError } from '../errors.ts'
+import { BlockGraph } from '../format/block-graph.ts'
 import { each } from '../format/each.ts'
-import { checkFormat, listPaths, listRetired, MARKER_PATH, PINS_PATH, reportDamage } from '../format/layout.ts'
+import {
+  checkFormat,
+  indexPathOf,
+  listPaths,
+  listRetired,
+  MARKER_PATH,
+  PINS_PATH,
+  reportDamage
+} from '../format/layout.ts'
+import { loadIndexes } from '../format/load-graph.ts'
 import { type LockOptions, lockTarget } from '../format/lock.ts'
 import { findBackup, listBackupIds, type Manifest, manifestPath, readManifest, resolveId } from '../format/manifest.ts'
 import { type PinRoot, pinRoot, readPinBytes, readPinFile } from '../format/pin-list.ts'
@@ -14,6 +24,7 @@ import { DamageLog } from '../restore/damage-log.ts'
 import type { Damage, FailedPin } from '../restore/report.ts'
 import { type Gap, missingAtBackup, StoredContent } from '../restore/stored-content.ts'
 import { type CheckComponents, checkCar, shortCars } from './check-cars.ts'
+import { isInPart, type Part } from './part.ts'
 
 /** One is read while another is hashed. */
 const CARS_AT_ONCE = 2
@@ -23,6 +34,8 @@ export interface VerifyOptions extends LockOptions {
   readonly backup?: string | undefined
   /** Reads only the CAR files that are too short or were found damaged before. @default false */
   readonly quick?: boolean | undefined
+  /** Reads the CAR files of this part, and those that `quick` reads. @default all */
+  readonly part?: Part | undefined
   readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
 }
 
@@ -45,6 +58,10 @@ export interface VerifyReport {
   readonly bytes: number
   readonly damage: readonly Damage[]
   readonly affected: readonly AffectedPin[]
+  /** The CAR files that were not read, because they are in cold storage. */
+  readonly coldFiles: number
+  /** Why the damaged files could not be marked. */
+  readonly unmarked?: string
   /** Sentences for the user. */
   readonly notes: readonly string[]
 }
@@ -66,17 +83,24 @@ export async function verifyBackups(
   const { content } = parts
   const paths = content.graph.cars
   let cars = options.backup === undefined ? [...paths.keys()] : await neededCars(parts, ids[0]!, signal)
-  if (options.quick === true) {
+  const { part, quick } = options
+  if (quick === true || part !== undefined) {
     const short = shortCars(content)
-    cars = cars.filter((car) => short.has(car) || retired.has(paths[car]!))
+    cars = cars.filter((car) => short.has(car) || retired.has(paths[car]!) || (part && isInPart(paths[car]!, part)))
   }
   let bytes = 0
   let files = 0
+  const cold: string[] = []
   await each(cars, CARS_AT_ONCE, async (car) => {
-    await checkCar(parts, car, signal)
-    bytes += content.files[car]?.bytes ?? 0
-    files++
-    options.onProgress?.({ files, totalFiles: cars.length, bytes })
+    try {
+      await checkCar(parts, car, signal)
+      bytes += content.files[car]?.bytes ?? 0
+      files++
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== 'archived') throw error
+      cold.push(errorMessage(error))
+    }
+    options.onProgress?.({ files, totalFiles: cars.length - cold.length, bytes })
   })
 
   const pins = new PinCheck(parts)
@@ -84,12 +108,25 @@ export async function verifyBackups(
   if (options.backup === undefined) await pins.checkUnusedFiles(signal)
 
   const { notes } = pins
+  if (cold.length > 0) notes.push(cold[0]!)
+  const unneeded = [...retired.keys()].filter((path) => !pins.needed.has(path))
+  const harmless = new Set([...unneeded, ...unneeded.map(indexPathOf)])
   const { known = [], found = [] } = Object.groupBy(damage.list(), ({ path }) =>
-    retired.has(path) && !pins.needed.has(path) ? 'known' : 'found'
+    harmless.has(path) ? 'known' : 'found'
   )
   for (const { path } of known) notes.push(`${path} was found damaged before, and costs no pin. A prune deletes it`)
-  if (found.length > 0) notes.push(await markDamage(target, found, signal))
-  return { backups: ids.length, files, bytes, damage: found, affected: [...pins.affected.values()], notes }
+  const affected = [...pins.affected.values()]
+  const report = { backups: ids.length, files, bytes, damage: found, affected, coldFiles: cold.length, notes }
+  if (found.length === 0) return report
+  try {
+    await markDamage(parts, found, signal)
+    notes.push('the next backup stores the damaged content again, as far as the cluster has it')
+    return report
+  } catch (error) {
+    signal.throwIfAborted()
+    notes.push(`the damage cannot be recorded, so the next backup will not repair it: ${errorMessage(error)}`)
+    return { ...report, unmarked: errorMessage(error) }
+  }
 }
 
 async function chooseIds(target: Target, text: string | undefined, signal: AbortSignal): Promise<string[]> {
@@ -124,15 +161,16 @@ async function neededCars(parts: CheckComponents, id: string, signal: AbortSigna
   return [...cars]
 }
 
-async function markDamage(target: Target, damage: readonly Damage[], signal: AbortSignal): Promise<string> {
-  const paths = damage.map(({ path }) => path)
-  try {
-    await reportDamage(target, paths, signal)
-    return 'the next backup stores the damaged content again, as far as the cluster has it'
-  } catch (error) {
-    signal.throwIfAborted()
-    return `the damage cannot be recorded, so the next backup will not repair it: ${errorMessage(error)}`
-  }
+/** It also rebuilds the indexes of intact CAR files, because a backup of unchanged pins does not read them. */
+async function markDamage(
+  { target, content }: CheckComponents,
+  damage: readonly Damage[],
+  signal: AbortSignal
+): Promise<void> {
+  const paths = new Set(damage.map(({ path }) => path))
+  await reportDamage(target, [...paths], signal)
+  const intact = content.graph.cars.filter((car) => paths.has(indexPathOf(car)) && !paths.has(car))
+  await loadIndexes(target, new BlockGraph(), intact, { repair: true }, signal)
 }
 
 interface PinFileResult {

@@ -66,6 +66,23 @@ describe('verifyBackups', () => {
     assert.deepEqual(await findings({ backup: later }), [carWith('third lea'), 'third'])
   })
 
+  it('repairs a damaged index, although the pins do not change', async () => {
+    const [path] = target.paths('index')
+    target.flip(path!, -1)
+    assert.deepEqual(await findings({ quick: true }), [path])
+    assert.deepEqual(await findings({ quick: true }), [])
+  })
+
+  it('counts a file in cold storage neither as damaged nor as read', async () => {
+    const cold = carWith('first leaf')
+    target.before = (operation, path) => {
+      if (operation === 'get' && path === cold) throw Object.assign(new Error('it is cold'), { code: 'archived' })
+    }
+    const { files, coldFiles, damage, affected, notes } = await verify()
+    assert.deepEqual([files, coldFiles, damage, affected], [target.paths('blocks').length - 1, 1, [], []])
+    assert.deepEqual([notes, target.paths('retired')], [['it is cold'], []])
+  })
+
   it('reports damage on a target that cannot be written', async () => {
     target.flip(carWith('first leaf'), -1)
     target.before = (operation) => assert.ok(operation === 'get' || operation === 'list', 'read-only')
