@@ -30,6 +30,23 @@ describe('times', () => {
     assert.equal(parseTime('2026-01-02T03:04:05.123456789-01:30'), Date.UTC(2026, 0, 2, 4, 34, 5, 123))
   })
 
+  it('reads a time as people, databases and Go write it', () => {
+    for (const text of [
+      '2030-01-31 23:59:00Z',
+      '2030-01-31t23:59:00z',
+      '2030-01-31 23:59Z',
+      '2030-01-31 23:59:00.000 UTC',
+      '2030-02-01 00:59:00+01',
+      '2030-02-01 05:29:00 +05:30',
+      '2030-01-31T18:59:00-0500',
+      '2030-02-01 00:59:00.000000001 +0100 CET'
+    ])
+      assert.equal(parseTime(text), Date.UTC(2030, 0, 31, 23, 59), text)
+    assert.equal(parseTime('2016-12-31T15:59:60-08:00'), Date.UTC(2017, 0, 1))
+    assert.equal(parseTime('0001-01-01 00:00:00 +0000 UTC'), undefined)
+    assert.throws(() => parseTime('2030-01-31 23:59:59'), /needs a time of day with a zone/)
+  })
+
   for (const text of [
     '',
     'tomorrow',
@@ -38,11 +55,18 @@ describe('times', () => {
     '2026-01-01T24:00:00Z',
     '2026-01-01',
     '2026-01-01T00:00:00',
-    '2026-01-01 00:00:00Z',
+    '2026-01-01 00:00:00',
+    '2026-01-01 00:00:00 CET',
+    '2026-01-01T00:00:00 01:00',
+    '2026-01-01 00:00:60Z',
+    '2026-01-01 00:00:00+24',
     '9999-12-31T23:59:59-23:59'
   ]) {
     it(`refuses ${JSON.stringify(text)}`, () => {
-      assert.throws(() => parseTime(text), SyntaxError)
+      assert.throws(
+        () => parseTime(text),
+        (error) => error instanceof SyntaxError && error.message.includes(`"${text}"`)
+      )
     })
   }
 

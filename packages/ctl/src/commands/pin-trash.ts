@@ -5,6 +5,7 @@ import {
   maxTrashCids,
   parseCid,
   parseDuration,
+  parseTime,
   type RemovedPin,
   removedPinCodec,
   type TrashOutcome,
@@ -28,12 +29,14 @@ export const selectionFlags = {
 /** Reads a time in the past. A date without a zone is local time. @throws {SyntaxError} */
 export function parseSince(text: string, nowMs: number): number {
   const quoted = JSON.stringify(text)
-  const date = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:\d\d)?)?$/.exec(text)
+  const date = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/i.exec(text)
   let sinceMs = Number.NaN
   if (date !== null) {
-    const [, day, time = '00:00', zone = ''] = date
+    const [, day, time = '00:00'] = date
     // `Date` reads the 30th of February as a day in March.
-    if (new Date(`${day}T00:00Z`).toJSON()?.startsWith(day!)) sinceMs = Date.parse(`${day}T${time}${zone}`)
+    if (new Date(`${day}T00:00Z`).toJSON()?.startsWith(day!)) sinceMs = Date.parse(`${day}T${time}`)
+  } else if (/^\d{4}-/.test(text)) {
+    sinceMs = parseTime(text) ?? 0
   } else if (/^(?:\d+(?:\.\d+)?(?:ms|[smhd]))+$/.test(text)) {
     sinceMs = nowMs - parseDuration(text.replace(/([\d.]+)d/g, (_all, days) => `${Number(days) * 24}h`))
   }
