@@ -3,6 +3,7 @@
 import type { Target } from '../ports.ts'
 import type { Key } from './key.ts'
 import { ENCRYPTED_SUFFIX, KEYS, readKeyFiles, writeKeyFile } from './key-files.ts'
+import type { Opened } from './key-wrapping.ts'
 import type { TargetOptions } from './options.ts'
 import { TargetError } from './target-error.ts'
 
@@ -22,20 +23,34 @@ export async function unlock(target: Target, key: Key | undefined, options: Targ
       `${name} cannot be decrypted, because both copies of its key are damaged: ${paths}`
     )
   }
-  const [{ openKeyFiles }, { EncryptedTarget }] = await loadEncryption()
-  const encrypted = await EncryptedTarget.of(target, await openKeyFiles(name, intact, key))
-  for (const { bytes, damaged } of files) {
+  const opened = await (await import('./key-wrapping.ts')).openKeyFiles(name, intact, key)
+  for (const { first, bytes, damaged } of files) {
     if (damaged.length === 0) continue
-    if (create && bytes !== undefined) await writeKeyFile(target, bytes, signal)
+    if (create && bytes !== undefined) await writeKeyFile(target, bytes, first, signal)
     else
       options.onDamagedKey?.(
         `the copy ${damaged.join(' and ')} of the key of ${name} is damaged or missing. The next backup replaces it`
       )
   }
-  return encrypted
+  if (create) await addNormalForm(target, key, opened, signal)
+  return await encrypted(target, opened)
 }
 
-const loadEncryption = () => Promise.all([import('./key-wrapping.ts'), import('./encrypted-target.ts')])
+const encrypted = async (target: Target, { identities }: Opened): Promise<Target> =>
+  await (await import('./encrypted-target.ts')).EncryptedTarget.of(target, identities)
+
+async function addNormalForm(target: Target, key: Key, opened: Opened, signal: AbortSignal): Promise<void> {
+  if (key.type !== 'password') return
+  const { wrapIdentity } = await import('./key-wrapping.ts')
+  for (const identity of opened.lackingNormalForm)
+    await writeKeyFile(target, await wrapIdentity(identity, key.password.normalize('NFC')), 3, signal)
+}
+
+/** A thief or a wrong command may have deleted the files. */
+const aboutVersions = async (target: Target, signal: AbortSignal): Promise<string> =>
+  (await target.hidesDeleted?.(signal)) === true
+    ? '. The bucket keeps versions, so deleted files may still be there. See "Buckets with versions" in the manual'
+    : ''
 
 async function withoutKeyFiles(
   target: Target,
@@ -48,7 +63,7 @@ async function withoutKeyFiles(
     if (path.endsWith(ENCRYPTED_SUFFIX)) {
       throw new TargetError(
         'damaged',
-        `${name} has encrypted files, such as ${path}, but its folder ${KEYS}/ is missing`
+        `${name} has encrypted files, such as ${path}, but its folder ${KEYS}/ is missing${await aboutVersions(target, signal)}`
       )
     }
     if (key === undefined) return target
@@ -58,10 +73,13 @@ async function withoutKeyFiles(
     )
   }
   if (!create)
-    throw new TargetError('missing', `${name} is empty. Check the name, and that its disk is mounted if it is a folder`)
+    throw new TargetError(
+      'missing',
+      `${name} is empty. Check the name, and that its disk is mounted if it is a folder${await aboutVersions(target, signal)}`
+    )
   if (key === undefined) return target
-  const [{ newKeyFile }, { EncryptedTarget }] = await loadEncryption()
-  const { bytes, identity } = await newKeyFile(key)
-  await writeKeyFile(target, bytes, signal)
-  return await EncryptedTarget.of(target, [identity])
+  const made = await (await import('./key-wrapping.ts')).newKeyFile(key)
+  await writeKeyFile(target, made.bytes, 1, signal)
+  await addNormalForm(target, key, made, signal)
+  return await encrypted(target, made)
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { generateIdentity } from 'age-encryption'
+import { Decrypter, generateIdentity } from 'age-encryption'
 import { readKey } from '../../src/targets/key.ts'
 import { openTarget } from '../../src/targets/open-target.ts'
 import { signal, targetSuite, temporaryFolder, textIn } from './target-suite.ts'
@@ -43,6 +43,41 @@ describe('an encrypted target', () => {
       'private text'
     )
     await assert.rejects(openTarget(root, { env: { QUORATE_BACKUP_PASSWORD: 'other' } }), /password in \w+ is wrong/)
+  })
+
+  const [composed, decomposed, mixed] = ['caf\u00e9 \u00fc', 'cafe\u0301 u\u0308', 'caf\u00e9 u\u0308']
+  const openWith = (root: string, password: string, create = false) =>
+    openTarget(root, { create, env: { QUORATE_BACKUP_PASSWORD: password } })
+
+  it('opens with its password however the accents are composed', async (t) => {
+    for (const [made, typed] of [
+      [composed, decomposed],
+      [decomposed, mixed]
+    ] as const) {
+      const root = await temporaryFolder(t)
+      await (await openWith(root, made, true)).put('a', [Buffer.from('text')], signal)
+      assert.equal(await textIn(await openWith(root, typed, true), 'a'), 'text')
+      assert.equal((await readdir(join(root, 'keys'))).length, 2)
+    }
+  })
+
+  it('keeps a password of mixed forms for age, and adds the key for the composed form', async (t) => {
+    const root = await temporaryFolder(t)
+    const keys = async (pattern: RegExp): Promise<string[]> =>
+      (await readdir(join(root, 'keys'))).filter((name) => pattern.test(name)).map((name) => join(root, 'keys', name))
+    await (await openWith(root, mixed, true)).put('a', [Buffer.from('text')], signal)
+    const added = await keys(/\.[34]\.age$/)
+    assert.equal(added.length, 2)
+    // The target of an earlier release lacks them.
+    for (const file of added) await rm(file)
+    await openWith(root, mixed, true)
+    assert.equal(await textIn(await openWith(root, composed), 'a'), 'text')
+
+    const [first, ...others] = await keys(/\.1\.age$/)
+    assert.deepEqual(others, [])
+    const age = new Decrypter()
+    age.addPassphrase(mixed)
+    assert.match(await age.decrypt(await readFile(first!), 'text'), /^AGE-SECRET-KEY-/)
   })
 
   it('reads a password however it was saved, and refuses an empty one', async (t) => {
