@@ -10,6 +10,8 @@ export type TargetErrorCode =
   /** The key is wrong, missing or not needed. */
   | 'key'
   | 'damaged'
+  /** The file is in cold storage. It is not damaged, but cannot be read until the service has restored it. */
+  | 'archived'
   | 'failed'
 
 /** The message names the target and the cause, and contains no secret. */

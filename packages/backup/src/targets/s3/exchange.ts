@@ -1,14 +1,17 @@
 /** One HTTP request with its whole answer. Unlike `fetch`, it limits silence and not duration, so a slow upload succeeds. It follows no redirect. */
 
-import http, { type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
-import https from 'node:https'
+import { addAbortListener } from 'node:events'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import type { Connections } from './connections.ts'
+import type { ProxyServer } from './proxy.ts'
 
 export interface Request {
   readonly method: string
   readonly url: URL
   readonly headers: Readonly<Record<string, string>>
   readonly body: Uint8Array | undefined
-  readonly agent: http.Agent
+  readonly connections: Connections
+  readonly proxy: ProxyServer | undefined
   readonly silenceMs: number
   readonly maxAnswerBytes: number
   /** Memory for the answer, if it fits. */
@@ -27,28 +30,37 @@ const LARGE_BODY_BYTES = 64 * 1024
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_WAIT_MS = 1000
 
-export async function exchange({ url, body, silenceMs, maxAnswerBytes, room, ...init }: Request): Promise<Answer> {
-  const waits = body !== undefined && body.length > LARGE_BODY_BYTES
+export async function exchange(request: Request): Promise<Answer> {
+  const waits = request.body !== undefined && request.body.length > LARGE_BODY_BYTES
+  const answer = await exchangeOnce(request, waits)
+  // Other proxies refuse the header Expect.
+  return waits && answer.status === 417 ? await exchangeOnce(request, false) : answer
+}
+
+async function exchangeOnce(init: Request, waits: boolean): Promise<Answer> {
+  const { method, url, body, connections, proxy, silenceMs, maxAnswerBytes, room, signal } = init
   const headers = {
     ...init.headers,
     ...(body === undefined ? {} : { 'content-length': String(body.length) }),
     ...(waits ? { expect: '100-continue' } : {})
   }
-  const request = (url.protocol === 'https:' ? https : http).request(url, { ...init, headers, timeout: silenceMs })
+  const request = connections.request(url, proxy, { method, headers, timeout: silenceMs })
   const send = (): void => {
     if (!request.writableEnded) request.end(body)
   }
   const timer = waits ? setTimeout(send, CONTINUE_WAIT_MS) : undefined
+  const { promise, resolve, reject } = Promise.withResolvers<Answer>()
+  // A request with the option `signal` would end only when its tunnel is open.
+  using _aborting = addAbortListener(signal, () => reject(signal.reason))
   try {
-    return await new Promise<Answer>((resolve, reject) => {
-      request.on('error', reject).on('continue', send)
-      request.on('timeout', () => reject(new Error(`it was silent for ${silenceMs / 1000} s`)))
-      request.on('response', (response) => {
-        clearTimeout(timer)
-        readAnswer(response, maxAnswerBytes, room).then(resolve, reject)
-      })
-      if (!waits) send()
+    request.on('error', reject).on('continue', send)
+    request.on('timeout', () => reject(new Error(`it was silent for ${silenceMs / 1000} s`)))
+    request.on('response', (response) => {
+      clearTimeout(timer)
+      readAnswer(response, maxAnswerBytes, room).then(resolve, reject)
     })
+    if (!waits) send()
+    return await promise
   } catch (error) {
     request.destroy()
     throw error

@@ -6,7 +6,9 @@
 
 import { errorMessage } from '@quorate/base'
 import type { TargetErrorCode } from '../target-error.ts'
+import { TunnelError } from './connections.ts'
 import type { Answer } from './exchange.ts'
+import type { ProxyServer } from './proxy.ts'
 import { isRegion } from './settings.ts'
 import { textOf } from './xml.ts'
 
@@ -30,33 +32,66 @@ export function otherRegion(answer: Answer, used: string): string | undefined {
   return isRegion(region) && region !== used ? region : undefined
 }
 
-/** @param secrets - are removed from the server's words */
-export function explainAnswer(answer: Answer, usedRegion: string, secrets: readonly string[]): Failure {
+/** S3 may send the status 200 before it knows that the request fails. Only a file comes with an ETag. */
+export const isLateError = ({ status, headers, body }: Answer): boolean =>
+  status === 200 &&
+  headers.etag === undefined &&
+  /^\s*(?:<\?xml[^>]*>\s*)?<Error[\s>]/.test(body.toString('utf8', 0, 4096))
+
+/** Whether a PUT may have been refused for the kind of its checksum. The services use many different words for that. */
+export const mayRefuseChecksum = (answer: Answer): boolean =>
+  answer.status === 400 || answer.status === 501 || errorCodeOf(answer) === 'SignatureDoesNotMatch'
+
+/** The last three mean that the body has changed on its way. */
+const TEMPORARY_CODES =
+  /^(?:SlowDown|InternalError|ServiceUnavailable|RequestTimeout|OperationAborted|(?:KMS\.)?Throttling\w*|BadDigest|IncompleteBody|XAmzContentSHA256Mismatch)$/
+
+export interface Asked {
+  readonly method: string
+  readonly region: string
+  readonly proxy: ProxyServer | undefined
+  /** They are removed from the server's words. */
+  readonly secrets: readonly string[]
+}
+
+export function explainAnswer(answer: Answer, { method, region: usedRegion, proxy, secrets }: Asked): Failure {
   const { status, headers } = answer
+  const xml = xmlOf(answer)
   const code = errorCodeOf(answer)
-  const words = [status, code, textOf(xmlOf(answer), 'Message')].filter(Boolean).join(' ')
+  if (proxy !== undefined && code === '' && status >= 400) return explainProxyStatus(status, proxy)
+  const words = [status, code, textOf(xml, 'Message')].filter(Boolean).join(' ')
   const hidden = secrets.reduce((text, secret) => text.replaceAll(secret, '…'), words)
   const said = hidden.replace(/\p{Cc}+/gu, ' ').slice(0, 200)
   const failure = (kind: TargetErrorCode, reason: string): Failure => ({ code: kind, reason: `${reason} (${said})` })
+  // The name of a bucket or a user may contain any word.
+  const says = (pattern: RegExp): boolean => pattern.test(words.replace(/\barn:\S+/g, ''))
   const region = otherRegion(answer, usedRegion)
   const skewMs = Date.now() - Date.parse(headers.date ?? '')
-  if (status === 507 || /quota|storage ?full|cap exceeded|no space left/i.test(words)) {
+  if (code === 'InvalidObjectState') {
+    const tier = /^\w{1,32}$/.exec(textOf(xml, 'AccessTier') || textOf(xml, 'StorageClass'))?.[0]
+    const step = 'Ask the S3 service to restore the archived files, wait until it has, and run the command again'
+    return failure('archived', `the file is in cold storage${tier === undefined ? '' : ` (${tier})`}. ${step}`)
+  }
+  if (says(/(?:download|bandwidth|transaction).* cap exceeded/i))
+    return failure('denied', 'the account has reached its cap on downloads or requests. Raise the cap')
+  const isThrottled = status === 429 || TEMPORARY_CODES.test(code)
+  if (status === 507 || (!isThrottled && says(/quota|storage ?full|cap exceeded|no space left/i))) {
     return failure('full', 'the bucket is full. Free some space or raise its quota, and run the command again')
   }
-  if (
-    status >= 500 ||
-    status === 429 ||
-    status === 408 ||
-    /^(?:SlowDown|RequestTimeout|OperationAborted)$/.test(code)
-  ) {
+  if (isThrottled || status === 408 || (status >= 500 && status !== 501))
     return failure('unavailable', 'the S3 server is overloaded or out of service')
-  }
   if (region !== undefined) return failure('invalid', `the bucket is in the region ${region}, not ${usedRegion}`)
   if (code === 'NoSuchBucket') return failure('missing', 'the bucket does not exist. Check its name, or create it')
   if (code === 'RequestTimeTooSkewed' || ((status === 400 || status === 403) && Math.abs(skewMs) > MAX_SKEW_MS)) {
     const amount = Number.isNaN(skewMs) ? '' : ` by ${Math.round(Math.abs(skewMs) / 60_000)} minutes`
     return failure('denied', `the clocks of this machine and of the S3 server differ${amount}. Correct the clock`)
   }
+  if (/^(?:ExpiredToken|TokenRefreshRequired)$/.test(code))
+    return failure('denied', 'the session token has expired. Get new credentials, and run the command again')
+  if (says(/\bkms\b/i))
+    return failure('denied', "the bucket's KMS key cannot be used. Check that it is enabled, and the rights for it")
+  if (method !== 'GET' && status !== 400 && says(/object ?lock|retention|\bWORM\b|immutable/i))
+    return failure('denied', 'the retention of the bucket forbids it. Only a retention of versions is supported')
   if (status === 401 || status === 403 || /Token/.test(code)) {
     return failure(
       'denied',
@@ -78,13 +113,34 @@ const NETWORK_CAUSES: Readonly<Record<string, string>> = {
   ENOTFOUND: 'its name is unknown'
 }
 
+/** For an answer that is not of an S3 server. Its words are left out, because they may repeat the credentials. */
+function explainProxyStatus(status: number, { name }: ProxyServer): Failure {
+  if (status === 407) return { code: 'denied', reason: `${name} needs another user or password (407)` }
+  const step = 'If the server needs no proxy, add its host to NO_PROXY'
+  return status >= 500 || status === 408 || status === 429
+    ? { code: 'unavailable', reason: `the S3 server is unreachable through ${name} (${status}). ${step}` }
+    : { code: 'denied', reason: `the request is refused on its way through ${name} (${status}). ${step}` }
+}
+
 /** For a request without a whole answer. */
-export function explainError(error: unknown, { host }: URL): Failure {
+export function explainError(error: unknown, url: URL, proxy: ProxyServer | undefined): Failure {
+  if (proxy === undefined) return explainConnection(error, `the S3 server ${url.host}`)
+  if (error instanceof TunnelError)
+    return error.status === undefined
+      ? explainConnection(error.cause, proxy.name)
+      : explainProxyStatus(error.status, proxy)
+  return explainConnection(
+    error,
+    url.protocol === 'https:' ? `the S3 server ${url.host} behind ${proxy.name}` : proxy.name
+  )
+}
+
+function explainConnection(error: unknown, host: string): Failure {
   const code = (error as NodeJS.ErrnoException).code ?? ''
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
     return {
       code: 'invalid',
-      reason: `${host} does not speak HTTPS. If that is intended, begin the endpoint with http://`
+      reason: `${host} does not speak HTTPS. If that is intended, begin its address with http://`
     }
   }
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
@@ -94,6 +150,6 @@ export function explainError(error: unknown, { host }: URL): Failure {
   if (error instanceof RangeError) return { code: 'failed', reason: error.message }
   return {
     code: 'unavailable',
-    reason: `the S3 server ${host} is unreachable: ${NETWORK_CAUSES[code] ?? errorMessage(error)}`
+    reason: `${host} is unreachable: ${NETWORK_CAUSES[code] ?? errorMessage(error)}`
   }
 }

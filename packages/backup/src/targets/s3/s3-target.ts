@@ -1,16 +1,25 @@
 /** A target in a bucket. `aws4fetch` signs the requests. All of them are safe to repeat. */
 
 import { createHash } from 'node:crypto'
-import http from 'node:http'
-import https from 'node:https'
+import { crc32 } from 'node:zlib'
 import { retry } from '@quorate/base'
 import { AwsV4Signer } from 'aws4fetch'
 import type { Target, TargetEntry } from '../../ports.ts'
 import { type BucketLocation, isListed, splitFolder, splitPath } from '../location.ts'
 import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
+import { Connections } from './connections.ts'
 import { type Answer, exchange } from './exchange.ts'
-import { errorCodeOf, explainAnswer, explainError, type Failure, otherRegion } from './failures.ts'
+import {
+  errorCodeOf,
+  explainAnswer,
+  explainError,
+  type Failure,
+  isLateError,
+  mayRefuseChecksum,
+  otherRegion
+} from './failures.ts'
+import { proxyFor } from './proxy.ts'
 import { readSettings, type Settings } from './settings.ts'
 import { elements, textOf } from './xml.ts'
 
@@ -34,6 +43,16 @@ interface Call {
 const percentEncode = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`)
 
+/** A bucket with a default retention needs a checksum with each PUT. CRC-32 takes a third of the time of MD5, but only MD5 is known to all services. */
+type Checksum = 'crc32' | 'md5'
+
+function checksumHeader(checksum: Checksum, body: Uint8Array): Record<string, string> {
+  if (checksum === 'md5') return { 'content-md5': createHash('md5').update(body).digest('base64') }
+  const bytes = Buffer.alloc(4)
+  bytes.writeUInt32BE(crc32(body))
+  return { 'x-amz-checksum-crc32': bytes.toString('base64') }
+}
+
 const isUnavailable = (error: unknown): error is TargetError =>
   error instanceof TargetError && error.code === 'unavailable'
 
@@ -42,9 +61,10 @@ export class S3Target implements Target {
   readonly #prefix: string
   readonly #options: TargetOptions
   readonly #settings: Settings
-  readonly #agent: http.Agent
+  readonly #connections = new Connections()
   readonly #signingKeys = new Map<string, ArrayBuffer>()
   #region: string
+  #checksum: Checksum = 'crc32'
   #hasAnswered = false
   /** Whether a deletion has left a delete marker. Undefined before the first one. */
   #hasHidden: boolean | undefined
@@ -56,8 +76,6 @@ export class S3Target implements Target {
     this.#options = options
     this.#settings = readSettings(location, options)
     this.#region = this.#settings.region ?? 'us-east-1'
-    const { Agent } = this.#settings.bucketUrl(this.#region).startsWith('https:') ? https : http
-    this.#agent = new Agent({ keepAlive: true, maxSockets: 16 })
   }
 
   async put(path: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
@@ -81,23 +99,31 @@ export class S3Target implements Target {
         .map((name) => `${name}/`)
         .join('')
     const doing = 'list the files of'
-    const tokens = new Set<string>()
-    for (let token = ''; ; tokens.add(token)) {
-      const rest = `/?list-type=2&prefix=${percentEncode(prefix)}${token === '' ? '' : `&continuation-token=${percentEncode(token)}`}`
+    const positions = new Set<string>()
+    for (let position = ''; ; positions.add(position)) {
+      const rest = `/?list-type=2&prefix=${percentEncode(prefix)}${position}`
       const xml = (await this.#call({ method: 'GET', rest, doing }, signal)).body.toString()
-      const isLast = textOf(xml, 'IsTruncated') !== 'true'
-      token = textOf(xml, 'NextContinuationToken')
+      const items = [...elements(xml, 'Contents')]
+      const token = percentEncode(textOf(xml, 'NextContinuationToken'))
+      const lastKey = percentEncode(textOf(items.at(-1) ?? '', 'Key'))
+      const truncated = textOf(xml, 'IsTruncated').trim().toLowerCase()
+      const isLast = truncated === 'false' || (truncated === '' && token === '')
+      // A service that knows only the first version of the list sends no token, and reads `marker`.
+      position = token === '' ? lastKey && `&marker=${lastKey}&start-after=${lastKey}` : `&continuation-token=${token}`
       // With a part of a list, `prune` would delete what is needed.
-      if (!xml.includes('</ListBucketResult>') || (!isLast && (token === '' || tokens.has(token)))) {
+      if (!xml.includes('</ListBucketResult>') || (!isLast && (position === '' || positions.has(position)))) {
         throw this.#error(doing, {
           code: 'failed',
           reason: 'the answer is not a whole list of an S3 server. Check the endpoint'
         })
       }
-      for (const item of elements(xml, 'Contents')) {
+      for (const item of items) {
         const key = textOf(item, 'Key')
         const path = key.slice(this.#prefix.length)
-        const [bytes, modifiedMs] = [Number(textOf(item, 'Size')), Date.parse(textOf(item, 'LastModified'))]
+        const [bytes, modifiedMs] = [
+          Number.parseInt(textOf(item, 'Size'), 10),
+          Date.parse(textOf(item, 'LastModified'))
+        ]
         if (!key.startsWith(prefix) || Number.isNaN(bytes + modifiedMs)) {
           throw this.#error(doing, {
             code: 'failed',
@@ -128,7 +154,7 @@ export class S3Target implements Target {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#agent.destroy()
+    this.#connections[Symbol.dispose]()
   }
 
   #keyOf(path: string): string {
@@ -173,6 +199,8 @@ export class S3Target implements Target {
     const { credentials } = this.#settings
     const region = this.#region
     const url = new URL(this.#settings.bucketUrl(region) + call.rest)
+    const proxy = proxyFor(url, this.#options.env)
+    const checksum = this.#checksum
     // TLS protects the body, so hashing it would add nothing.
     const isProtected = body !== undefined && url.protocol === 'https:'
     const hash = isProtected
@@ -180,7 +208,8 @@ export class S3Target implements Target {
       : createHash('sha256')
           .update(body ?? '')
           .digest('hex')
-    const signing = { method, url: url.href, headers: { 'x-amz-content-sha256': hash }, service: 's3', region }
+    const sums = { 'x-amz-content-sha256': hash, ...(body && checksumHeader(checksum, body)) }
+    const signing = { method, url: url.href, headers: sums, service: 's3', region }
     const signed = await new AwsV4Signer({ ...signing, ...credentials, cache: this.#signingKeys }).sign()
     const headers = Object.fromEntries(signed.headers)
     const { silenceMs = 30_000 } = this.#options
@@ -191,7 +220,8 @@ export class S3Target implements Target {
         url,
         headers,
         body,
-        agent: this.#agent,
+        connections: this.#connections,
+        proxy,
         silenceMs,
         maxAnswerBytes,
         room,
@@ -199,15 +229,16 @@ export class S3Target implements Target {
       })
     } catch (error) {
       signal.throwIfAborted()
-      throw this.#error(doing, explainError(error, url))
+      throw this.#error(doing, explainError(error, url, proxy))
     }
     this.#hasAnswered = true
-    if (answer.status === 200 || (answer.status === 204 && method !== 'GET')) return answer
+    if ((answer.status === 200 && !isLateError(answer)) || (answer.status === 204 && method !== 'GET')) return answer
     if (answer.status === 404 && method !== 'PUT' && errorCodeOf(answer) === 'NoSuchKey') return answer
     const other =
       this.#settings.region === undefined && region === 'us-east-1' ? otherRegion(answer, region) : undefined
-    if (other === undefined) throw this.#error(doing, explainAnswer(answer, region, Object.values(credentials)))
-    this.#region = other
+    if (other !== undefined) this.#region = other
+    else if (body !== undefined && checksum === 'crc32' && mayRefuseChecksum(answer)) this.#checksum = 'md5'
+    else throw this.#error(doing, explainAnswer(answer, { method, region, proxy, secrets: Object.values(credentials) }))
     return await this.#attempt(call, signal)
   }
 }

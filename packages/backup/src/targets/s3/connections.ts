@@ -1,0 +1,90 @@
+/** The connections of one target, direct or through a proxy. Node's own support for proxies needs version 24.5. */
+
+import http, { type ClientRequest, type RequestOptions } from 'node:http'
+import https from 'node:https'
+import { isIP } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { connect } from 'node:tls'
+import { bareHost, type ProxyServer, portOf } from './proxy.ts'
+
+const POOL = { keepAlive: true, maxSockets: 16 }
+
+/** The proxy has not opened a tunnel. */
+export class TunnelError extends Error {
+  static override readonly name = 'TunnelError'
+  override readonly name = 'TunnelError'
+  /** Of the proxy's answer. Undefined if there is none, and then `cause` says why. */
+  readonly status: number | undefined
+
+  constructor(status: number | undefined, cause?: unknown) {
+    super('the proxy has not opened a tunnel', { cause })
+    this.status = status
+  }
+}
+
+const moduleOf = ({ protocol }: URL): typeof http | typeof https => (protocol === 'https:' ? https : http)
+
+function requestToProxy({ url, headers }: ProxyServer, options: RequestOptions): ClientRequest {
+  // Node would check the certificate of the proxy against the header Host, which names the S3 server.
+  const servername = isIP(bareHost(url.hostname)) === 0 ? url.hostname : ''
+  return moduleOf(url).request(url, { ...options, servername, headers: { ...options.headers, ...headers } })
+}
+
+/** TLS runs inside the tunnel, so the proxy sees neither the requests nor the files. */
+class TunnelAgent extends https.Agent {
+  readonly #proxy: ProxyServer
+  readonly #url: URL
+  readonly #opening = new Set<ClientRequest>()
+
+  constructor(proxy: ProxyServer, url: URL) {
+    super(POOL)
+    this.#proxy = proxy
+    this.#url = url
+  }
+
+  override createConnection(
+    { servername, timeout = 0 }: https.RequestOptions,
+    done: (error: Error | null, socket: Duplex) => void
+  ): undefined {
+    const fail = done as (error: Error) => void
+    const host = `${this.#url.hostname}:${portOf(this.#url)}`
+    const options = { method: 'CONNECT', path: host, headers: { host }, agent: false, timeout }
+    const request = requestToProxy(this.#proxy, options)
+    this.#opening.add(request)
+    request.on('close', () => this.#opening.delete(request))
+    request.on('timeout', () => request.destroy(new Error(`it was silent for ${timeout / 1000} s`)))
+    request.on('error', (error) => fail(new TunnelError(undefined, error)))
+    request.on('connect', ({ statusCode = 0 }, socket) => {
+      socket.setTimeout(0)
+      if (statusCode >= 200 && statusCode < 300)
+        return done(null, connect({ socket, host: bareHost(this.#url.hostname), servername }))
+      socket.destroy()
+      fail(new TunnelError(statusCode))
+    })
+    request.end()
+  }
+
+  override destroy(): void {
+    for (const request of this.#opening) request.destroy()
+    super.destroy()
+  }
+}
+
+export class Connections implements Disposable {
+  /** By origin. There is a second one if the bucket is in another region. */
+  readonly #agents = new Map<string, http.Agent>()
+
+  request(url: URL, proxy: ProxyServer | undefined, options: RequestOptions): ClientRequest {
+    const isTunnel = proxy !== undefined && url.protocol === 'https:'
+    const agent =
+      this.#agents.get(url.origin) ??
+      (isTunnel ? new TunnelAgent(proxy, url) : new (moduleOf(proxy?.url ?? url).Agent)(POOL))
+    this.#agents.set(url.origin, agent)
+    if (proxy === undefined || isTunnel) return moduleOf(url).request(url, { ...options, agent })
+    return requestToProxy(proxy, { ...options, agent, path: url.href, headers: { ...options.headers, host: url.host } })
+  }
+
+  [Symbol.dispose](): void {
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+}
