@@ -30,6 +30,12 @@ export interface Target extends AsyncDisposable {
   list(folder: string, signal: AbortSignal): AsyncIterable<TargetEntry>
   /** Resolves also if there is no such file. */
   delete(path: string, signal: AbortSignal): Promise<void>
+  /** The `bytes` that `list` gives for a file with so much content. @default the same number */
+  storedBytes?(contentBytes: number): number
+  /** Writes a file of 0 stored bytes, which fits on most full targets. `get` may call it damaged. @default `put` without parts */
+  putEmpty?(path: string, signal: AbortSignal): Promise<void>
+  /** Deletes what interrupted writes have left outside the listed files. A large `put` that is running may fail. @returns the bytes freed */
+  deleteLeftovers?(signal: AbortSignal): Promise<number>
   /**
    * Whether a deleted file is only hidden and still takes its space, as in a bucket with versions. Undefined if the target does not tell. Ask after the
    * deletions, because their answers tell it too. It writes nothing, and fails only at an abort. A target without this function frees the space.

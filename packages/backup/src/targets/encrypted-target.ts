@@ -11,6 +11,8 @@ import { TargetError } from './target-error.ts'
 const SLICE_BYTES = 512 * 1024
 /** The library copies the slice in which the header ends. */
 const HEAD_BYTES = 1024
+/** age adds a tag to each chunk, and an empty file has one chunk. */
+const [CHUNK_BYTES, TAG_BYTES] = [64 * 1024, 16]
 
 function streamOf(parts: readonly Uint8Array[]): ReadableStream<Uint8Array> {
   const slices = parts
@@ -36,6 +38,7 @@ export class EncryptedTarget implements Target {
   readonly #inner: Target
   readonly #encrypter = new Encrypter()
   readonly #decrypter = new Decrypter()
+  #headerBytes = 0
 
   private constructor(inner: Target) {
     this.name = inner.name
@@ -47,6 +50,7 @@ export class EncryptedTarget implements Target {
     const target = new EncryptedTarget(inner)
     target.#encrypter.addRecipient(await identityToRecipient(identities[0]!))
     for (const identity of identities) target.#decrypter.addIdentity(identity)
+    target.#headerBytes = (await target.#encrypter.encrypt(new Uint8Array())).length - TAG_BYTES
     return target
   }
 
@@ -92,6 +96,18 @@ export class EncryptedTarget implements Target {
 
   async hidesDeleted(signal: AbortSignal): Promise<boolean | undefined> {
     return this.#inner.hidesDeleted === undefined ? false : await this.#inner.hidesDeleted(signal)
+  }
+
+  storedBytes(contentBytes: number): number {
+    return this.#headerBytes + contentBytes + TAG_BYTES * Math.max(1, Math.ceil(contentBytes / CHUNK_BYTES))
+  }
+
+  putEmpty(path: string, signal: AbortSignal): Promise<void> {
+    return this.#inner.put(path + ENCRYPTED_SUFFIX, [], signal)
+  }
+
+  async deleteLeftovers(signal: AbortSignal): Promise<number> {
+    return (await this.#inner.deleteLeftovers?.(signal)) ?? 0
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,6 +13,8 @@ import { TargetError, type TargetErrorCode } from './target-error.ts'
 const TEMPORARY = '.tmp'
 /** Another machine may be writing a younger file. If an older one is still in use, its `put` fails, so nothing is lost. */
 const ABANDONED_AFTER_MS = 3_600_000
+/** A command that waits for its turn writes only locks, which are smaller. */
+const MAX_LOCK_BYTES = 4096
 const STATS_AT_ONCE = 64
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? ''
@@ -125,6 +127,12 @@ export class FolderTarget implements Target {
     })
   }
 
+  deleteLeftovers(signal: AbortSignal): Promise<number> {
+    return this.#attempt(`clear ${TEMPORARY} in`, signal, () =>
+      removeAbandoned(join(this.name, TEMPORARY), MAX_LOCK_BYTES)
+    )
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {}
 
   async #attempt<T>(doing: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
@@ -190,11 +198,15 @@ async function writeSynced(path: string, parts: readonly Uint8Array[]): Promise<
   await file.sync()
 }
 
-async function removeAbandoned(folder: string): Promise<void> {
-  for (const name of await readdir(folder)) {
+/** Removes the temporary files that are old, or larger than `maxBytes`. @returns their bytes */
+async function removeAbandoned(folder: string, maxBytes = Number.POSITIVE_INFINITY): Promise<number> {
+  let bytes = 0
+  for (const name of (await readdir(folder).catch(unlessMissing)) ?? []) {
     if (!/^[\da-f]{24}$/.test(name)) continue
     const stats = await stat(join(folder, name)).catch(unlessMissing)
-    if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_AFTER_MS)
-      await rm(join(folder, name), { force: true })
+    if (stats === undefined || (Date.now() - stats.mtimeMs <= ABANDONED_AFTER_MS && stats.size <= maxBytes)) continue
+    await rm(join(folder, name), { force: true })
+    bytes += stats.size
   }
+  return bytes
 }
