@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { defaultPinOptions } from '@quorate/client'
+import { defaultPinOptions, parseTime } from '@quorate/client'
 import fc from 'fast-check'
 import { layoutPin } from '../../packages/ctl/src/layout.ts'
 import { type ListEntry, readPinList } from '../../packages/ctl/src/pin-list/read-pin-list.ts'
@@ -176,6 +176,18 @@ describe('a list of pins', () => {
         protected: true
       }
     ])
+  })
+
+  it('may have an expiry with a space, as a database writes it', async () => {
+    const time = '2030-01-31 23:59:59Z'
+    for (const text of [
+      `cid,expire_at\n${a},${time}`,
+      `cid  expire_at\n${a}  ${time}`,
+      `{"cid":"${a}","expire_at":"${time}"}`
+    ]) {
+      const [pin] = (await pinsIn(text)) as { expire_at: string }[]
+      assert.equal(parseTime(pin!.expire_at), Date.UTC(2030, 0, 31, 23, 59, 59), text)
+    }
   })
 
   it('may be an answer of a pinning service', async () => {
