@@ -24,3 +24,11 @@ export class BackupError extends Error {
 /** True for damage of one file, whether the format or the decryption has found it. */
 export const isDamage = (error: unknown): error is Error =>
   error instanceof Error && (error as { code?: unknown }).code === 'damaged'
+
+/** True if a file is in cold storage. It is intact, but cannot be read at present. */
+export const isArchived = (error: unknown): error is Error =>
+  error instanceof Error && (error as { code?: unknown }).code === 'archived'
+
+/** True if the disk or the bucket has no room for a file. */
+export const isFull = (error: unknown): error is Error =>
+  error instanceof Error && (error as { code?: unknown }).code === 'full'

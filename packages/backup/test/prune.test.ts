@@ -11,15 +11,23 @@ import { MemorySource } from './support/memory-source.ts'
 import { MemoryTarget } from './support/memory-target.ts'
 
 describe('chooseKept', () => {
-  /** An ID is a time of 2026, with `!` if the backup is incomplete, and `*` if it is of another cluster. */
+  /** An ID is a time of 2026. `!`: incomplete, `*`: of another cluster, `-`: no pins, `_`: no content, `.`: one tiny pin, `<`: its log began again. It is April 1. */
   const kept = (ids: string, rules: KeepRules): string => {
-    const backups = ids.split(' ').map((id) => ({
+    const backups = ids.split(' ').map((id, at, all) => ({
       id,
       timeMs: Date.parse(`2026-${id.slice(0, 8)}:00Z`),
+      index:
+        at -
+        Math.max(
+          0,
+          all.findLastIndex((other, where) => where <= at && other.endsWith('<'))
+        ),
+      pinCount: /-<?$/.test(id) ? 0 : id.endsWith('.') ? 1 : 10,
+      bytes: /[-_][<!]?$/.test(id) ? 0 : id.endsWith('.') ? 1 : 1000,
       isComplete: !id.endsWith('!'),
       cluster: `${id.endsWith('*')}`
     }))
-    return [...chooseKept(backups, rules)].sort().join(' ')
+    return [...chooseKept(backups, rules, Date.parse('2026-04-01'))].sort().join(' ')
   }
 
   it('keeps the newest backup of each period', () => {
@@ -35,6 +43,29 @@ describe('chooseKept', () => {
 
   it('lets neither incomplete backups nor those of another cluster displace a complete one', () => {
     assert.equal(kept('03-01T00! 03-02T00 03-03T00! 03-04T00! 03-05T00*', { last: 1 }), '03-02T00 03-04T00! 03-05T00*')
+  })
+
+  it('keeps incomplete backups beside the complete ones, and lets none without pins or content displace them', () => {
+    assert.equal(kept('03-01T00! 03-02T00! 03-03T00-', { last: 10, daily: 7 }), '03-01T00! 03-02T00! 03-03T00-')
+    assert.equal(kept('03-01T00! 03-02T00! 03-03T00.', { last: 1 }), '03-02T00! 03-03T00.')
+    assert.equal(kept('03-01T00 03-01T01- 03-01T02-', { daily: 1 }), '03-01T00 03-01T02-')
+    assert.equal(kept('03-01T00! 03-02T00_! 03-03T00_!', { last: 1 }), '03-01T00! 03-03T00_!')
+  })
+
+  it('lets no backup from the future displace one of the present', () => {
+    assert.equal(kept('03-30T00 03-31T00 11-01T00 12-01T00', { last: 1, daily: 1 }), '03-31T00 12-01T00')
+  })
+
+  it('tells a new cluster from a lost one with the same ID', () => {
+    const left = '03-02T00 03-03T00-< 03-04T00- 03-06T00.'
+    assert.equal(kept('03-01T00 03-02T00 03-03T00-< 03-04T00- 03-05T00. 03-06T00.', { last: 1 }), left)
+  })
+
+  it('keeps the backup before a loss for the days that are asked for', () => {
+    const ids = '03-19T00 03-20T00 03-21T00. 03-22T00.'
+    assert.equal(kept(ids, { last: 1, beforeLossDays: 14 }), '03-20T00 03-22T00.')
+    assert.equal(kept(ids, { last: 1, beforeLossDays: 12 }), '03-22T00.')
+    assert.equal(kept(ids, { beforeLossDays: 14 }), ids)
   })
 })
 

@@ -3,13 +3,14 @@
 import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
-import { CAR_PATH, listPaths, listRetired, PINS_PATH, prepareTarget, sha256 } from '../format/layout.ts'
+import { CAR_PATH, indexPathOf, listRetired, listSizes, PINS_PATH, prepareTarget, sha256 } from '../format/layout.ts'
 import { loadIndexes } from '../format/load-graph.ts'
 import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
 import {
   type BackupInfo,
   encodeManifest,
   infoOf,
+  isAhead,
   MAX_NAMED_PINS,
   type ManifestContent,
   type MissingPin,
@@ -53,6 +54,8 @@ export interface CreateResult {
   readonly newBytes: number
   /** The pins are those of the backup before, so they were not read. */
   readonly isUnchanged: boolean
+  /** A sentence for each damaged file that it has met, and for a wrong clock. */
+  readonly warnings: readonly string[]
 }
 
 /** The part of a manifest that depends only on the pins and the CAR files. */
@@ -78,10 +81,11 @@ export async function createBackup(
   await prepareTarget(target, signal)
   await using lock = await lockTarget(target, 'create', options, signal)
   const retired = await listRetired(target, signal)
-  const usable = async (folder: string, pattern: RegExp): Promise<string[]> =>
-    (await listPaths(target, folder, pattern, signal)).filter((path) => !retired.has(path))
-  const files = { cars: await usable('blocks', CAR_PATH), pins: await usable('pins', PINS_PATH) }
+  const sizes = await listSizes(target, ['blocks', 'index', 'pins'], signal)
   const before = await newestBackup(target, signal)
+  const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
+    [...paths].filter((path) => pattern.test(path) && !retired.has(path))
+  const cars = usable(sizes.keys(), CAR_PATH).sort()
   const extras: Partial<Record<ExtraKind, unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
 
@@ -89,17 +93,15 @@ export async function createBackup(
   await using reading = new AsyncDisposableStack()
   const snapshot = reading.use(await source.pinset(signal))
   const { cluster, index, count: pinCount, version: pinsetVersion } = snapshot
-  const pinFiles = new Set(files.pins)
   const isUnchanged =
     before?.isComplete === true &&
     before.pinsetVersion === pinsetVersion &&
-    before.carsChecksum === checksumOf(files.cars) &&
-    before.pinFiles.every((path) => pinFiles.has(path))
-  const run = new Run(components, options, pinCount, signal)
-  if (!isUnchanged) await run.readPins(snapshot, files.pins)
+    before.carsChecksum === checksumOf(cars, usable(before.pinFiles, PINS_PATH), sizes)
+  const run = new Run(components, options, { totalPinCount: pinCount, sizes }, signal)
+  if (!isUnchanged) await run.readPins(snapshot, usable([...sizes.keys(), ...(before?.pinFiles ?? [])], PINS_PATH))
   await reading.disposeAsync()
   const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
-  const content: Content = isUnchanged ? before : await run.storeContent(files.cars)
+  const content: Content = isUnchanged ? before : await run.storeContent(cars)
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
   const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }
@@ -109,11 +111,22 @@ export async function createBackup(
     { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored, ...(namesLeftOut > 0 && { namesLeftOut }) },
     signal
   )
-  return { backup, missing, newBlockCount: run.progress.newBlockCount, newBytes: run.progress.newBytes, isUnchanged }
+  const warnings = [...run.damage.values()].map(
+    ({ message }) => `${message}. This backup does not depend on the damage`
+  )
+  if (before !== undefined && isAhead(before, timeMs))
+    warnings.push(
+      `backup ${before.id} is dated in the future. Check the clock of this machine and of the one that made it`
+    )
+  const { newBlockCount, newBytes } = run.progress
+  return { backup, missing, newBlockCount, newBytes, isUnchanged, warnings }
 }
 
-/** The first line differs from release 0.7.0 and before, whose `isComplete` overlooks missing shards and so must not be taken over. */
-const checksumOf = (cars: readonly string[]): string => sha256(['with shards', ...cars.toSorted()].join('\n'))
+/** It never equals the checksum of release 0.8.0 or before, which overlooks shortened files, so that its `isComplete` is not taken over. */
+function checksumOf(cars: readonly string[], pinFiles: readonly string[], sizes: ReadonlyMap<string, number>): string {
+  const paths = [...cars, ...cars.map(indexPathOf), ...pinFiles].sort()
+  return sha256(['with sizes', ...paths.map((path) => `${path} ${sizes.get(path)}`)].join('\n'))
+}
 
 /**
  * Prune keeps the content of a pending manifest. If the lock is still there after that file is written, no prune has run since this backup began, and each
@@ -133,6 +146,10 @@ async function commit(target: Target, lock: Lock, content: ManifestContent, sign
 /** A backup of pins that have changed. */
 class Run {
   progress: CreateProgress
+  readonly damage = new Map<string, Error>()
+  readonly #onDamage = (path: string, error: Error): void => void this.damage.set(path, error)
+  /** The stored sizes by path. */
+  readonly #sizes: Map<string, number>
   readonly #parts: CreateComponents
   readonly #options: CreateOptions
   readonly #signal: AbortSignal
@@ -142,7 +159,13 @@ class Run {
   #hasUnreadableRoot = false
   #pinFiles: readonly string[] = []
 
-  constructor(components: CreateComponents, options: CreateOptions, totalPinCount: number, signal: AbortSignal) {
+  constructor(
+    components: CreateComponents,
+    options: CreateOptions,
+    { totalPinCount, sizes }: { totalPinCount: number; sizes: Map<string, number> },
+    signal: AbortSignal
+  ) {
+    this.#sizes = sizes
     this.#parts = components
     this.#options = options
     this.#signal = signal
@@ -155,7 +178,7 @@ class Run {
   }
 
   /** All pins are read first, so that the peer need not keep its snapshot for hours. */
-  async readPins(snapshot: PinsetSnapshot, usable: readonly string[]): Promise<void> {
+  async readPins(snapshot: PinsetSnapshot, known: readonly string[]): Promise<void> {
     const onPins = (pins: readonly PinRoot[]): void => {
       for (const pin of pins) {
         if (isSharding(pin)) this.#sharded.add(pin)
@@ -166,14 +189,15 @@ class Run {
       }
       this.#report({ pinCount: this.progress.pinCount + pins.length })
     }
-    this.#pinFiles = await storePins(this.#parts.target, snapshot, usable, onPins, this.#signal)
+    const files = { known, sizes: this.#sizes, onDamage: this.#onDamage }
+    this.#pinFiles = await storePins(this.#parts.target, snapshot, files, onPins, this.#signal)
   }
 
   async storeContent(cars: readonly string[]): Promise<Content> {
     const { source, target } = this.#parts
     const [graph, signal, { dag, block }] = [this.#graph, this.#signal, this.#roots]
     this.#report({ phase: 'index' })
-    await loadIndexes(target, graph, cars, { repair: true }, signal)
+    await loadIndexes(target, graph, cars, { repair: true, sizes: this.#sizes, onDamage: this.#onDamage }, signal)
     this.#report({ phase: 'blocks' })
     await using writer = new CarWriter(target, this.#options.carBytes, signal)
     const onStored = (bytes: number): void =>
@@ -216,7 +240,9 @@ class Run {
     for (const path of isComplete ? [] : this.#pinFiles) {
       for (const pin of (await readPinFile(target, path, signal)).map(pinRoot)) if (pin.needs !== 'nothing') note(pin)
     }
-    const carsChecksum = checksumOf([...graph.cars, ...writer.written])
+    for (const [path, bytes] of writer.written) this.#sizes.set(path, bytes)
+    const written = writer.written.keys().filter((path) => CAR_PATH.test(path))
+    const carsChecksum = checksumOf([...graph.cars, ...written], this.#pinFiles, this.#sizes)
     return { pinFiles: this.#pinFiles, ...walk.totals(), missing, missingCount, carsChecksum }
   }
 }

@@ -1,27 +1,45 @@
 /** Writes the pin files of a new backup, except those that the target has already. */
 
-import { PINS_PATH } from '../format/layout.ts'
+import { damaged, PINS_PATH, storedBytes } from '../format/layout.ts'
 import { PinFileCutter, type PinRoot, packPinFile, pinRoot } from '../format/pin-list.ts'
 import type { PinsetSnapshot, Target } from '../ports.ts'
 
 const FILES_AT_ONCE = 4
 
+export interface PinFiles {
+  /** Those that the target has or should have, and that are not retired. */
+  readonly known: readonly string[]
+  /** The stored sizes by path. It gets those of the files that are written. */
+  readonly sizes: Map<string, number>
+  readonly onDamage: (path: string, error: Error) => void
+}
+
 /**
- * @param usable - the pin files that the target has
+ * A file that is missing or has the wrong size is written again under its name, so that the earlier backups which need it are whole again.
+ *
  * @returns the paths of the pin files, in order
  */
 export async function storePins(
   target: Target,
   snapshot: PinsetSnapshot,
-  usable: readonly string[],
+  { known, sizes, onDamage }: PinFiles,
   onPins: (pins: readonly PinRoot[]) => void,
   signal: AbortSignal
 ): Promise<string[]> {
-  const byChecksum = new Map(usable.map((path) => [PINS_PATH.exec(path)?.[1], path]))
+  const byChecksum = new Map(known.map((path) => [PINS_PATH.exec(path)?.[1], path]))
   const store = async (text: Uint8Array): Promise<string> => {
-    const { file, checksum, path } = await packPinFile(text)
-    if (!byChecksum.has(checksum)) await target.put(path, [file], signal)
-    return byChecksum.get(checksum) ?? path
+    const { file, checksum, path: fresh } = await packPinFile(text)
+    const path = byChecksum.get(checksum) ?? fresh
+    const [listed, bytes] = [sizes.get(path), storedBytes(target, file.length)]
+    if (listed === bytes) return path
+    if (path !== fresh)
+      onDamage(
+        path,
+        damaged(target, path, listed === undefined ? 'it is missing' : `it has ${listed} of ${bytes} bytes`)
+      )
+    await target.put(path, [file], signal)
+    sizes.set(path, bytes)
+    return path
   }
   const files: Promise<string>[] = []
   const begin = async (text: Uint8Array | undefined): Promise<void> => {

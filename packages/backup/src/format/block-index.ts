@@ -53,13 +53,25 @@ export class IndexWriter {
 /** It includes the path of the CAR file, so that an index cannot pass for that of another file. */
 const checksum = (car: string, body: Uint8Array): Buffer => createHash('sha256').update(car).update(body).digest()
 
-/** Calls `found` for each entry. @returns false, without any call, if the file is damaged */
-export function decodeIndex(car: string, file: Uint8Array, found: (entry: IndexEntry) => void): boolean {
+/**
+ * Calls `found` for each entry.
+ *
+ * @param fits - gets the length that the CAR file must have
+ * @returns false, without any call of `found`, if the index is damaged or does not fit
+ */
+export function decodeIndex(
+  car: string,
+  file: Uint8Array,
+  found: (entry: IndexEntry) => void,
+  fits: (carBytes: number) => boolean = () => true
+): boolean {
   const body = file.subarray(0, -CHECKSUM_BYTES)
   if (!checksum(car, body).equals(file.subarray(-CHECKSUM_BYTES))) return false
   // The entries are read twice, because those of one file would take much memory together.
+  let carBytes = 0
   try {
-    readEntries(body, ({ cid, links }) => {
+    readEntries(body, ({ cid, offset, length, links }) => {
+      carBytes = offset + length
       checkCid(cid)
       links?.forEach(checkCid)
     })
@@ -67,6 +79,7 @@ export function decodeIndex(car: string, file: Uint8Array, found: (entry: IndexE
     if (error instanceof MalformedError) return false
     throw error
   }
+  if (!fits(carBytes)) return false
   readEntries(body, found)
   return true
 }

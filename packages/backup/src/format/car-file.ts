@@ -57,13 +57,17 @@ export class CarBuilder {
     this.#length += bytes.length
   }
 
-  /** The index is written first, so that it need not be rebuilt after an interruption. @returns the path */
-  async put(target: Target, signal: AbortSignal): Promise<string> {
+  /** The index is written first, so that it need not be rebuilt after an interruption. @returns the lengths of both files, by path */
+  async put(target: Target, signal: AbortSignal): Promise<Map<string, number>> {
     const file = this.buffer.subarray(0, this.#length)
     const path = `blocks/${frameChecksum(file, this.#bounds)}-${randomName()}.car`
-    await target.put(indexPathOf(path), this.#index.finish(path), signal)
+    const index = Buffer.concat(this.#index.finish(path))
+    await target.put(indexPathOf(path), [index], signal)
     await target.put(path, [file], signal)
-    return path
+    return new Map([
+      [path, file.length],
+      [indexPathOf(path), index.length]
+    ])
   }
 }
 

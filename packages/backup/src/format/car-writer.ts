@@ -3,6 +3,7 @@
 import type { Block, Target } from '../ports.ts'
 import type { IndexEntry } from './block-index.ts'
 import { CarBuilder, MAX_CAR_BYTES } from './car-file.ts'
+import { storedBytes } from './layout.ts'
 
 /** One is filled while the others are written. They are used again, because new memory would wait long for garbage collection. */
 const BUFFERS = 3
@@ -10,9 +11,8 @@ const BUFFERS = 3
 const USUAL_CAR_BYTES = MAX_CAR_BYTES / 2
 
 export class CarWriter implements AsyncDisposable {
-  /** The files that are durable. */
-  readonly written: string[] = []
-  writtenBytes = 0
+  /** The stored sizes of the CAR files and indexes that are durable, by path. */
+  readonly written = new Map<string, number>()
   readonly #target: Target
   readonly #carBytes: number
   readonly #signal: AbortSignal
@@ -55,9 +55,8 @@ export class CarWriter implements AsyncDisposable {
     const writing = car
       .put(this.#target, this.#signal)
       .then(
-        (path) => {
-          this.written.push(path)
-          this.writtenBytes += car.length
+        (lengths) => {
+          for (const [path, length] of lengths) this.written.set(path, storedBytes(this.#target, length))
           this.#spare.push(car.buffer)
         },
         (error) => void this.#errors.push(error)

@@ -7,8 +7,9 @@
  */
 
 import { hash, randomBytes } from 'node:crypto'
-import { BackupError } from '../errors.ts'
+import { BackupError, isFull } from '../errors.ts'
 import type { Target } from '../ports.ts'
+import { each } from './each.ts'
 
 export const FORMAT_VERSION = 1
 export const MARKER_PATH = 'quorate-backup.json'
@@ -94,6 +95,35 @@ export async function listPaths(
   return paths.sort()
 }
 
+/** The stored sizes of the files in some folders, by path. */
+export async function listSizes(
+  target: Target,
+  folders: readonly string[],
+  signal: AbortSignal
+): Promise<Map<string, number>> {
+  const sizes = new Map<string, number>()
+  await each(folders, folders.length, async (folder) => {
+    for await (const { path, bytes } of target.list(folder, signal)) sizes.set(path, bytes)
+  })
+  return sizes
+}
+
+/** The size that the list of a target has for an intact file with so much content. */
+export const storedBytes = (target: Target, bytes: number): number => target.storedBytes?.(bytes) ?? bytes
+
+export const putEmpty = (target: Target, path: string, signal: AbortSignal): Promise<void> =>
+  target.putEmpty?.(path, signal) ?? target.put(path, [], signal)
+
+/** Writes a file whose existence is all that counts. A full target gets it without the text. */
+export async function putFlag(target: Target, path: string, text: string, signal: AbortSignal): Promise<void> {
+  try {
+    await target.put(path, [Buffer.from(`${text}\n`)], signal)
+  } catch (error) {
+    if (!isFull(error)) throw error
+    await putEmpty(target, path, signal)
+  }
+}
+
 /** The files that are damaged or about to be deleted, each with the paths of its marks. A new backup never relies on them. */
 export async function listRetired(target: Target, signal: AbortSignal): Promise<Map<string, string[]>> {
   const retired = new Map<string, string[]>()
@@ -107,7 +137,7 @@ export async function listRetired(target: Target, signal: AbortSignal): Promise<
 /** @returns the path of the mark */
 export async function retire(target: Target, path: string, reason: string, signal: AbortSignal): Promise<string> {
   const mark = `retired/${path.replace('/', '.')}.${randomName()}`
-  await target.put(mark, [Buffer.from(`${reason}\n`)], signal)
+  await putFlag(target, mark, reason, signal)
   return mark
 }
 

@@ -7,11 +7,13 @@ import { BlockGraph } from './block-graph.ts'
 import { decodeIndex } from './block-index.ts'
 import { buildIndex, readCar } from './car-file.ts'
 import { each, SMALL_FILES_AT_ONCE } from './each.ts'
-import { CAR_PATH, damaged, indexPathOf, listPaths, listRetired, readFile, retire } from './layout.ts'
+import { CAR_PATH, damaged, indexPathOf, listPaths, listRetired, readFile, retire, storedBytes } from './layout.ts'
 
 export interface LoadOptions {
   /** Writes the indexes that it rebuilds, and retires the damaged CAR files that it meets. @default false */
   readonly repair?: boolean
+  /** The stored sizes by path. A CAR file is read if its size is not the one that its index gives. A repaired index gets its new size here. */
+  readonly sizes?: Map<string, number>
   /** Gets each index that is missing or damaged, and each damaged CAR file that was read in its place. */
   readonly onDamage?: (path: string, error: Error) => void
 }
@@ -32,20 +34,25 @@ export async function loadIndexes(
   target: Target,
   graph: BlockGraph,
   cars: readonly string[],
-  { repair = false, onDamage }: LoadOptions,
+  { repair = false, sizes, onDamage }: LoadOptions,
   signal: AbortSignal
 ): Promise<void> {
-  const add = (car: string, index: Uint8Array): boolean => {
-    const isValid = decodeIndex(car, index, (entry) => graph.add(graph.cars.length, entry))
+  const add = (car: string, index: Uint8Array, fits?: (carBytes: number) => boolean): boolean => {
+    const isValid = decodeIndex(car, index, (entry) => graph.add(graph.cars.length, entry), fits)
     if (isValid) graph.cars.push(car)
     return isValid
   }
   const reading = new Semaphore(2)
   await each(cars, SMALL_FILES_AT_ONCE, async (car) => {
     const path = indexPathOf(car)
+    let hasItsSize = true
+    const fits = (carBytes: number): boolean => {
+      hasItsSize = sizes === undefined || sizes.get(car) === storedBytes(target, carBytes)
+      return hasItsSize
+    }
     try {
-      if (add(car, await readFile(target, path, signal))) return
-      throw damaged(target, path, 'it does not match its checksum')
+      if (add(car, await readFile(target, path, signal), fits)) return
+      if (hasItsSize) throw damaged(target, path, 'it does not match its checksum')
     } catch (error) {
       if (!isDamage(error)) throw error
       onDamage?.(path, error)
@@ -57,7 +64,9 @@ export async function loadIndexes(
       if (repair && damage !== undefined) return void (await retire(target, car, 'damaged', signal))
       const index = buildIndex(car, blocks)
       add(car, index)
-      if (repair) await target.put(path, [index], signal)
+      if (!repair || !hasItsSize) return
+      await target.put(path, [index], signal)
+      sizes?.set(path, storedBytes(target, index.length))
     } finally {
       release()
     }

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Deadline } from '@quorate/base'
 import { BackupError, isDamage } from '../errors.ts'
 import type { Target } from '../ports.ts'
-import { parseObject, randomName } from './layout.ts'
+import { parseObject, putFlag, randomName } from './layout.ts'
 
 const LEASE_MS = 120_000
 const RENEWALS_PER_LEASE = 6
@@ -86,7 +86,7 @@ class HeldLock implements Lock {
 
   async write(signal: AbortSignal): Promise<void> {
     const holder = { host: hostname(), pid: process.pid, processes: processSpace() }
-    await this.#target.put(`${this.name}.json`, [Buffer.from(`${JSON.stringify(holder)}\n`)], signal)
+    await putFlag(this.#target, `${this.name}.json`, JSON.stringify(holder), signal)
     this.#timer = setInterval(() => {
       this.#renewing ??= this.#renew()
     }, LEASE_MS / RENEWALS_PER_LEASE).unref()
@@ -95,12 +95,12 @@ class HeldLock implements Lock {
   async #renew(): Promise<void> {
     this.#wasRenewed = true
     // A failure matters only if the lock is removed, which `confirm` finds.
-    await this.#target.put(`${this.name}.alive`, [Buffer.from('\n')], this.#released.signal).catch(() => undefined)
+    await putFlag(this.#target, `${this.name}.alive`, '', this.#released.signal).catch(() => undefined)
     this.#renewing = undefined
   }
 
   async confirm(signal: AbortSignal): Promise<void> {
-    if ((await this.#target.get(`${this.name}.json`, signal)) !== undefined) return
+    if ((await readLock(this.#target, this.name, signal)) !== undefined) return
     throw new BackupError(
       `another command has removed the lock of this one in ${this.#target.name}, because it was not renewed for ${LEASE_MS / 1000} s. Run this command again`,
       'locked'
@@ -117,6 +117,13 @@ class HeldLock implements Lock {
     await Promise.allSettled(endings.map((ending) => this.#target.delete(`${this.name}.${ending}`, deadline.signal)))
   }
 }
+
+/** A lock also counts if it is damaged, or empty because the target was full. */
+const readLock = (target: Target, name: string, signal: AbortSignal): Promise<Uint8Array | undefined> =>
+  target.get(`${name}.json`, signal).catch((error) => {
+    if (isDamage(error)) return new Uint8Array()
+    throw error
+  })
 
 const COMMANDS: Readonly<Record<string, string>> = { create: 'a backup', read: 'a restore or check', prune: 'a prune' }
 
@@ -139,10 +146,7 @@ async function findHolder(
     if (name === own || (kind !== 'prune' && other.kind !== 'prune')) continue
     // A time far ahead is from a clock that was set back since. That lock would never expire.
     if (Math.abs(nowMs - other.renewedMs) <= LEASE_MS) {
-      const file = await target.get(`${name}.json`, signal).catch((error) => {
-        if (isDamage(error)) return new Uint8Array()
-        throw error
-      })
+      const file = await readLock(target, name, signal)
       const { host, pid, processes } = (file && parseObject(file)) ?? {}
       const isGone = file === undefined || (host === hostname() && processes === processSpace() && hasEnded(pid))
       const who = typeof host === 'string' && typeof pid === 'number'

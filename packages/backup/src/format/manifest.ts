@@ -50,7 +50,7 @@ export interface BackupInfo {
 export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 'extraKinds'> {
   /** The `version` of the snapshot. */
   readonly pinsetVersion: string
-  /** A checksum of the paths of all usable CAR files when the backup ended. While they are the same, none of its blocks has gone. */
+  /** A checksum of the paths and sizes of its pin files, and of all usable CAR files and their indexes. While it is the same, no file has gone or was cut. */
   readonly carsChecksum: string
   readonly pinFiles: readonly string[]
   readonly missing: readonly MissingPin[]
@@ -58,6 +58,19 @@ export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 
 }
 
 export interface Manifest extends BackupInfo, ManifestContent {}
+
+/** Clocks that differ by less are not worth a special case. */
+const CLOCK_SLACK_MS = 3_600_000
+
+/** The backup is dated in the future, so its clock or this one is wrong. */
+export const isAhead = ({ timeMs }: Pick<BackupInfo, 'timeMs'>, nowMs: number): boolean =>
+  timeMs > nowMs + CLOCK_SLACK_MS
+
+type Sized = Pick<BackupInfo, 'pinCount' | 'bytes'>
+
+/** The later backup has less than half of the pins or of the bytes. */
+export const hasShrunk = (earlier: Sized, later: Sized): boolean =>
+  later.pinCount * 2 < earlier.pinCount || later.bytes * 2 < earlier.bytes
 
 export const manifestPath = (id: string): string => `backups/${id}.json`
 export const idOf = (path: string): string => MANIFEST_PATH.exec(path)?.[1] ?? path

@@ -1,7 +1,8 @@
 /** Chooses the backups that prune keeps. It is pure. */
 
 import { BackupError } from '../errors.ts'
-import type { BackupInfo } from '../format/manifest.ts'
+import { byCluster, type Dated } from '../format/generations.ts'
+import { hasShrunk, isAhead } from '../format/manifest.ts'
 
 /** A backup stays if any rule keeps it. Days, weeks and months are in UTC, and only those with a backup count. Zero is the same as no rule. */
 export interface KeepRules {
@@ -12,20 +13,22 @@ export interface KeepRules {
   /** A week begins on Monday. */
   readonly weekly?: number | undefined
   readonly monthly?: number | undefined
+  /** A backup also stays for so many days if the next one has less than half of its pins or bytes. This alone is no rule. */
+  readonly beforeLossDays?: number | undefined
 }
 
-type Dated = Pick<BackupInfo, 'id' | 'timeMs' | 'isComplete' | 'cluster'>
+type Period = Exclude<keyof KeepRules, 'beforeLossDays'>
 
 const DAY_MS = 24 * 60 * 60 * 1000
 
-const periods: Readonly<Record<keyof KeepRules, (backup: Dated) => number | string>> = {
+const periods: Readonly<Record<Period, (backup: Dated) => number | string>> = {
   last: ({ id }) => id,
   daily: ({ timeMs }) => Math.floor(timeMs / DAY_MS),
   // The first of January 1970 was a Thursday.
   weekly: ({ timeMs }) => Math.floor((timeMs / DAY_MS + 3) / 7),
   monthly: ({ timeMs }) => new Date(timeMs).toISOString().slice(0, 7)
 }
-const names = Object.keys(periods) as (keyof KeepRules)[]
+const names = Object.keys(periods) as Period[]
 
 /** @throws {BackupError} `bad-request` */
 export function checkRules(rules: KeepRules): void {
@@ -36,25 +39,35 @@ export function checkRules(rules: KeepRules): void {
   }
 }
 
+/** A backup displaces only those of its own kind. So the rules keep the useful ones, however many worse ones follow. */
+function kindOf(backup: Dated, nowMs: number): string {
+  const { pinCount, bytes, isComplete } = backup
+  const state = pinCount === 0 ? 'empty' : bytes === 0 ? 'without content' : 'with content'
+  return `${state} ${isComplete} ${isAhead(backup, nowMs)}`
+}
+
 /**
- * Returns the IDs to keep. Without any rule, these are all.
- *
- * The rules apply to each cluster separately, so that the backups of a new, empty cluster do not displace those of the lost one. They count complete
- * backups, so that an incomplete one never displaces them. Those that are newer than the last complete one are counted by themselves.
+ * Returns the IDs to keep. Without any rule, these are all. The rules apply to each cluster and each kind of backup separately.
  *
  * @param backups - the oldest first
+ * @see docs/decisions/0063-backups-on-the-worst-day.md
  */
-export function chooseKept(backups: readonly Dated[], rules: KeepRules): Set<string> {
+export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: number = Date.now()): Set<string> {
   checkRules(rules)
   if (names.every((name) => (rules[name] ?? 0) === 0)) return new Set(backups.map(({ id }) => id))
   const kept = new Set<string>()
-  for (const ofCluster of Map.groupBy(backups, ({ cluster }) => cluster).values()) {
-    const complete = ofCluster.filter(({ isComplete }) => isComplete)
-    const since = ofCluster.slice(ofCluster.findLastIndex(({ isComplete }) => isComplete) + 1)
-    for (const name of names) {
-      for (const group of [complete, since]) {
+  const { beforeLossDays = 0 } = rules
+  for (const [cluster, ofCluster] of byCluster(backups, nowMs)) {
+    // Only the first backup may show that this is another cluster than the one before with the same ID.
+    if (cluster !== ofCluster[0]!.cluster) kept.add(ofCluster[0]!.id)
+    for (const group of Map.groupBy(ofCluster, (backup) => kindOf(backup, nowMs)).values()) {
+      for (const name of names) {
         const newestOfPeriods = [...new Map(group.map((backup) => [periods[name](backup), backup.id])).values()]
         for (const id of newestOfPeriods.reverse().slice(0, rules[name] ?? 0)) kept.add(id)
+      }
+      for (const [at, next] of beforeLossDays > 0 ? group.slice(1).entries() : []) {
+        const backup = group[at]!
+        if (hasShrunk(backup, next) && nowMs - backup.timeMs < beforeLossDays * DAY_MS) kept.add(backup.id)
       }
     }
   }

@@ -1,55 +1,32 @@
 /**
- * Removes backups, and the files that no other backup needs.
- *
- * It first retires each file, then checks its lock, and then deletes. A command that starts after the check sees the marks and does not rely on these files,
- * so a deletion does no harm however late it arrives.
+ * Removes backups, and the files that no other backup needs. It first deletes what needs no free space, and then repacks in steps that fit into the space
+ * that it has freed. So it also works on a full target.
  */
 
-import { isDamage } from '../errors.ts'
+import { isFull } from '../errors.ts'
 import { CarWriter } from '../format/car-writer.ts'
 import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
-import {
-  CAR_PATH,
-  checkFormat,
-  INDEX_PATH,
-  indexPathOf,
-  listRetired,
-  MANIFEST_PATH,
-  PINS_PATH,
-  reportDamage,
-  retire
-} from '../format/layout.ts'
-import { loadGraph } from '../format/load-graph.ts'
+import { checkFormat, indexPathOf, listRetired, reportDamage } from '../format/layout.ts'
 import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
-import {
-  type BackupInfo,
-  idOf,
-  infoOf,
-  type Manifest,
-  manifestPath,
-  readManifest,
-  resolveId
-} from '../format/manifest.ts'
+import { type BackupInfo, infoOf } from '../format/manifest.ts'
 import type { Target } from '../ports.ts'
-import { checkRules, chooseKept, type KeepRules } from './keep.ts'
-import { LiveBlocks, refusal } from './live-blocks.ts'
-import { chooseObsolete, repack } from './repack.ts'
+import { TargetError } from '../targets/target-error.ts'
+import { checkRules } from './keep.ts'
+import { makePlan, type Plan, type PlanOptions } from './plan.ts'
+import { deleteUnmarked, remove } from './removal.ts'
+import { Repacker } from './repack.ts'
 
-/** A pending manifest of this age is from a backup that was killed. */
-const PENDING_MS = 7 * 24 * 60 * 60 * 1000
+/** Repacking copies so much before it deletes the old files. */
+const MAX_STEP_BYTES = 64 * 1024 * 1024
 
 export interface PruneProgress {
   readonly phase: 'reading' | 'repacking' | 'deleting'
-  /** Files of this phase. */
+  /** Files. */
   readonly done: number
   readonly total: number
 }
 
-export interface PruneOptions extends LockOptions {
-  /** @default all backups stay */
-  readonly keep?: KeepRules | undefined
-  /** IDs or their beginnings. These backups go whatever the rules say, also if they are damaged. */
-  readonly remove?: readonly string[] | undefined
+export interface PruneOptions extends LockOptions, PlanOptions {
   /** Writes nothing, and tells what would happen. */
   readonly dryRun?: boolean | undefined
   readonly onProgress?: ((progress: PruneProgress) => void) | undefined
@@ -66,154 +43,147 @@ export interface PruneResult {
   readonly repackedFileCount: number
   /** An estimate in a dry run. */
   readonly freedBytes: number
-  /** About damaged files. */
+  /** In place of `freedBytes`, if the bucket keeps deleted files as old versions. */
+  readonly hiddenBytes: number
+  /** About damaged files, and about a target that is too full to repack. */
   readonly warnings: readonly string[]
 }
 
-/** @throws {BackupError} `damaged` if it is unknown what a kept backup needs, `no-such-backup`, `locked`, `bad-request`, and as `listBackups` */
+/**
+ * @throws {BackupError} `damaged` if it is unknown what a kept backup needs, `no-such-backup`, `locked`, `bad-request`, and as `listBackups`
+ * @throws {TargetError} `full` if it can free nothing
+ */
 export async function pruneBackups(target: Target, options: PruneOptions, signal: AbortSignal): Promise<PruneResult> {
-  const progress = (phase: PruneProgress['phase']) => (done: number, total: number) =>
-    options.onProgress?.({ phase, done, total })
   checkRules(options.keep ?? {})
   await checkFormat(target, signal)
-  await using lock = options.dryRun === true ? undefined : await lockTarget(target, 'prune', options, signal)
-
-  // A manifest moves from `pending` to `backups`, so they are read in this order.
-  const { pending, abandoned } = await readPending(target, signal)
-  const retired = await listRetired(target, signal)
-  const sizes = new Map<string, number>()
-  for (const folder of ['backups', 'pins', 'blocks', 'index'])
-    for await (const { path, bytes } of target.list(folder, signal)) sizes.set(path, bytes)
-  const paths = (pattern: RegExp): string[] => [...sizes.keys()].filter((path) => pattern.test(path)).sort()
-  const manifests = paths(MANIFEST_PATH)
-  const ids = manifests.filter((path) => !retired.has(path)).map(idOf)
-  const kept = await readKept(target, ids, options, signal)
-  const keptIds = new Set(kept.map(({ id }) => id))
-  const unfinished = pending.filter(({ id }) => !sizes.has(manifestPath(id)))
-
-  const damage = new Map<string, Error>()
-  const onDamage = (path: string, error: Error): void => void (CAR_PATH.test(path) && damage.set(path, error))
-  const graph = await loadGraph(target, { onDamage }, signal)
-  const live = new LiveBlocks(graph)
-  await live.mark(target, kept, unfinished, progress('reading'), signal)
-  const obsolete = chooseObsolete(graph, live, (path) => retired.has(path))
-  // The unreadable part of a file without an index may contain the blocks that are lacking.
-  for (const car of obsolete) if (live.hasGap && damage.has(graph.cars[car]!)) obsolete.delete(car)
-  await using writer = new CarWriter(target, options.carBytes, signal)
-  if (lock !== undefined) {
-    const met = await repack({ target, graph, live, writer, onProgress: progress('repacking') }, obsolete, signal)
-    for (const [path, error] of met) damage.set(path, error)
-    await reportDamage(target, [...damage.keys()], signal)
+  let outcome: Outcome
+  let plan: Plan
+  try {
+    await using lock = options.dryRun === true ? undefined : await lockTarget(target, 'prune', options, signal)
+    const onRead = (done: number, total: number): void => options.onProgress?.({ phase: 'reading', done, total })
+    plan = await makePlan(target, options, onRead, signal)
+    outcome = lock === undefined ? estimate(plan) : await carryOut(target, lock, plan, options, signal)
+  } catch (cause) {
+    if (!isFull(cause)) throw cause
+    const step = 'Prune deletes nothing without its lock and its marks'
+    throw new TargetError('full', `${target.name} is full. ${step}. ${await adviceFor(target, 0, signal)}`, { cause })
   }
-
-  const cars = [...obsolete].map((car) => graph.cars[car]!)
-  const pinFiles = new Set([...kept, ...unfinished].flatMap((manifest) => manifest.pinFiles))
-  const indexes = new Set(new Set(graph.cars).difference(new Set(cars)).values().map(indexPathOf))
-  const removal: Removal = {
-    manifests: manifests.filter((path) => !keptIds.has(idOf(path))),
-    content: [...cars, ...paths(PINS_PATH).filter((path) => !pinFiles.has(path))],
-    others: [
-      ...paths(INDEX_PATH).filter((path) => !indexes.has(path)),
-      ...abandoned,
-      ...pending.filter(({ id }) => sizes.has(manifestPath(id))).map(({ id }) => `pending/${id}.json`),
-      ...[...retired].flatMap(([path, marks]) => (sizes.has(path) ? [] : marks))
-    ]
+  const { cars, bytes, lackedBytes, archivedCount = 0 } = outcome
+  const gone = new Set(cars.map((car) => plan.graph.cars[car]!))
+  const warnings = [...plan.damage].flatMap(([path, { message }]) =>
+    gone.has(path) ? [] : [`${message}. The next backup stores its blocks again if the cluster has them`]
+  )
+  if (archivedCount > 0)
+    warnings.push(`files in cold storage (${archivedCount}) are not repacked, and their spare copies stay`)
+  if (lackedBytes !== undefined) {
+    const message = `${target.name} is too full to repack the files that are partly needed. ${await adviceFor(target, lackedBytes, signal)}`
+    if (cars.length + plan.removed.length === 0) throw new TargetError('full', message)
+    warnings.push(message)
   }
-  if (lock !== undefined) await remove(target, lock, removal, progress('deleting'), signal)
-
-  const repacked = [...obsolete].map((car) => live.uses[car]!).filter(({ liveCount }) => liveCount > 0)
-  const writtenBytes = lock === undefined ? sum(repacked.map(({ liveBytes }) => liveBytes)) : writer.writtenBytes
-  const deletedBytes = sum([...removal.manifests, ...removal.content, ...removal.others].map((path) => sizes.get(path)))
+  const hides = (await target.hidesDeleted?.(signal)) === true
   return {
-    kept: kept.map(infoOf),
-    removed: ids.filter((id) => !keptIds.has(id)),
+    kept: plan.kept.map(infoOf),
+    removed: plan.removed,
     deletedFileCount: cars.length,
-    repackedFileCount: repacked.length,
-    freedBytes: Math.max(0, deletedBytes - writtenBytes),
-    warnings: [...damage].flatMap(([path, { message }]) =>
-      cars.includes(path) ? [] : [`${message}. The next backup stores its blocks again if the cluster has them`]
-    )
+    repackedFileCount: cars.filter((car) => plan.live.uses[car]!.liveCount > 0).length,
+    freedBytes: hides ? 0 : Math.max(0, bytes),
+    hiddenBytes: hides ? Math.max(0, bytes) : 0,
+    warnings
+  }
+}
+
+/** The one step that lets prune go on. @param bytes - of the blocks that it must copy next */
+async function adviceFor(target: Target, bytes: number, signal: AbortSignal): Promise<string> {
+  const megabytes = Math.ceil(bytes / 1e6 + 0.1)
+  const way =
+    (await target.hidesDeleted?.(signal)) === true
+      ? 'raise the quota, or let a lifecycle rule remove the old versions that the bucket keeps'
+      : 'raise the quota, or delete other files than those of the backups'
+  return `Make room for ${megabytes} MB, and run prune again: ${way}`
+}
+
+interface Outcome {
+  /** The deleted files, as positions in `graph.cars`. */
+  readonly cars: readonly number[]
+  /** Deleted minus written. */
+  readonly bytes: number
+  /** The size of a step for which the target had no room. */
+  readonly lackedBytes?: number
+  readonly archivedCount?: number
+}
+
+function estimate({ graph, live, sizes, manifests, pinFiles, cars, others }: Plan): Outcome {
+  const ofCars = cars.flatMap((car) => [graph.cars[car]!, indexPathOf(graph.cars[car]!)])
+  const deleted = sum([...manifests, ...pinFiles, ...ofCars, ...others].map((path) => sizes.get(path)))
+  return { cars, bytes: deleted - sum(cars.map((car) => live.uses[car]!.liveBytes)) }
+}
+
+async function carryOut(
+  target: Target,
+  lock: Lock,
+  { graph, live, sizes, damage, manifests, pinFiles, cars, others }: Plan,
+  options: PruneOptions,
+  signal: AbortSignal
+): Promise<Outcome> {
+  const { unused = [], used = [] } = Object.groupBy(cars, (car) => (live.uses[car]!.liveCount > 0 ? 'used' : 'unused'))
+  const pathOf = (car: number): string => graph.cars[car]!
+  const total = manifests.length + pinFiles.length + 2 * cars.length + others.length
+  const deleted = new Set<string>()
+  let phase: PruneProgress['phase'] = 'deleting'
+  await lock.confirm(signal)
+  let deletedBytes = (await target.deleteLeftovers?.(signal)) ?? 0
+  const onProgress = (): void => options.onProgress?.({ phase, done: deleted.size, total })
+  const onDeleted = (path: string): void => {
+    if (!deleted.has(path)) deletedBytes += sizes.get(path) ?? 0
+    deleted.add(path)
+    onProgress()
+  }
+  // An index needs no mark, because it can be rebuilt.
+  const spare = unused.map((car) => indexPathOf(pathOf(car)))
+  const removal = { target, lock, onDeleted, spare }
+  await deleteUnmarked(removal, others, signal)
+  // Manifests come first, so that no listed backup lacks content.
+  await remove(removal, manifests, signal)
+  await remove(removal, pinFiles, signal)
+
+  await using writer = new CarWriter(target, options.carBytes, signal)
+  const repacker = new Repacker({ target, graph, live, writer, onProgress })
+  const release = async (step: readonly number[]): Promise<void> =>
+    await remove(removal, (await repacker.release(step, signal)).map(pathOf), signal)
+  const freedBytes = (): number => deletedBytes - sum([...writer.written.values()])
+  await release(unused)
+
+  phase = 'repacking'
+  let lackedBytes: number | undefined
+  for (let from = 0, to = 0; from < used.length && lackedBytes === undefined; from = to) {
+    const roomBytes = Math.min(freedBytes() / 2, MAX_STEP_BYTES)
+    let bytes = live.uses[used[to++]!]!.liveBytes
+    while (to < used.length && bytes + live.uses[used[to]!]!.liveBytes <= roomBytes)
+      bytes += live.uses[used[to++]!]!.liveBytes
+    try {
+      await release(used.slice(from, to))
+    } catch (error) {
+      if (!isFull(error)) throw error
+      lackedBytes = bytes
+    }
+  }
+
+  for (const [path, error] of repacker.damage) damage.set(path, error)
+  await reportDamage(
+    target,
+    [...damage.keys()].filter((path) => !deleted.has(path)),
+    signal
+  )
+  const marks = [...(await listRetired(target, signal))].flatMap(([path, ofFile]) => (deleted.has(path) ? ofFile : []))
+  await each(marks, SMALL_FILES_AT_ONCE, (mark) => target.delete(mark, signal))
+  const gone = cars.filter((car) => deleted.has(pathOf(car)))
+  return {
+    cars: gone,
+    bytes: freedBytes(),
+    archivedCount: repacker.archived.size,
+    ...(lackedBytes !== undefined && { lackedBytes })
   }
 }
 
 const sum = (numbers: readonly (number | undefined)[]): number =>
   numbers.reduce((total: number, number) => total + (number ?? 0), 0)
-
-async function readPending(target: Target, signal: AbortSignal): Promise<{ pending: Manifest[]; abandoned: string[] }> {
-  const pending: Manifest[] = []
-  const abandoned: string[] = []
-  for (const { path, modifiedMs } of await Array.fromAsync(target.list('pending', signal))) {
-    if (!MANIFEST_PATH.test(path)) continue
-    try {
-      if (Date.now() - modifiedMs > PENDING_MS) abandoned.push(path)
-      else pending.push(await readManifest(target, path, signal))
-    } catch (error) {
-      if (!isDamage(error)) throw error
-    }
-  }
-  return { pending, abandoned }
-}
-
-/** The oldest first. */
-async function readKept(
-  target: Target,
-  ids: readonly string[],
-  { keep = {}, remove: named = [] }: PruneOptions,
-  signal: AbortSignal
-): Promise<Manifest[]> {
-  const removed = named.map((text) => resolveId(target, ids, text))
-  const backups: Manifest[] = []
-  await each(new Set(ids).difference(new Set(removed)), SMALL_FILES_AT_ONCE, async (id) => {
-    try {
-      backups.push({ ...(await readManifest(target, manifestPath(id), signal)), missing: [] })
-    } catch (error) {
-      throw isDamage(error) ? refusal(error.message, [{ id }]) : error
-    }
-  })
-  backups.sort((a, b) => a.timeMs - b.timeMs || a.id.localeCompare(b.id))
-  const kept = chooseKept(backups, keep)
-  return backups.filter(({ id }) => kept.has(id))
-}
-
-interface Removal {
-  readonly manifests: readonly string[]
-  /** CAR files and pin files. */
-  readonly content: readonly string[]
-  /** Files that no command relies on. */
-  readonly others: readonly string[]
-}
-
-/** Manifests come first in each step, so that no listed backup lacks content. */
-async function remove(
-  target: Target,
-  lock: Lock,
-  { manifests, content, others }: Removal,
-  onProgress: (done: number, total: number) => void,
-  signal: AbortSignal
-): Promise<void> {
-  const marks: string[] = []
-  const unmark = (paths: Iterable<string>) => each(paths, SMALL_FILES_AT_ONCE, (mark) => target.delete(mark, signal))
-  await lock.confirm(signal)
-  // A file gets a mark of this prune even if it has one, because the author of that one may take it back.
-  for (const paths of [manifests, content])
-    await each(
-      paths,
-      SMALL_FILES_AT_ONCE,
-      async (path) => void marks.push(await retire(target, path, 'pruned', signal))
-    )
-  try {
-    await lock.confirm(signal)
-  } catch (error) {
-    await unmark(marks).catch(() => undefined)
-    throw error
-  }
-  let done = 0
-  for (const paths of [manifests, content, others]) {
-    await each(paths, SMALL_FILES_AT_ONCE, async (path) => {
-      await target.delete(path, signal)
-      onProgress(++done, manifests.length + content.length + others.length)
-    })
-  }
-  const retired = await listRetired(target, signal)
-  await unmark([...manifests, ...content].flatMap((path) => retired.get(path) ?? []))
-}

@@ -1,8 +1,9 @@
 /** Chooses the CAR files that prune deletes, and first copies their live blocks into new files. */
 
+import { isArchived } from '../errors.ts'
 import type { BlockGraph } from '../format/block-graph.ts'
 import { storedLinks } from '../format/block-index.ts'
-import { readCar } from '../format/car-file.ts'
+import { type CarContent, readCar } from '../format/car-file.ts'
 import type { CarWriter } from '../format/car-writer.ts'
 import type { Target } from '../ports.ts'
 import type { LiveBlocks } from './live-blocks.ts'
@@ -23,40 +24,56 @@ export interface RepackComponents {
   readonly graph: BlockGraph
   readonly live: LiveBlocks
   readonly writer: CarWriter
-  readonly onProgress: (done: number, total: number) => void
+  /** Called before each file is read. */
+  readonly onProgress: () => void
 }
 
-/**
- * Before a spare copy is deleted, the live one is checked. A file is taken out of `obsolete` if a live block in it is damaged, or if it has a spare copy for
- * such a file.
- *
- * @returns the damage that it has met, by path
- */
-export async function repack(
-  { target, graph, live, writer, onProgress }: RepackComponents,
-  obsolete: Set<number>,
-  signal: AbortSignal
-): Promise<Map<string, Error>> {
-  const toRead = new Set([...obsolete].flatMap((car) => [car, ...live.uses[car]!.spareFor]))
-  const cars = [...toRead].filter((car) => live.uses[car]!.liveCount > 0)
-  const damaged = new Map<string, Error>()
-  const lacking = new Set<number>()
-  for (const [done, car] of cars.entries()) {
-    onProgress(done, cars.length)
+/** Makes obsolete files ready for their deletion, some at a time. */
+export class Repacker {
+  /** The damage that it has met, by path. */
+  readonly damage = new Map<string, Error>()
+  /** The files that it could not read, because they are in cold storage. */
+  readonly archived = new Set<string>()
+  readonly #parts: RepackComponents
+  /** For each file that was read, whether all its live blocks were intact. */
+  readonly #isWhole = new Map<number, boolean>()
+
+  constructor(components: RepackComponents) {
+    this.#parts = components
+  }
+
+  /**
+   * Copies the live blocks of the files. Before a spare copy may be deleted, the live one is checked.
+   *
+   * @returns the files that may be deleted. A file stays if a live block in it is damaged or cannot be read, or if it has a spare copy for such a file
+   */
+  async release(cars: readonly number[], signal: AbortSignal): Promise<number[]> {
+    const { live, writer } = this.#parts
+    const needs = (car: number): number[] =>
+      [car, ...live.uses[car]!.spareFor].filter((other) => live.uses[other]!.liveCount > 0)
+    for (const car of cars) if (live.uses[car]!.liveCount > 0) await this.#read(car, true, signal)
+    for (const car of cars.flatMap(needs)) if (!this.#isWhole.has(car)) await this.#read(car, false, signal)
+    await writer.flush()
+    return cars.filter((car) => needs(car).every((other) => this.#isWhole.get(other)))
+  }
+
+  async #read(car: number, copies: boolean, signal: AbortSignal): Promise<void> {
+    const { target, graph, live, writer } = this.#parts
+    this.#parts.onProgress()
     const path = graph.cars[car]!
-    const { blocks, damage } = await readCar(target, path, signal)
-    if (damage !== undefined) damaged.set(path, damage)
+    const { blocks, damage } = await readCar(target, path, signal).catch((error: unknown): CarContent => {
+      if (!isArchived(error)) throw error
+      this.archived.add(path)
+      return { blocks: [], damage: undefined }
+    })
+    if (damage !== undefined) this.damage.set(path, damage)
     const found = new Set<number>()
     for (const block of blocks) {
       const node = graph.node(block.cid.bytes)
       if (!live.isLive(node) || graph.locations(node)[0]?.car !== car || found.has(node)) continue
       found.add(node)
-      if (obsolete.has(car)) await writer.add(block, storedLinks(block.cid, block.bytes))
+      if (copies) await writer.add(block, storedLinks(block.cid, block.bytes))
     }
-    if (found.size < live.uses[car]!.liveCount) lacking.add(car)
+    this.#isWhole.set(car, found.size >= live.uses[car]!.liveCount)
   }
-  await writer.flush()
-  for (const car of obsolete)
-    if (lacking.has(car) || !lacking.isDisjointFrom(live.uses[car]!.spareFor)) obsolete.delete(car)
-  return damaged
 }

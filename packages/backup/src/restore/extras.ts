@@ -1,16 +1,15 @@
 /** Finds the names, services and tokens that a restore is asked for. */
 
 import { BackupError } from '../errors.ts'
-import { listBackupIds, type Manifest, manifestPath, readManifest } from '../format/manifest.ts'
+import { findBackup, type Manifest } from '../format/manifest.ts'
+import { readBackups } from '../list.ts'
 import type { ExtraKind, Target } from '../ports.ts'
-
-/** The length of the time in the ID of a backup. */
-const TIME_CHARACTERS = 15
+import { newestOf } from './choose-backup.ts'
 
 /**
- * Returns the backup to take them from. For tokens, that is the newest one with tokens, because an older one has those that were revoked since.
+ * Returns the backup to take them from. For tokens, that is the newest one of the same cluster with tokens, because an older one has those that were revoked since.
  *
- * @throws {BackupError} `bad-request` if the backup was made without them
+ * @throws {BackupError} `bad-request` if the backup was made without them, and `damaged` if a newer one cannot be read
  */
 export async function sourceOf(
   kind: ExtraKind,
@@ -21,11 +20,16 @@ export async function sourceOf(
   if (backup.extras[kind] === undefined)
     throw new BackupError(`backup ${backup.id} in ${target.name} was made without ${kind}`, 'bad-request')
   if (kind !== 'tokens') return backup
-  let newest = backup
-  for (const id of (await listBackupIds(target, signal)).reverse()) {
-    if (id < newest.id.slice(0, TIME_CHARACTERS)) break
-    const other = await readManifest(target, manifestPath(id), signal)
-    if (other.extras.tokens !== undefined && other.timeMs > newest.timeMs) newest = other
-  }
-  return newest
+  const { backups, clusters, damaged } = await readBackups(target, signal)
+  const withTokens = backups.filter(
+    (other) => clusters.get(other.id) === clusters.get(backup.id) && other.extraKinds.includes(kind)
+  )
+  const { id } = newestOf(withTokens.length > 0 ? withTokens : [backup])
+  const unread = damaged.find((other) => other.id > id)
+  if (unread !== undefined)
+    throw new BackupError(
+      `${unread.message}. It may have newer tokens. To restore the older ones, first run backup prune --remove ${unread.id}`,
+      'damaged'
+    )
+  return await findBackup(target, id, signal)
 }

@@ -6,9 +6,10 @@
 import { BackupError } from '../errors.ts'
 import { checkFormat, MARKER_PATH } from '../format/layout.ts'
 import { type LockOptions, lockTarget } from '../format/lock.ts'
-import { findBackup, type Manifest } from '../format/manifest.ts'
+import type { Manifest } from '../format/manifest.ts'
 import type { ExtraKind, RestoreDestination, Target } from '../ports.ts'
 import { BlockReader } from './block-reader.ts'
+import { chooseBackup } from './choose-backup.ts'
 import { DamageLog } from './damage-log.ts'
 import { sourceOf } from './extras.ts'
 import { PinPlan } from './pin-plan.ts'
@@ -23,7 +24,7 @@ export interface RestoreComponents {
 }
 
 export interface RestoreOptions extends LockOptions, PinRestoreOptions {
-  /** An ID or its beginning. @default the newest */
+  /** An ID or its beginning. @default the newest with pins */
   readonly backup?: string | undefined
   /** CIDs, and names with `*` and `?`. @default all pins */
   readonly select?: readonly string[] | undefined
@@ -36,7 +37,7 @@ export interface RestoreOptions extends LockOptions, PinRestoreOptions {
 /**
  * Removes no pin, and changes the options of none. A damaged file is in the report, with the pins that it costs.
  *
- * @throws {BackupError} before any change, if the backup cannot be read, a selector matches no pin, or the backup lacks the extras
+ * @throws {BackupError} before any change, if the backup cannot be read or is ambiguous, a selector matches no pin, or the backup lacks the extras
  */
 export async function restoreBackup(
   { target, destination }: RestoreComponents,
@@ -46,7 +47,7 @@ export async function restoreBackup(
   const damage = new DamageLog()
   await damage.attempt(MARKER_PATH, checkFormat(target, signal))
   await using _lock = await lockTarget(target, 'read', options, signal)
-  const backup = await findBackup(target, options.backup, signal)
+  const { backup, notes: ofChoice } = await chooseBackup(target, options, signal)
   const extras = new Map<ExtraKind, Manifest>()
   for (const kind of options.extras ?? []) extras.set(kind, await sourceOf(kind, backup, target, signal))
 
@@ -67,6 +68,7 @@ export async function restoreBackup(
   await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
   await restore.run(plan)
   const { counts, bytes, failed } = restore.sender
+  notes.push(...ofChoice)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
 
   if (!extras.has('names') && (options.select ?? []).length === 0) {

@@ -15,6 +15,9 @@ export class MemorySource implements BackupSource {
   /** The CIDs of each call of `blocks`. */
   readonly requests: string[][] = []
   linesRead = 0
+  cluster = 'test'
+  /** Of the log. Each snapshot advances it. */
+  index = 0
 
   add(codec: number, bytes: Uint8Array): CID {
     const cid = CID.createV1(codec, createDigest(SHA2_256, hash('sha256', bytes, 'buffer')))
@@ -41,8 +44,8 @@ export class MemorySource implements BackupSource {
     const lines = [...this.pins.values()].sort()
     const onRead = (): number => (this.linesRead += lines.length)
     return {
-      cluster: 'test',
-      index: lines.length,
+      cluster: this.cluster,
+      index: ++this.index,
       count: lines.length,
       version: hash('sha256', lines.join()),
       async *lines() {

@@ -5,7 +5,7 @@ import { backupJson, counted, layoutNamedPin, linesOf, printResult } from '../ba
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutBytes } from '../layout.ts'
+import { layoutBytes, printable } from '../layout.ts'
 
 const doing = 'backing up'
 
@@ -22,8 +22,9 @@ export const backupCreate: Command = {
       const ports = { source: clusterSource(context.client), target }
       return { name: target.name, ...(await createBackup(ports, { extras, onProgress, onWait }, context.signal)) }
     })
-    const { name, backup, missing, newBlockCount, newBytes } = result
-    const json = { ...backupJson(backup), new_block_count: newBlockCount, new_bytes: newBytes, missing }
+    const { name, backup, missing, newBlockCount, newBytes, warnings } = result
+    for (const warning of warnings) await context.warn(printable(warning))
+    const json = { ...backupJson(backup), new_block_count: newBlockCount, new_bytes: newBytes, missing, warnings }
     await printResult(context, json, [
       ...linesOf('missing', missing, (pin) => `${layoutNamedPin(pin)}: block ${pin.block}: ${pin.reason}`),
       `saved backup ${backup.id} in ${name}: ${counted(backup.pinCount, 'pin')}, ${layoutBytes(backup.bytes)}, of which ${layoutBytes(newBytes)} are new`

@@ -15,12 +15,15 @@ export const backupLs: Command = {
   options: targetFlags,
   operands: targetOperand,
   run: async (args, context) => {
-    const { backups, damaged } = await withTarget(args, context, { doing }, ({ target }) =>
+    const { backups, clusters, damaged } = await withTarget(args, context, { doing }, ({ target }) =>
       listBackups(target, context.signal)
     )
     if (context.json) for (const backup of backups) await printResult(context, backupJson(backup), [])
     else {
-      const table = layoutColumns([['ID', 'Time', 'Pins', 'Size', 'Includes', 'State'], ...backups.map(row)])
+      const table = layoutColumns([
+        ['ID', 'Time', 'Cluster', 'Pins', 'Size', 'Includes', 'State'],
+        ...backups.map((backup) => row(backup, clusters.get(backup.id)!))
+      ])
       await printResult(context, {}, table.split('\n'))
     }
     if (damaged.length === 0) return
@@ -31,9 +34,13 @@ export const backupLs: Command = {
   }
 }
 
-const row = ({ id, timeMs, pinCount, bytes, extraKinds, isComplete, missingCount }: BackupInfo): string[] => [
+const row = (
+  { id, timeMs, pinCount, bytes, extraKinds, isComplete, missingCount }: BackupInfo,
+  cluster: string
+): string[] => [
   id,
   formatTime(timeMs - (timeMs % 1000)),
+  cluster,
   String(pinCount),
   layoutBytes(bytes),
   extraKinds.join(',') || '-',

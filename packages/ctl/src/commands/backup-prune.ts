@@ -39,13 +39,16 @@ export const backupPrune: Command = {
         context.signal
       )
     )
-    const { kept, removed, freedBytes, warnings } = result
+    const { kept, removed, freedBytes, hiddenBytes, warnings } = result
     for (const warning of warnings) await context.warn(printable(warning))
     const hasRule = remove.length > 0 || Object.values(keep).some((value) => value > 0)
     const [removes, frees] = dryRun ? ['would remove', 'free'] : ['removed', 'freed']
-    await printResult(context, { dry_run: dryRun, kept: kept.map(({ id }) => id), removed, freed_bytes: freedBytes }, [
+    const bytes = { freed_bytes: freedBytes, hidden_bytes: hiddenBytes }
+    const hidden = `note: the bucket keeps deleted files as old versions, so ${layoutBytes(hiddenBytes)} are freed only when a lifecycle rule removes them`
+    await printResult(context, { dry_run: dryRun, kept: kept.map(({ id }) => id), removed, ...bytes }, [
       ...linesOf(removes, removed),
       ...(hasRule ? [] : ['note: without an option such as --keep-daily 7, all backups stay']),
+      ...(hiddenBytes > 0 ? [hidden] : []),
       `${removes} ${removed.length} of ${counted(removed.length + kept.length, 'backup')}, and ${frees} ${layoutBytes(freedBytes)}`
     ])
   }

@@ -11,7 +11,11 @@ const doing = 'restoring'
 
 export const backupRestore: Command = {
   options: {
-    backup: { type: 'string', default: 'latest', describe: 'ID of a backup, or its beginning' },
+    backup: {
+      type: 'string',
+      default: 'latest',
+      describe: 'ID of a backup, or its beginning. latest is the newest with pins'
+    },
     expired: {
       type: 'string',
       default: 'skip',
