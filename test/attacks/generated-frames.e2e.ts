@@ -134,6 +134,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Backup.restorePins': { pins: [encodePin({ ...pin, ...everywhere, reference: undefined })] },
     'Backup.tokens': null,
     'Backup.restoreToken': { record: token },
+    'Backup.series': null,
+    'Backup.restoreSeries': { json: '{"version":1,"series":{},"pinned":[]}', isPartial: false },
     'Backup.services': null,
     'Backup.restoreServices': { services: [{ name: 'web', port: 1 }], checks: [] },
     'Ipfs.blocks': { cids: [cidToBytes(cid)] },

@@ -22,7 +22,7 @@ import type { Block } from '../../packages/backup/src/ports.ts'
 import type { IpfsBlock } from '../../packages/ipfs/src/connector.ts'
 import { linksOf, parseCid } from '../../packages/ipfs/src/dag/index.ts'
 import { node, randomBlock, streamOf } from '../../packages/ipfs/test/blocks.ts'
-import { absentCid, localStatus, readContent, untilStatus } from './support/content.ts'
+import { absentCid, localStatus, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { cleanUp, type Daemon, freePort, initPeers, until } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 
@@ -161,6 +161,40 @@ describe('the routes of backups', () => {
     await untilStatus([a, b], waiting.cid, 'pinned')
     const again = await destination.restore([lines[1]!], asBlocks([broken]), signal, { allowIncomplete: true })
     assert.deepEqual(again, ['restored'])
+  })
+
+  it('restore what is below a direct pin, at every holder, and keep it', async () => {
+    const leaves = [randomBlock(), randomBlock()]
+    const root = node(leaves)
+    const two = { replicationFactorMin: 2, replicationFactorMax: 2 }
+    const destination = clusterDestination(client.client)
+    await destination.restore([lineOf(root.cid, { ...two, mode: 'direct', maxDepth: 0 })], asBlocks([root]), signal)
+    const lines = [lineOf(root.cid)]
+    assert.deepEqual(await destination.has(lines, signal), [false])
+    assert.deepEqual(await destination.restore(lines, asBlocks([root, ...leaves]), signal), ['restored'])
+    await a.client.repoGc()
+    await whileFrozen([a], async () => assert.equal((await blocksOf(b, [root.cid])).length, 3))
+    await whileFrozen([b], async () => assert.equal((await blocksOf(a, [root.cid])).length, 3))
+    await until('the client reads the pins again', async () => (await destination.has(lines, signal))[0])
+  })
+
+  it('carry the versions of a name through a client', async () => {
+    const blocks = [randomBlock(), randomBlock()]
+    const cids = blocks.map(({ cid }) => cid)
+    const [source, destination] = [clusterSource(client.client), clusterDestination(client.client)]
+    await destination.restore(
+      cids.map((cid) => lineOf(cid)),
+      asBlocks(blocks),
+      signal
+    )
+    await a.client.names.create('www')
+    for (const cid of cids) await a.client.versions.publish('www', cid)
+    const [before, series] = [await a.client.versions.list('www'), await source.series!(signal)]
+    await a.client.unpin(cids[0]!)
+    await destination.restore([lineOf(cids[0]!)], asBlocks(blocks), signal)
+    const notes = await destination.restoreSeries!([{ version: 2 }, ...series], false, signal)
+    assert.match(notes.join('\n'), /^versions or follows stay ordinary pins: .*format 2.*$/)
+    assert.deepEqual(await client.client.versions.list('www'), before)
   })
 
   it('carry services and tokens, and revive no revoked token', async () => {

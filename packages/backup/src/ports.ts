@@ -69,6 +69,8 @@ export interface BackupSource {
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
   /** The number of the cluster's own IPNS names. */
   nameCount?(signal: AbortSignal): Promise<number>
+  /** JSON for each list of versions and each follow. */
+  series?(signal: AbortSignal): Promise<readonly unknown[]>
 }
 
 export type PinOutcome = 'restored' | 'present' | { readonly refused: string }
@@ -101,4 +103,6 @@ export interface RestoreDestination {
   ): Promise<readonly PinOutcome[]>
   /** @returns a sentence for each thing that was left out, such as a revoked token */
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
+  /** Lists restored pins as versions and follows again. @param isPartial - only some pins were restored. @returns as `restoreExtra` */
+  restoreSeries?(series: readonly unknown[], isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -132,6 +132,24 @@ export class BackupCalls {
     if (kind === 'names') return await this.#send.object(routes.backupRestoreNames, {}, {}, options, value ?? null)
     return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
   }
+
+  /** Each list of versions and each follow, as JSON for `restoreSeries`. */
+  series(options: AbortOptions = {}): AsyncIterable<unknown> {
+    return this.#send.stream(routes.backupSeries, {}, {}, options)
+  }
+
+  /**
+   * Lists restored pins as versions again, or follows their path. Call it after the pins and the names are restored.
+   *
+   * @param options - `isPartial`: only some pins of the backup were restored
+   * @returns a sentence for each thing that was left out
+   */
+  async restoreSeries(
+    value: unknown,
+    { isPartial = false, ...options }: AbortOptions & { readonly isPartial?: boolean } = {}
+  ): Promise<readonly string[]> {
+    return await this.#send.object(routes.backupRestoreSeries, {}, { isPartial }, options, value ?? null)
+  }
 }
 
 const lateError = (message: string, code: string | undefined): Error =>

@@ -486,6 +486,10 @@ export interface BackupState {
   restorePins(pins: readonly Pin[], signal: AbortSignal): Promise<readonly ({ pin: Pin; isNew: boolean } | Error)[]>
   tokens(signal: AbortSignal): Promise<readonly StoredToken[]>
   restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked'>
+  /** JSON for each list of versions and each follow. */
+  series(signal: AbortSignal): AsyncIterable<string>
+  /** Lists its restored pins again. @param isPartial - only some pins were restored. @returns a sentence for each thing that was left out */
+  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }
 
 /** What clients have registered on this node, in the JSON of Consul (`discovery/catalog/saved-services.ts`). */
@@ -496,7 +500,7 @@ export interface SavedServices {
 }
 
 /** Reads and restores the whole cluster (`api/backup/`). The first three methods are those of `BackupSource` in `@quorate/backup`. */
-export interface BackupApi {
+export interface BackupApi extends Pick<BackupState, 'series' | 'restoreSeries'> {
   /** `lines` are those of `state export`, without line feeds. */
   pinset(signal: AbortSignal): Promise<PinsetHead & AsyncDisposable & { lines(): AsyncIterable<readonly string[]> }>
   /** Answers each CID once, in any order. Asks only members, and stores nothing. @throws {ApiError} `too-many-streams` */

@@ -6,6 +6,10 @@ import { ApiError, errorCodes, TransportError } from '@quorate/client'
 /** Longer than an election, or the restart of a peer. */
 const PATIENCE_MS = 30_000
 
+/** The peer, or the servers of a client, run a release without this call. */
+export const isUnknownCall = (error: unknown): error is ApiError =>
+  error instanceof ApiError && (error.code === 'route-not-found' || error.code === 'bad-request')
+
 /** A peer that has never answered is not awaited, because its address is probably wrong. */
 export class ClusterCalls {
   #hasAnswered = false
@@ -27,7 +31,7 @@ export class ClusterCalls {
       // An older peer refuses a large body before it looks for the route. The first request has no body that is too large for this release.
       if (code !== 'route-not-found' && (code !== 'too-large' || this.#hasAnswered)) throw error
       const message =
-        'the peer has no routes for backups, because it runs an older release. Upgrade it, or ask another peer'
+        'the peer lacks a route for backups, because it runs an older release. Upgrade it, or ask another peer'
       throw new ApiError('route-not-found', message, { cause: error })
     }
   }

@@ -10,7 +10,7 @@ import {
 } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/dag'
 import type { Block, RestoreDestination } from '../ports.ts'
-import { ClusterCalls } from './calls.ts'
+import { ClusterCalls, isUnknownCall } from './calls.ts'
 
 /** @param client - without a time limit, because the streams may be long. It needs the role `admin` */
 export function clusterDestination(client: QuorateClient): RestoreDestination {
@@ -37,6 +37,19 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         if (note !== '') onNote?.(note)
         return outcome
       })
+    },
+    async restoreSeries(series, isPartial, signal) {
+      const notes = new Set<string>()
+      for (const value of series) {
+        const restored = calls.repeated(() => client.backup.restoreSeries(value, { isPartial, signal }), signal)
+        try {
+          for (const note of await restored) notes.add(note)
+        } catch (error) {
+          if (!isUnknownCall(error)) throw error
+          notes.add(`versions or follows stay ordinary pins: ${error.message}`)
+        }
+      }
+      return [...notes]
     },
     restoreExtra: (kind, value, signal) =>
       calls.repeated(() => client.backup.restoreExtra(kind, value, { signal }), signal)

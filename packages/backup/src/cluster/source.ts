@@ -5,7 +5,7 @@ import { ApiError, backupLimits, type QuorateClient, TransportError } from '@quo
 import { inlineBytes } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
-import { ClusterCalls } from './calls.ts'
+import { ClusterCalls, isUnknownCall } from './calls.ts'
 
 type Answer = { readonly cid: CID; readonly bytes: Uint8Array | undefined }
 
@@ -63,6 +63,10 @@ export function clusterSource(client: QuorateClient): BackupSource {
       }
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal),
+    series: (signal) =>
+      calls
+        .repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
+        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error))),
     nameCount: (signal) =>
       calls.repeated(async () => {
         try {

@@ -25,7 +25,9 @@ export const backupLimits = {
   /** Of the lines of these pins together. */
   pinBytes: 96 * 1024 * 1024,
   /** Of the JSON of all services, or of all tokens. */
-  extraBytes: 16 * 1024 * 1024
+  extraBytes: 16 * 1024 * 1024,
+  /** Of the JSON of one list of versions, or of one follow. */
+  seriesBytes: 256 * 1024
 } as const
 
 /** The first line of the pinset. */
@@ -91,6 +93,12 @@ export interface RestoreQuery {
 export const restoreQuery: QueryCodec<RestoreQuery> = {
   read: (query) => ({ allowIncomplete: booleanParameter(query, 'allow-incomplete', false) }),
   write: ({ allowIncomplete }) => new URLSearchParams(allowIncomplete ? { 'allow-incomplete': 'true' } : {})
+}
+
+/** `isPartial`: only some pins of the backup were restored. */
+export const partialQuery: QueryCodec<{ readonly isPartial: boolean }> = {
+  read: (query) => ({ isPartial: booleanParameter(query, 'partial', false) }),
+  write: ({ isPartial }) => new URLSearchParams(isPartial ? { partial: 'true' } : {})
 }
 
 /** What a backup can contain besides pins and content. */

@@ -4,7 +4,7 @@
  * Routes that return keys use POST, because web pages that `cors_allowed_origins` allows by a `*` may send GET.
  */
 
-import { backupLimits, extraCodec, notesCodec } from './backup-codec.ts'
+import { backupLimits, extraCodec, notesCodec, partialQuery } from './backup-codec.ts'
 import {
   type ClusterName,
   clusterNameCodec,
@@ -33,6 +33,8 @@ export interface NameRoutes {
   readonly nameExport: Route<NameParams, { readonly format: KeyFileFormat }, undefined, ObjectAnswer<Uint8Array>>
   readonly backupNames: Route<None, None, undefined, ObjectAnswer<unknown>>
   readonly backupRestoreNames: Route<None, None, unknown, ObjectAnswer<readonly string[]>>
+  readonly backupSeries: Route<None, None, undefined, StreamAnswer<unknown>>
+  readonly backupRestoreSeries: Route<None, { readonly isPartial: boolean }, unknown, ObjectAnswer<readonly string[]>>
 }
 
 const admin = { ...plain, role: 'admin', method: 'POST' } as const
@@ -54,6 +56,16 @@ export const nameRoutes: NameRoutes = {
     body: 'json',
     bodyCodec: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
+    answer: objectOf(notesCodec)
+  },
+  backupSeries: { ...plain, role: 'read', method: 'GET', path: '/backup/series', answer: streamOf(extraCodec) },
+  backupRestoreSeries: {
+    ...admin,
+    path: '/backup/series',
+    query: partialQuery,
+    body: 'json',
+    bodyCodec: extraCodec,
+    maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec)
   }
 }

@@ -30,6 +30,7 @@ const parameterSchemas: Readonly<Record<string, Json>> = {
       'collect-unknown',
       'local',
       'merge',
+      'partial',
       'protected',
       'prune',
       'wan',

@@ -207,6 +207,7 @@ export const examples = {
   nameImport: ownName,
   nameExport: new Uint8Array(3),
   backupRestoreNames: ['what was left out'],
+  backupRestoreSeries: ['what was left out'],
   backupPins: { cluster: '5f0c1e9a7b3d4c62a8e1f04b9d7c3a25', index: 42, count: 1, version: 'a hash of the pins' },
   backupStored: [true],
   backupRestore: { outcome: 'refused', note: 'the reason' },

@@ -239,6 +239,8 @@ export const routeNotes: Readonly<Record<keyof Routes, RouteNotes>> = {
   nameExport: { meaning: 'The private key of a name, in base64.', parameters: ['format'] },
   backupNames: { meaning: 'All names with their private keys, for a backup.', parameters: none },
   backupRestoreNames: { meaning: 'Adds the names of the body that are missing.', parameters: none },
+  backupSeries: { meaning: 'Each list of versions and each follow, for a backup.', parameters: none },
+  backupRestoreSeries: { meaning: 'Restores the list of versions or the follow in the body.', parameters: ['partial'] },
   backupPins: {
     meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.',
     parameters: none

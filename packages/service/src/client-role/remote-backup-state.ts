@@ -88,6 +88,18 @@ export class RemoteBackupState implements BackupState {
     )
   }
 
+  async *series(signal: AbortSignal): AsyncGenerator<string> {
+    yield* await this.#ask('read the versions and follows', signal, (server, call) =>
+      Array.fromAsync(this.#rpc.stream(server, backup.series, null, call))
+    )
+  }
+
+  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
+    return this.#ask('restore the versions and follows', signal, (server, call) =>
+      this.#rpc.call(server, backup.restoreSeries, { json, isPartial }, call)
+    )
+  }
+
   async #ask<T>(
     what: string,
     signal: AbortSignal,
@@ -100,7 +112,7 @@ export class RemoteBackupState implements BackupState {
     } catch (error) {
       if (!(error instanceof ConsensusUnavailableError) || (error.cause as { code?: unknown })?.code !== 'forbidden')
         throw error
-      const message = `cannot ${what}: the servers refuse the call. If they run a release without backups, upgrade them`
+      const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
       throw new ApiError('bad-request', message, { cause: error })
     }
   }
@@ -124,5 +136,9 @@ export function answerBackupState(rpc: PeerRpc, state: BackupState): void {
   rpc.handleStream(backup.tokens, async function* (_request, { signal }) {
     yield* (await state.tokens(signal)).map(encodeTokenRecord)
   })
+  rpc.handleStream(backup.series, (_request, { signal }) => state.series(signal))
+  rpc.handle(backup.restoreSeries, async ({ json, isPartial }, { signal }) => [
+    ...(await state.restoreSeries(json, isPartial, signal))
+  ])
   rpc.handle(backup.restoreToken, ({ record }, { signal }) => state.restoreToken(decodeTokenRecord(record), signal))
 }

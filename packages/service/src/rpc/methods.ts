@@ -433,6 +433,13 @@ export const rpcMethods = {
       z.object({ record: tokenRecord }),
       z.enum(['restored', 'present', 'revoked'])
     ),
+    series: stream('Backup.series', 'member', nothing, z.array(z.string())),
+    restoreSeries: unary(
+      'Backup.restoreSeries',
+      'member',
+      z.object({ json: z.string().max(backupLimits.seriesBytes), isPartial: z.boolean() }),
+      z.array(z.string())
+    ),
     services: unary('Backup.services', 'member', nothing, savedServices),
     restoreServices: unary('Backup.restoreServices', 'member', savedServices, z.array(z.string()))
   },

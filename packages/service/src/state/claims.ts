@@ -51,7 +51,7 @@ export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined)
 const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
 
 /** Merges claims: the widest mode, the most copies and the latest expiry. The other options are those of the first. */
-const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
+export const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
 
 const mergeTwo = (first: Pin, second: Pin): Pin => ({
   ...first,

@@ -89,8 +89,13 @@ export function encodeSeries(series: Series): Uint8Array {
 export function decodeSeries(bytes: Uint8Array): Series {
   if (bytes[0] !== RECORD_VERSION)
     throw new MalformedError(`a series has version ${bytes[0]}, and this release reads version ${RECORD_VERSION}`)
+  return readSeries(bytes.subarray(1))
+}
+
+/** @param json - parsed, or its bytes. @throws {MalformedError} */
+export function readSeries(json: unknown): Series {
   try {
-    const series = parse(JSON.parse(Buffer.from(bytes.subarray(1)).toString()))
+    const series = parse(json instanceof Uint8Array ? JSON.parse(Buffer.from(json).toString()) : json)
     for (const cid of listedBy(series)) cidToBytes(cid)
     return series
   } catch (error) {

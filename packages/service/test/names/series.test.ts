@@ -3,60 +3,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions, type PinOptions } from '@quorate/client/api'
-import { CID } from 'multiformats/cid'
-import { identity } from 'multiformats/hashes/identity'
-import { LocalFollows } from '../../src/names/follow/local-follows.ts'
-import { LocalNames } from '../../src/names/own/local-names.ts'
-import { LocalVersions } from '../../src/names/versions/local-versions.ts'
-import { emptySeries, SeriesWriter } from '../../src/names/versions/series-writer.ts'
+import { emptySeries } from '../../src/names/versions/series-writer.ts'
 import { decodeOperation, encodeOperation } from '../../src/state/ops.ts'
-import { fileOf, HOUR_MS, openServer, openState } from '../pins/single-server.ts'
-
-const [a, b, c, d] = [1, 2, 3, 4].map((byte) =>
-  CID.createV1(0x55, identity.digest(Uint8Array.of(byte))).toString()
-) as [string, string, string, string]
-const PATH = '/ipns/example.org'
-
-async function openAt(level: number, t: TestContext) {
-  const server = await openServer(t, level)
-  const { state, pins, consensus, shards } = server
-  const nothing = async (): Promise<void> => {}
-  const names = new LocalNames({
-    state,
-    consensus,
-    isSupported: () => true,
-    catchUp: nothing,
-    refresh: nothing,
-    routing: undefined,
-    announcements: async () => new Map()
-  })
-  const writer = new SeriesWriter({ state, pins, consensus, shards })
-  const versions = new LocalVersions(writer, names)
-  const record = { root: a, sequence: 1n }
-  const resolve = async () => ({
-    root: record.root,
-    segments: [],
-    ttlMs: 0,
-    sequences: new Map([['key', record.sequence]])
-  })
-  const follows = new LocalFollows({ writer, names: { resolve }, connector: { resolve: () => assert.fail() } })
-  await names.create('blog')
-  return {
-    ...server,
-    names,
-    versions,
-    follows,
-    record,
-    async publish(cid: string, keep = 1, name = 'blog') {
-      await versions.stage(name, cid, defaultPinOptions)
-      return await versions.switchTo(name, { cid, keep, isRollback: false }, { by: 'test' })
-    },
-    async moveTo(root: string, sequence: bigint) {
-      Object.assign(record, { root, sequence })
-      await follows.update(follows.get(PATH)!, {})
-    }
-  }
-}
+import { fileOf, HOUR_MS, openState } from '../pins/single-server.ts'
+import { a, b, c, d, openAt, PATH } from './with-series.ts'
 
 for (const level of [7, 8])
   describe(`the versions of a name at level ${level}`, () => {

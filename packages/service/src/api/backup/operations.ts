@@ -98,6 +98,15 @@ export class BackupOperations implements BackupApi {
     return await this.#extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
   }
 
+  series(signal: AbortSignal): AsyncIterable<string> {
+    return this.#parts.backupState.series(signal)
+  }
+
+  async restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
+    this.#parts.refuseFollower()
+    return await this.#parts.backupState.restoreSeries(json, isPartial, signal)
+  }
+
   #begin(kind: keyof typeof LIMITS): Disposable {
     if (this.#running[kind] >= LIMITS[kind])
       throw new ApiError('too-many-streams', `this peer is busy with ${LIMITS[kind]} ${kind}. Try again later`)

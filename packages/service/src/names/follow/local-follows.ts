@@ -27,7 +27,7 @@ import {
   type SeriesWriter
 } from '../versions/series-writer.ts'
 
-const MAX_FOLLOWS = 1000
+export const MAX_FOLLOWS = 1000
 const MAX_PATH_CHARACTERS = 1024
 const MAX_OPTIONS_CHARACTERS = 8192
 const MAX_ERROR_CHARACTERS = 500
@@ -85,7 +85,7 @@ export class LocalFollows implements Follows {
 
   async add(path: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
     const { writer } = this.#parts
-    const id = idOf(path)
+    const id = followIdOf(path)
     checkSeriesOptions(pinOptions)
     const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
     if (options.length > MAX_OPTIONS_CHARACTERS)
@@ -111,7 +111,7 @@ export class LocalFollows implements Follows {
   }
 
   async end(path: string, call: ChangeOptions = {}): Promise<void> {
-    const id = idOf(path)
+    const id = followIdOf(path)
     let wasFound = false
     await this.#parts.writer.change(() => {
       const series = this.get(id)
@@ -197,7 +197,7 @@ export class LocalFollows implements Follows {
 const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))
 
 /** The same for all spellings of a name. @throws {BadRequestError} */
-function idOf(path: string): string {
+export function followIdOf(path: string): string {
   if (path.length > MAX_PATH_CHARACTERS)
     throw new BadRequestError(
       `a followed path has ${path.length} characters, at most ${MAX_PATH_CHARACTERS} are allowed`

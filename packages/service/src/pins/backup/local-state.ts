@@ -6,8 +6,9 @@ import { ApiError, type CidString, checkPin, InvalidPinError, type Pin } from '@
 import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
+import { SeriesWriter } from '../../names/versions/series-writer.ts'
 import type { BackupState, Pins, PinsetRecords, PinsetView, StoredToken } from '../../ports.ts'
-import { type ClaimedPin, claimOf, OPERATORS } from '../../state/claims.ts'
+import { type ClaimedPin, claimOf, merge, OPERATORS } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -17,26 +18,27 @@ import { isMarked } from '../../state/stored-claims.ts'
 import { type AllocatePin, isExpired } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
+import { restoreSeries, type SavedSeriesComponents, saveSeries } from './saved-series.ts'
 
 const PINS_PER_TURN = 256
 
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly consensus: Pick<RaftConsensus, 'logPins' | 'restoreToken'>
-  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens'>
-  readonly pins: Pick<Pins, 'refresh'>
-  readonly shards: Pick<ShardClaims, 'isWhole'>
+  readonly consensus: RaftConsensus
+  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names'>
+  readonly pins: Pick<Pins, 'refresh' | 'plan'>
+  readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
   readonly allocate: AllocatePin
 }
 
 export class LocalBackupState implements BackupState {
-  readonly #parts: LocalBackupStateComponents
+  readonly #parts: LocalBackupStateComponents & SavedSeriesComponents
   readonly #cluster: string
   /** Of the last view. The log index identifies a pinset only within one cluster, so it is not the version itself. */
   #known: { readonly index: number; readonly count: number; readonly version: string } | undefined
 
   constructor(components: LocalBackupStateComponents, cluster: string) {
-    this.#parts = components
+    this.#parts = { ...components, writer: new SeriesWriter(components) }
     this.#cluster = cluster
   }
 
@@ -60,8 +62,8 @@ export class LocalBackupState implements BackupState {
 
   async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
     await this.#parts.pins.refresh('linearizable', { signal })
-    // Content that only a version or a mirror keeps may go at any time, so a restore must not skip it.
-    return (await this.#read(cids)).map((claimed) => (isLasting(claimed) ? claimed.pin : undefined))
+    // Content that only a version or a mirror keeps may go at any time, so a restore must not skip it. Neither may it skip what is below a direct pin.
+    return (await this.#read(cids)).map((claimed) => (lastingOf(claimed).some(isWhole) ? claimed!.pin : undefined))
   }
 
   /** The state reads everything that is asked for in one turn together. */
@@ -94,8 +96,9 @@ export class LocalBackupState implements BackupState {
       const root = saved.type === 'shard-pin' ? saved.metadata[SHARD_OF] : undefined
       // The leader would remove an old shard without a root at once (`placement/expiry.ts`).
       const lacksRoot = root !== undefined && !roots.has(root) && (await state.get(root)) === undefined
+      const wanted = own === undefined || isExpired(own) ? saved : widened(own, saved)
       try {
-        records.set(saved.cid, encodePin(this.#allocated(lacksRoot ? { ...saved, timestampMs: Date.now() } : saved)))
+        records.set(saved.cid, encodePin(this.#allocated(lacksRoot ? { ...wanted, timestampMs: Date.now() } : wanted)))
       } catch (error) {
         refusals.set(at, asError(error))
       }
@@ -147,16 +150,38 @@ export class LocalBackupState implements BackupState {
   restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {
     return this.#parts.consensus.restoreToken(token, { signal })
   }
+
+  async *series(signal: AbortSignal): AsyncGenerator<string> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    yield* saveSeries(this.#parts)
+  }
+
+  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
+    return restoreSeries(this.#parts, json, isPartial, { signal })
+  }
 }
 
-/** Whether the operators or a root keep the pin. An expired claim only waits for its removal. */
-const isLasting = (claimed: ClaimedPin | undefined): claimed is ClaimedPin =>
-  claimed?.claims.some(({ holder, pin }) => (holder === OPERATORS || holder.startsWith('root:')) && !isExpired(pin)) ===
-  true
+/** The claims of the operators and of roots. An expired claim only waits for its removal. */
+const lastingOf = (claimed: ClaimedPin | undefined): Pin[] =>
+  (claimed?.claims ?? [])
+    .filter(({ holder, pin }) => (holder === OPERATORS || holder.startsWith('root:')) && !isExpired(pin))
+    .map(({ pin }) => pin)
+
+/** The parts of sharded content keep all that they stand for, whatever their mode. */
+const isWhole = ({ type, mode }: Pin): boolean => type !== 'pin' || mode === 'recursive'
 
 /** Whether the cluster needs no claim for a saved pin. The mark of a version or a copy says that the operators had none when it was saved. */
 const isPresent = (saved: Pin, claimed: ClaimedPin | undefined): boolean =>
-  claimed !== undefined && !isExpired(claimed.pin) && (isMarked(saved) || isLasting(claimed))
+  (claimed !== undefined && isMarked(saved) ? [claimed.pin] : lastingOf(claimed)).some(
+    (pin) => !isExpired(pin) && (isWhole(pin) || !isWhole(saved))
+  )
+
+/** A direct pin keeps its name and metadata, and from then on also all that the saved pin has kept. */
+function widened(own: Pin, saved: Pin): Pin {
+  const { type, reference, mode, maxDepth } = saved
+  const metadata = type === 'pin' ? own.metadata : { ...own.metadata, ...saved.metadata }
+  return { ...merge([own, saved]), type, reference, mode, maxDepth, metadata }
+}
 
 /** Records delimit themselves, so different pinsets never give the same bytes to hash. */
 async function summaryOf(view: PinsetView, signal: AbortSignal) {

@@ -191,7 +191,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
         lines: () => listOf(),
         [Symbol.asyncDispose]: async () => undefined
       }),
-      extra: async () => ({ version: 1, tokens: [] })
+      extra: async () => ({ version: 1, tokens: [] }),
+      series: () => listOf()
     } as Partial<ClusterPeer['backup']> as ClusterPeer['backup'],
     ...overrides
   }

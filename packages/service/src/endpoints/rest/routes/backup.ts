@@ -88,6 +88,12 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
     }
   })
 
+  server.stream(routes.backupSeries, async function* ({ signal }) {
+    for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
+  })
+  server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
+    peer.backup.restoreSeries(JSON.stringify(body), query.isPartial, signal)
+  )
   server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
   server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
     peer.backup.restoreExtra(params.kind, body, signal)
