@@ -4,7 +4,7 @@
  * open, but do not prevent the process from exiting.
  */
 
-import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import type { RequestOptions } from 'node:https'
 import type { Duplex } from 'node:stream'
 import {
@@ -15,6 +15,18 @@ import {
   type TransportRequest,
   type TransportResponse
 } from './transport.ts'
+
+const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/
+const directAgents = new Map<string, Agent>()
+
+/** With `NODE_USE_ENV_PROXY`, the global agents would send a request for this machine, and its credentials, to the proxy. */
+function directAgent(protocol: string): Agent {
+  const { Agent } =
+    protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+  const agent = directAgents.get(protocol) ?? new Agent({ keepAlive: true, timeout: 5000 })
+  directAgents.set(protocol, agent)
+  return agent
+}
 
 function open(request: TransportRequest): ClientRequest {
   const { endpoint, method, target, headers } = request
@@ -32,7 +44,7 @@ function open(request: TransportRequest): ClientRequest {
       )
       return undefined
     }
-  }
+  } else if (endpoint.socketPath !== undefined || LOOPBACK.test(hostname)) options.agent = directAgent(protocol)
   if (endpoint.socketPath !== undefined) options.socketPath = endpoint.socketPath
   else {
     options.host = hostname.replace(/^\[|\]$/g, '')
