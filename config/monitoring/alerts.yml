@@ -90,6 +90,14 @@ groups:
           summary: "{{ $labels.job }} has had no good backup for two intervals"
           description: quorate-ctl doctor shows the age of the last one, and what to do.
 
+      - alert: QuorateBackupDamaged
+        expr: max by (job) (quorate_backup_damaged) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of {{ $labels.job }} are damaged"
+          description: quorate-ctl doctor names the server, and says what to do.
+
       - alert: QuorateBackupFailing
         expr: max by (job, cause) (quorate_backup_failing) == 1
         for: 15m

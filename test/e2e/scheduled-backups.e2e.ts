@@ -1,7 +1,7 @@
 /** Two of three servers have the section `backup`, each with a folder of its own. The third has none. */
 
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -98,6 +98,54 @@ describe('backups on a schedule', () => {
       const { backups } = await listBackups(target, AbortSignal.timeout(60_000))
       return backups.length > 0 && backups.every(({ id }) => id !== oldest)
     })
+  })
+
+  it('raise an alert for damage, and remove no backup until it is repaired', async () => {
+    const content = Buffer.from('content that only the backups will have')
+    const add = async () => (await Array.fromAsync(first.client.add([{ path: 'old', content }]))).at(-1)!.cid!
+    const cid = await add()
+    const blocks = join(folderOf(first), 'blocks')
+    const file = await until('a backup has the content', async () => {
+      for (const name of await readdir(blocks))
+        if (name.endsWith('.car') && (await readFile(join(blocks, name))).includes(content)) return join(blocks, name)
+      return undefined
+    })
+    const addedMs = Date.now()
+    await until('that backup has ended', async () => (await schedule())!.good!.atMs > addedMs)
+    await first.stop()
+    await start(first)
+    await plain.client.unpin(cid)
+    await first.stop()
+    const bytes = await readFile(file)
+    bytes[bytes.indexOf(content)]! ^= 1
+    await writeFile(file, bytes)
+    await using target = await openTarget(folderOf(first))
+    const ids = async () => (await listBackups(target, AbortSignal.timeout(60_000))).backups.map(({ id }) => id)
+    const before = await ids()
+    await start(first, {
+      CLUSTER_BACKUP_INTERVAL: '1s',
+      CLUSTER_BACKUP_KEEPLAST: '1',
+      CLUSTER_BACKUP_VERIFYWITHIN: '2s'
+    })
+    await alert(/peer2 has found 1 damaged file in its target, and 1 pin/)
+    await until('two further backups exist', async () => (await ids()).length > before.length + 2)
+    assert.deepEqual((await ids()).slice(0, before.length), before)
+    assert.match((await plain.ctl('doctor')).stdout, /^PROBLEM backups .*1 damaged file/m)
+    assert.match(await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text(), /^quorate_backup_damaged 1$/m)
+
+    await add()
+    await until('the alert is cleared', async () =>
+      (await plain.client.healthAlerts()).every(({ name }) => name !== 'backup')
+    )
+    await until('the damaged file is removed', async () =>
+      (await readdir(blocks)).every((name) => !file.endsWith(name))
+    )
+  })
+
+  it('make doctor warn of the names that they leave out', async () => {
+    await plain.client.names.create('www')
+    await until('the servers know it', async () => (await schedule())?.leftOut?.some(({ peer }) => peer === first.id))
+    assert.match((await plain.ctl('doctor')).stdout, /^warning backups .*peer2 leave out the names with their keys/m)
   })
 
   it('forget a server that is removed while it is down, as gossip does', async () => {

@@ -8,7 +8,7 @@ export const backupsMetric = 'backups'
 /**
  * - `target`: the target cannot be opened, read or written.
  * - `content`: the backup was written, but the cluster lacks some of the content.
- * - `prune`: the backup is good, but old ones could not be removed.
+ * - `prune`: the backup is good, but old ones were not removed. That includes a target that is damaged or cannot be verified.
  * - `run`: any other cause.
  */
 export type BackupFailureKind = 'target' | 'content' | 'prune' | 'run'
@@ -20,6 +20,21 @@ export interface BackupFailure {
   readonly atMs: number
   /** The failed runs of this server since the last good backup. 0 after a restart, which may have removed the cause. */
   readonly count: number
+}
+
+/** What a restore needs besides pins and content. Each has a key `with_…` in the section `backup`. */
+export type BackupContent = 'names' | 'services' | 'tokens'
+
+/** What a run has found in its target. */
+export interface BackupVerification {
+  /** Random, and the same for all servers that share the target. */
+  readonly targetId: string
+  readonly atMs: number
+  readonly damagedFiles: number
+  /** The pins that some backup cannot restore. */
+  readonly affectedPins: number
+  /** The files that this run could not read, because they are in cold storage. */
+  readonly coldFiles: number
 }
 
 /** What one server says about its schedule. The other servers repeat it. Times are milliseconds since the Unix epoch. */
@@ -36,6 +51,13 @@ export interface BackupRecord {
   readonly goodAtMs?: number
   /** Of its last run. */
   readonly failure?: BackupFailure
+  /** What its section includes. Servers before release 0.9.0 set neither this field nor the following ones, but they repeat them. */
+  readonly includes?: readonly BackupContent[]
+  /** What its last good backup includes. */
+  readonly saved?: readonly BackupContent[]
+  /** What the cluster has. */
+  readonly needed?: readonly BackupContent[]
+  readonly verified?: BackupVerification
 }
 
 export interface BackupSchedule {
@@ -50,6 +72,10 @@ export interface BackupSchedule {
   readonly running: PeerIdString | undefined
   /** There has been no good backup for two intervals and a minute, and the first one is not in progress. */
   readonly isOverdue: boolean
+  /** The latest verification of each target, if it has found damage. */
+  readonly damage?: readonly (BackupVerification & { readonly peer: PeerIdString })[]
+  /** What the cluster has and the backups of a server lack. */
+  readonly leftOut?: readonly { readonly peer: PeerIdString; readonly kinds: readonly BackupContent[] }[]
 }
 
 /** A time that is further in the future comes from a wrong clock, and would stop the schedule. */
@@ -63,10 +89,16 @@ const isFailure = (failure: Partial<BackupFailure> | null): boolean =>
   typeof failure.message === 'string' &&
   [failure.atMs, failure.count].every(Number.isFinite)
 
+const isVerification = (verified: Partial<BackupVerification> | null): boolean =>
+  typeof verified?.targetId === 'string' &&
+  [verified.atMs, verified.damagedFiles, verified.affectedPins, verified.coldFiles].every(Number.isFinite)
+
 const isRecord = (record: Partial<BackupRecord> | null): record is BackupRecord =>
   typeof record?.peer === 'string' &&
   [record.version, record.intervalMs, record.sinceMs, record.goodAtMs ?? 0].every(Number.isFinite) &&
-  (record.failure === undefined || isFailure(record.failure))
+  (record.failure === undefined || isFailure(record.failure)) &&
+  (record.verified === undefined || isVerification(record.verified)) &&
+  [record.includes, record.saved, record.needed].every((kinds) => kinds === undefined || Array.isArray(kinds))
 
 function recordsOf(value: string): readonly BackupRecord[] {
   try {
@@ -111,8 +143,43 @@ export function backupScheduleIn(metrics: readonly Published[], nowMs: number): 
   const running = servers.find(({ isRunning }) => isRunning)?.peer
   const waitedMs = nowMs - (good?.atMs ?? Math.min(...servers.map(({ sinceMs }) => sinceMs)))
   const isOverdue = waitedMs > 2 * intervalMs + OVERDUE_GRACE_MS && (good !== undefined || running === undefined)
-  return { servers, intervalMs, good, failures, running, isOverdue }
+  const [damage, leftOut] = [damageOf(servers), leftOutOf(servers, good?.peer)]
+  return { servers, intervalMs, good, failures, running, isOverdue, damage, leftOut }
 }
+
+function damageOf(servers: readonly BackupRecord[]): NonNullable<BackupSchedule['damage']> {
+  const all = servers.flatMap(({ peer, verified }) => (verified === undefined ? [] : [{ ...verified, peer }]))
+  const latest = new Map(all.sort((a, b) => a.atMs - b.atMs).map((verified) => [verified.targetId, verified]))
+  return [...latest.values()].filter(({ damagedFiles, affectedPins }) => damagedFiles + affectedPins > 0)
+}
+
+const contentNames: Readonly<Record<BackupContent, string>> = {
+  names: 'the names with their keys',
+  services: 'the registered services',
+  tokens: 'the access tokens'
+}
+
+/** @param maker - of the last good backup. Only a run finds the registered services, so the others may not know of them */
+function leftOutOf(
+  servers: readonly BackupRecord[],
+  maker: PeerIdString | undefined
+): NonNullable<BackupSchedule['leftOut']> {
+  const known = servers.find(({ peer }) => peer === maker)?.needed ?? []
+  return servers.flatMap(({ peer, includes, saved, needed = [] }) => {
+    const isSaved = (kind: BackupContent): boolean =>
+      includes?.includes(kind) !== false && (peer !== maker || saved?.includes(kind) !== false)
+    const kinds = (Object.keys(contentNames) as BackupContent[]).filter(
+      (kind) => [...needed, ...known].includes(kind) && !isSaved(kind)
+    )
+    return kinds.length === 0 ? [] : [{ peer, kinds }]
+  })
+}
+
+/** Whether the alert `backup` is raised. */
+export const backupsFail = ({ isOverdue, failures, damage = [] }: BackupSchedule): boolean =>
+  isOverdue || failures.length + damage.length > 0
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 function roughly(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000))
@@ -123,7 +190,7 @@ function roughly(ms: number): string {
 
 /** Says how old the last good backup is, and what is wrong. It begins in lower case and has no full stop. */
 export function describeBackups(
-  { intervalMs, good, failures: [failure], running, isOverdue }: BackupSchedule,
+  { intervalMs, good, failures: [failure], running, isOverdue, damage = [], leftOut = [] }: BackupSchedule,
   nowMs: number,
   nameOf: (peer: PeerIdString) => string
 ): string {
@@ -136,6 +203,14 @@ export function describeBackups(
     age,
     ...(isOverdue ? [`one is due every ${roughly(intervalMs)}`] : []),
     ...(running === undefined ? [] : [`${nameOf(running)} is making one`]),
-    ...(failure === undefined ? [] : [`${what} on ${nameOf(failure.peer)}: ${failure.message}`])
+    ...(failure === undefined ? [] : [`${what} on ${nameOf(failure.peer)}: ${failure.message}`]),
+    ...damage.map(
+      ({ peer, damagedFiles, affectedPins }) =>
+        `${nameOf(peer)} has found ${counted(damagedFiles, 'damaged file')} in its target, and ${counted(affectedPins, 'pin')} that a backup cannot restore`
+    ),
+    ...leftOut.map(
+      ({ peer, kinds }) =>
+        `the backups of ${nameOf(peer)} leave out ${new Intl.ListFormat('en').format(kinds.map((kind) => contentNames[kind]))}`
+    )
   ].join('; ')
 }

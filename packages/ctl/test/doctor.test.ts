@@ -107,6 +107,37 @@ describe('doctor', () => {
     ])
   })
 
+  it('warns of what the backups leave out, and fails while a target is damaged', () => {
+    const judge = (...records: object[]): string => {
+      const whole = records.map((more, at) => ({
+        ...{ peer: [peerB, peerA][at], version: 1, intervalMs: 3_600_000, sinceMs: 0, goodAtMs: Date.now() - at },
+        ...more
+      }))
+      const backups = [{ ...metric('backups', peerA, 0), value: JSON.stringify(whole) }]
+      const { ok, warning, message, advice } = diagnose({ ...healthy, backups }).at(-1)!
+      return `${warning ? 'warning' : ok ? 'ok' : 'problem'}: ${message}. ${advice}`
+    }
+    const all = ['names', 'services', 'tokens']
+    const whole = { includes: all, saved: all, needed: all }
+    assert.match(judge(whole), /^ok/)
+    assert.match(judge({ includes: [], saved: [], needed: [] }), /^ok/)
+    assert.match(
+      judge({ ...whole, includes: ['services'] }),
+      /^warning.*beta leave out the names.* tokens.*"with_names"/
+    )
+    assert.match(judge({ ...whole, saved: ['names', 'tokens'] }), /^warning.*leave out the registered services/)
+    assert.match(judge(whole, { includes: ['names', 'tokens'] }), /^warning.*alpha leave out the registered services/)
+
+    const verified = { targetId: 'one', atMs: 2, damagedFiles: 0, affectedPins: 0, coldFiles: 0 }
+    const damaged = { verified: { ...verified, atMs: 1, damagedFiles: 1, affectedPins: 2 } }
+    assert.match(judge({ verified: { ...verified, coldFiles: 3 } }), /^warning.*cold storage were not verified: 3/)
+    assert.match(judge({ verified }, damaged), /^ok/, 'a later run has found the same target whole')
+    assert.match(
+      judge({ verified: { ...verified, targetId: 'two' } }, damaged),
+      /^problem.*alpha has found 1 damaged file in its target, and 2 pins.*backup verify/
+    )
+  })
+
   it('finds each problem, and says what to do', () => {
     const [a, b] = healthy.peers as [Facts['peers'][number], Facts['peers'][number]]
     const alert = { ...metric('pin_errors', peerB, 0), value: '3 pins fail', triggeredAtMs: now }

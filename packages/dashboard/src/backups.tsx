@@ -1,6 +1,6 @@
 /** The age of the last good scheduled backup, on the first page. Nothing without a schedule. */
 
-import { backupScheduleIn, backupsMetric, describeBackups, nameOf, type PeerMetric } from '@quorate/client'
+import { backupScheduleIn, backupsFail, backupsMetric, describeBackups, nameOf, type PeerMetric } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { overview } from './live.ts'
@@ -31,7 +31,7 @@ export function Backups() {
   const text = describeBackups(schedule, nowMs, (peer) =>
     nameOf(members.find(({ id }) => id === peer) ?? { id: peer, peername: '' })
   )
-  const isTroubled = schedule.isOverdue || schedule.failures.length > 0
+  const isTroubled = backupsFail(schedule) || (schedule.leftOut?.length ?? 0) > 0
   return (
     <section aria-labelledby="backups">
       <h2 id="backups">Backups</h2>

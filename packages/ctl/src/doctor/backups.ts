@@ -1,6 +1,6 @@
 /** Judges the scheduled backups. A cluster needs no schedule, because `backup create` may run elsewhere. */
 
-import { type BackupFailureKind, backupScheduleIn, describeBackups } from '@quorate/client'
+import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describeBackups } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
 
@@ -13,6 +13,9 @@ const advice: Readonly<Record<BackupFailureKind, string>> = {
   run: `see the log of that server. ${RETRY}`
 }
 
+const DAMAGE_ADVICE =
+  'quorate-ctl backup verify --quick TARGET on that machine names the files and backups. The next backup saves again what the cluster has. If the damage stays, remove those backups: quorate-ctl backup prune TARGET --remove ID'
+
 /** @param failure - why the check cannot be made */
 export function backups(facts: Facts, failure: string | undefined, nowMs = Date.now()): Finding {
   if (failure !== undefined) return unknown('backups', `not checked: ${failure}`)
@@ -20,8 +23,10 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
   if (schedule === undefined) return fine('backups', 'no server makes backups on a schedule')
   const message = describeBackups(schedule, nowMs, (peer) => nameOf(facts, peer))
   const [last] = schedule.failures
+  if ((schedule.damage?.length ?? 0) > 0 && (last?.kind ?? 'prune') === 'prune' && !schedule.isOverdue)
+    return problem('backups', message, DAMAGE_ADVICE)
   if (last !== undefined) return problem('backups', message, advice[last.kind] ?? advice.run)
-  if (!schedule.isOverdue) return fine('backups', message)
+  if (!schedule.isOverdue) return judgeContent(facts, schedule, message)
   if (schedule.running !== undefined)
     return problem(
       'backups',
@@ -30,4 +35,27 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
     )
   const names = listNames(schedule.servers.map(({ peer }) => nameOf(facts, peer)))
   return problem('backups', message, `start a server that has the section backup: ${names}`)
+}
+
+/** For backups that are made in time. */
+function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSchedule, message: string): Finding {
+  const warning = (text: string, advice: string): Finding => ({ ...fine('backups', text), warning: true, advice })
+  if (leftOut.length > 0) {
+    const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": true`)
+    const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
+    const encrypt = leftOut.some(({ kinds }) => kinds.includes('names'))
+      ? '. Names need encryption: if the target is plain, set password_file and an empty target'
+      : ''
+    return warning(message, `set ${keys.join(', ')} in the section backup of ${names}, and restart it${encrypt}`)
+  }
+  const coldFiles = servers.find(({ peer }) => peer === good?.peer)?.verified?.coldFiles ?? 0
+  if (coldFiles > 0)
+    return warning(
+      `${message}; files in cold storage were not verified: ${coldFiles}`,
+      'a restore cannot read them either. Move them to a storage class that can be read at once'
+    )
+  const older = servers.flatMap(({ peer, includes }) => (includes === undefined ? [nameOf(facts, peer)] : []))
+  if (older.length > 0 && (facts.names?.length ?? 0) > 0)
+    return unknown('backups', `${message}; the release of ${listNames(older)} does not tell whether it saves the names`)
+  return fine('backups', message)
 }

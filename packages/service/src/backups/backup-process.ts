@@ -1,12 +1,22 @@
-/** The process of one scheduled backup: it makes the backup, prunes, and reports to the daemon. Started by `run-in-process.ts`, which also ends it. */
+/** The process of one scheduled backup: it makes the backup, verifies a part of the target, prunes, and reports to the daemon. Started by `run-in-process.ts`, which also ends it. */
 
 import { once } from 'node:events'
 import { stat, writeFile } from 'node:fs/promises'
 import { constants, setPriority } from 'node:os'
-import { clusterSource, createBackup, openTarget, pruneBackups, type Target } from '@quorate/backup'
+import {
+  type BackupSource,
+  clusterSource,
+  createBackup,
+  openTarget,
+  pruneBackups,
+  type Target,
+  TargetError,
+  verifyNextPart
+} from '@quorate/backup'
 import { errorMessage } from '@quorate/base'
 import { createClient } from '@quorate/client'
 import { readTextFile } from '../config/files/text-file.ts'
+import { includedBy } from '../config/sections/backup.ts'
 import { hideTarget } from './hide-target.ts'
 import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
@@ -28,6 +38,8 @@ const { section } = request
 const secrets: string[] = []
 let progress: RunProgress = { done: 0, unit: 'pins read' }
 let steps = 0
+/** The copies of the key that cannot be read. */
+let damagedKeys = 0
 
 function advance(next: RunProgress): void {
   progress = next
@@ -60,7 +72,11 @@ async function open(): Promise<Target> {
   return await openTarget(target, {
     signal,
     create: mayBeNew,
-    env: { QUORATE_BACKUP_PASSWORD: section.password || undefined },
+    onDamagedKey: () => void damagedKeys++,
+    env: {
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:https?|no)_proxy$/i.test(name))),
+      QUORATE_BACKUP_PASSWORD: section.password || undefined
+    },
     ...(passwordFile !== undefined && { passwordFile }),
     ...(identityFile !== undefined && { identityFile }),
     ...(s3Addressing !== 'auto' && { addressing: s3Addressing }),
@@ -71,38 +87,92 @@ async function open(): Promise<Target> {
   })
 }
 
-async function backUp(target: Target): Promise<RunOutcome['failure']> {
-  const { backup, missing, newBytes } = await createBackup(
-    { source: clusterSource(createClient(request.api)), target },
-    {
-      extras: [
-        ...(section.withNames ? (['names'] as const) : []),
-        ...(section.withServices ? (['services'] as const) : []),
-        ...(section.withTokens ? (['tokens'] as const) : [])
-      ],
-      onProgress: ({ pinCount, totalPinCount }) => advance({ done: pinCount, total: totalPinCount, unit: 'pins' })
-    },
-    signal
-  )
-  reportAlive()
-  if (!backup.isComplete) {
-    const pins = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
-    return { kind: 'content', message: `the cluster lacks content of ${pins}, such as ${missing[0]?.cid}` }
+/** Only the nodes know which of their services were registered, and which come from their configuration. */
+async function findServices(source: BackupSource): Promise<void> {
+  // An older peer may refuse the question, which must not cost a backup.
+  const saved = await source.extra('services', signal).catch(() => undefined)
+  const nodes = (saved as { nodes?: readonly { error?: string }[] } | undefined)?.nodes
+  const hasServices = nodes?.some(({ error }) => error === undefined) === true
+  // A node is listed if it has services or does not answer.
+  if (hasServices || nodes?.length === 0) send({ type: 'found', findings: { hasServices } })
+}
+
+/**
+ * @param repaired - the damaged files that the backup itself has met
+ * @returns `blocker` says why no backup may be removed, and `unrecorded` why the next run must read the same part
+ */
+async function verify(target: Target, repaired: readonly string[]): Promise<{ blocker?: string; unrecorded?: string }> {
+  const { verifyWithinMs: withinMs, intervalMs } = section
+  if (withinMs === 0) return {}
+  const cannot = (reason: string): string => hideTarget(`the target cannot be verified: ${reason}`, section, secrets)
+  try {
+    const { targetId, damage, affected, coldFiles, unrecorded } = await verifyNextPart(
+      target,
+      {
+        withinMs,
+        intervalMs,
+        onProgress: ({ files, totalFiles }) => advance({ done: files, total: totalFiles, unit: 'files verified' })
+      },
+      signal
+    )
+    const damagedFiles = new Set([...repaired, ...damage.map(({ path }) => path)]).size + damagedKeys
+    const verified = { targetId, atMs: Date.now(), damagedFiles, affectedPins: affected.length, coldFiles }
+    send({ type: 'found', findings: { verified } })
+    if (damagedFiles + affected.length > 0) return { blocker: 'the target is damaged' }
+    return unrecorded === undefined ? {} : { unrecorded: cannot(unrecorded) }
+  } catch (error) {
+    signal.throwIfAborted()
+    return { blocker: cannot(errorMessage(error)) }
   }
-  const { id, pinCount: pins, namesLeftOut } = backup
-  send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
-  const keep = {
-    last: section.keepLast,
-    daily: section.keepDaily,
-    weekly: section.keepWeekly,
-    monthly: section.keepMonthly
-  }
-  if (Object.values(keep).every((count) => count === 0)) return undefined
+}
+
+const keep = {
+  last: section.keepLast,
+  daily: section.keepDaily,
+  weekly: section.keepWeekly,
+  monthly: section.keepMonthly
+}
+const hasRules = Object.values(keep).some((count) => count > 0)
+
+async function prune(target: Target): Promise<void> {
+  if (!hasRules) return
   await pruneBackups(
     target,
     { keep, onProgress: ({ done, total }) => advance({ done, total, unit: 'files pruned' }) },
     signal
   )
+}
+
+async function backUp(target: Target): Promise<RunOutcome['failure']> {
+  const source = clusterSource(createClient(request.api))
+  const { backup, missing, newBytes } = await createBackup(
+    { source, target },
+    {
+      extras: includedBy(section),
+      onProgress: ({ pinCount, totalPinCount }) => advance({ done: pinCount, total: totalPinCount, unit: 'pins' })
+    },
+    signal
+  ).catch(async (error: unknown) => {
+    // Otherwise a full target would stay full, although the rules free space for the next run.
+    const isFull = error instanceof TargetError && error.code === 'full'
+    if (isFull && hasRules && (await verify(target, [])).blocker === undefined)
+      await prune(target).catch(() => undefined)
+    throw error
+  })
+  reportAlive()
+  const { id, pinCount: pins, namesLeftOut } = backup
+  if (backup.isComplete)
+    send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
+  await findServices(source)
+  const { blocker, unrecorded } = await verify(target, [])
+  if (!backup.isComplete) {
+    const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
+    return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }
+  }
+  // The rules could keep a damaged backup in place of an intact one. Older peers raise their alert for this failure.
+  const message = blocker ?? unrecorded
+  if (message !== undefined) return { kind: 'prune', message }
+  await prune(target)
   return undefined
 }
 

@@ -1,6 +1,6 @@
 /** What the daemon (`run-in-process.ts`) and the process of a backup (`backup-process.ts`) send each other. */
 
-import type { BackupFailure } from '@quorate/client'
+import type { BackupFailure, BackupVerification } from '@quorate/client'
 import type { BackupSection } from '../config/sections/backup.ts'
 
 /** The only message of the daemon. Arguments and variables would show the secrets to other processes. */
@@ -18,8 +18,15 @@ export interface RunProgress {
   readonly unit: string
 }
 
+/** What a run learns after its backup, also if that is incomplete. */
+export interface RunFindings {
+  /** Whether a node has registered services. */
+  readonly hasServices?: boolean
+  readonly verified?: BackupVerification
+}
+
 /** It names neither the target nor a secret. */
-export interface RunOutcome {
+export interface RunOutcome extends RunFindings {
   readonly isGood: boolean
   /** With a good backup, only of the kind `prune`. */
   readonly failure?: Pick<BackupFailure, 'kind' | 'message'>
@@ -30,6 +37,7 @@ export interface RunOutcome {
 export type RunMessage =
   /** Sent each second. `steps` grows as long as the work advances. */
   | { readonly type: 'alive'; readonly memoryBytes: number; readonly steps: number; readonly progress: RunProgress }
-  /** The backup is good, and the prune begins. */
+  /** The backup is good, and the verification and the prune begin. */
   | { readonly type: 'good'; readonly summary: NonNullable<RunOutcome['summary']> }
+  | { readonly type: 'found'; readonly findings: RunFindings }
   | { readonly type: 'end'; readonly failure?: RunOutcome['failure'] }

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { errorMessage, type Logger } from '@quorate/base'
 import { type BackupRecord, backupRecordsIn, backupsMetric, type PeerIdString } from '@quorate/client'
 import * as z from 'zod'
-import type { BackupSection } from '../config/sections/backup.ts'
+import { type BackupSection, includedBy } from '../config/sections/backup.ts'
 import { readChecked, writeChecked } from '../data-folder/group-file.ts'
 import type { Informer, Members, Metric, PeerMonitor } from '../ports.ts'
 
@@ -36,7 +36,7 @@ export interface RecordsInit {
   readonly id: PeerIdString
   readonly clusterId: string
   readonly folder: string
-  readonly section: Pick<BackupSection, 'target' | 's3Endpoint' | 'intervalMs'> | undefined
+  readonly section: BackupSection | undefined
 }
 
 export class BackupRecords {
@@ -66,8 +66,12 @@ export class BackupRecords {
     if (section === undefined && before === undefined) return records
     // A new target has no backup yet.
     const kept = section !== undefined && file?.target === records.#target ? before : undefined
+    const { verified, ...rest } = { ...kept }
     records.#own = {
-      ...{ peer: id, sinceMs: Date.now(), isRunning: false, ...kept },
+      ...{ peer: id, sinceMs: Date.now(), isRunning: false, ...rest },
+      // Without verification, no run would clear known damage.
+      ...(verified && section?.verifyWithinMs !== 0 && { verified }),
+      ...(section && { includes: includedBy(section) }),
       ...(kept?.failure && { failure: { ...kept.failure, count: 0 } }),
       version: Math.max(Date.now(), (before?.version ?? 0) + 1),
       intervalMs: section?.intervalMs ?? 0

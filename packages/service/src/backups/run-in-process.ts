@@ -7,7 +7,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { errorMessage } from '@quorate/base'
-import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
+import type { RunFindings, RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
 /** A run that does not advance for this long is ended. */
 const STALL_MS = 30 * 60_000
@@ -34,10 +34,12 @@ export async function runInProcess(
   const onAbort = (): void => fail(errorMessage(signal.reason))
   signal.addEventListener('abort', onAbort)
   let summary: RunOutcome['summary']
+  let findings: RunFindings = {}
   let steps = 0
   child.on('message', (message: RunMessage) => {
     if (message.type === 'end') ended.resolve(message.failure)
     else if (message.type === 'good') summary = message.summary
+    else if (message.type === 'found') findings = { ...findings, ...message.findings }
     else {
       if (message.steps > steps) stall.refresh()
       steps = message.steps
@@ -57,7 +59,12 @@ export async function runInProcess(
   }
   child.removeAllListeners('message').unref()
   clearTimeout(stall)
-  if (summary === undefined) return { isGood: false, ...(failure && { failure }) }
-  // A stop during the prune is no failure, because the next one continues it.
-  return { isGood: true, summary, ...(failure && !signal.aborted && { failure: { ...failure, kind: 'prune' } }) }
+  if (summary === undefined) return { isGood: false, ...findings, ...(failure && { failure }) }
+  // A stop during the verification or the prune is no failure, because the next run continues them.
+  return {
+    isGood: true,
+    summary,
+    ...findings,
+    ...(failure && !signal.aborted && { failure: { ...failure, kind: 'prune' } })
+  }
 }

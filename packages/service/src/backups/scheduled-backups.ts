@@ -10,6 +10,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { Activity, type BackgroundWorker, errorMessage, type Logger, retry, type WorkerStatus } from '@quorate/base'
 import {
+  type BackupContent,
   type BackupFailure,
   type BackupSchedule,
   backupRecordsIn,
@@ -30,10 +31,12 @@ export interface ScheduledBackupsComponents {
   readonly isAlive: (peer: PeerIdString) => boolean
   /** Whether this server can read the pinset, and knows a leader. */
   readonly isReady: () => boolean
+  /** Which of names and tokens the cluster has now. */
+  readonly contents: () => readonly BackupContent[]
   /** The values of the metric that the leader has. */
   readonly metricsOfLeader: (signal: AbortSignal) => Promise<readonly Pick<Metric, 'peer' | 'value'>[]>
   /**
-   * Makes one backup, and prunes. Undefined on a server without the section.
+   * Makes one backup, verifies and prunes. Undefined on a server without the section.
    *
    * @param hasBackups - whether this server has made a good backup in the target before
    */
@@ -91,7 +94,8 @@ export class ScheduledBackups implements BackgroundWorker {
       return { ...status, state: 'off', detail: 'this server has no section backup' }
     const detail = describeBackups(schedule, Date.now(), nameOfPeer)
     const { id } = this.#init
-    if (schedule.failures.some(({ peer }) => peer === id)) return { ...status, state: 'failing', detail }
+    if ([...schedule.failures, ...(schedule.damage ?? [])].some(({ peer }) => peer === id))
+      return { ...status, state: 'failing', detail }
     const isOwn = (schedule.running ?? this.#order(schedule)[0]) === id
     return { ...status, state: this.#run !== undefined ? 'working' : isOwn ? 'idle' : 'standby', detail }
   }
@@ -115,10 +119,20 @@ export class ScheduledBackups implements BackgroundWorker {
     if (isReady()) {
       this.#readyAtMs = nowMs
       await records.learn()
+      await this.#publishNeeded()
       // The leader may have the claim for only half of its time to live, and another server would then begin.
     } else if (nowMs - this.#readyAtMs > this.#init.ttlMs / 3) {
       this.#run?.abort(new Error('the server has lost contact with the leader'))
     }
+  }
+
+  /** @param hasServices - as a run has found. By default, as the run before has */
+  async #publishNeeded(hasServices?: boolean): Promise<void> {
+    const { records, contents, run } = this.#parts
+    if (run === undefined) return
+    const before = records.own?.needed ?? []
+    const needed = [...contents(), ...((hasServices ?? before.includes('services')) ? (['services'] as const) : [])]
+    if (needed.join() !== before.join()) await records.update((own) => ({ ...own, needed }))
   }
 
   #order(schedule: BackupSchedule): readonly PeerIdString[] {
@@ -171,19 +185,22 @@ export class ScheduledBackups implements BackgroundWorker {
     const onProgress = (progress: RunProgress): void => {
       this.#progress = progress
     }
-    const { isGood, failure, summary } = await run!(records.own?.goodAtMs !== undefined, onProgress, signal).catch(
+    const outcome = await run!(records.own?.goodAtMs !== undefined, onProgress, signal).catch(
       (error: unknown): RunOutcome => ({ isGood: false, failure: { kind: 'run', message: errorMessage(error) } })
     )
+    const { isGood, failure, summary, verified } = outcome
     this.#run = undefined
     this.#dueSinceMs = undefined
     if (!isGood && this.#stopping.signal.aborted) return
+    await this.#publishNeeded(outcome.hasServices)
     const earlier = this.schedule()?.failures.find(({ peer, kind }) => peer === this.#init.id && kind !== 'prune')
     const count = (isGood ? 0 : (earlier?.count ?? 0)) + 1
     const failed: BackupFailure | undefined = failure && { ...failure, atMs: Date.now(), count }
     await records.update(({ failure: _before, ...own }) => ({
       ...own,
       isRunning: false,
-      ...(isGood && { goodAtMs: beganMs }),
+      ...(isGood && { goodAtMs: beganMs, saved: own.includes ?? [] }),
+      ...(verified && { verified }),
       ...(failed && { failure: failed })
     }))
     if (isGood) {

@@ -7,12 +7,18 @@ const FIRST_PAUSE_MS = 30_000
 /** The failed runs since the last good backup. A failed prune is repeated only after the next backup. */
 const failedRuns = ({ failures }: BackupSchedule) => failures.filter(({ kind }) => kind !== 'prune')
 
+/** Whether the section of the server that made the last good backup includes something that this backup lacks. */
+function includesMore({ servers, good }: BackupSchedule): boolean {
+  const { includes = [], saved = [] } = servers.find(({ peer }) => peer === good?.peer) ?? {}
+  return includes.some((kind) => !saved.includes(kind))
+}
+
 /** After a failure the pause doubles with each run of any server, up to the interval. */
 export function dueAtMs(schedule: BackupSchedule): number {
   const { good, intervalMs } = schedule
   const failures = failedRuns(schedule)
   const [last] = failures
-  if (last === undefined) return good === undefined ? 0 : good.atMs + intervalMs
+  if (last === undefined) return good === undefined || includesMore(schedule) ? 0 : good.atMs + intervalMs
   // A server has restarted since the last failure.
   if (schedule.servers.some(({ failure, version }) => failure?.count === 0 && version >= last.atMs)) return 0
   const count = failures.reduce((sum, failure) => sum + failure.count, 0)
@@ -21,12 +27,15 @@ export function dueAtMs(schedule: BackupSchedule): number {
 
 /**
  * The servers in the order in which they try. The server that made the last good backup comes first, because only its folder may have the blocks
- * already. After failures the servers take turns.
+ * already. A server with a damaged target comes before it, because a backup repairs that. After failures the servers take turns.
  */
 export function orderOf(schedule: BackupSchedule): readonly PeerIdString[] {
   const failures = failedRuns(schedule).filter(({ count }) => count > 0)
   const failedAtMs = ({ peer }: BackupRecord): number => failures.find((failure) => failure.peer === peer)?.atMs ?? 0
+  const damaged = ({ peer }: BackupRecord): number => Number(schedule.damage?.some((one) => one.peer === peer) === true)
   return schedule.servers
-    .toSorted((a, b) => failedAtMs(a) - failedAtMs(b) || (b.goodAtMs ?? 0) - (a.goodAtMs ?? 0))
+    .toSorted(
+      (a, b) => failedAtMs(a) - failedAtMs(b) || damaged(b) - damaged(a) || (b.goodAtMs ?? 0) - (a.goodAtMs ?? 0)
+    )
     .map(({ peer }) => peer)
 }

@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { type BackupSchedule, describeBackups } from '@quorate/client'
+import { type BackupSchedule, backupsFail, describeBackups } from '@quorate/client'
 import type { Alert, PeerIdString } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Members, PeerMonitor } from '../ports.ts'
@@ -102,7 +102,7 @@ export function findProblems({
     if ((value(LOST_WRITES_METRIC) ?? 0) > 0) problems.push({ name: LOST_WRITES_METRIC, peer, reason: LOST_WRITES })
   }
   const schedule = backups?.()
-  if (schedule !== undefined && (schedule.isOverdue || schedule.failures.length > 0)) {
+  if (schedule !== undefined && backupsFail(schedule)) {
     // The servers take turns after a failure. Another peer here would clear the alert and raise a new one.
     const { peer } = schedule.good ?? schedule.servers[0]!
     problems.push({ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) })

@@ -56,6 +56,20 @@ describe('the turn for a backup', () => {
     assert.equal(dueAtMs(stoppedAgain), 37_000)
   })
 
+  it('comes at once if the section includes more than the last backup', () => {
+    const due = (more: Partial<BackupRecord>) =>
+      dueAtMs(scheduleOf(9_000, { goodAtMs: 1, includes: ['names'], ...more }))
+    assert.deepEqual([due({ saved: [] }), due({}), due({ saved: ['names', 'tokens'] })], [0, 0, HOUR_MS + 1])
+  })
+
+  it('goes to a server whose own target is damaged, unless its run fails', () => {
+    const verified = { targetId: 'x', atMs: 1, damagedFiles: 1, affectedPins: 0, coldFiles: 0 }
+    const order = (more: Partial<BackupRecord>) =>
+      orderOf(scheduleOf(9_000, { goodAtMs: 5_000 }, { verified, ...more }))
+    assert.deepEqual(order({}), ['b', 'a'])
+    assert.deepEqual(order({ failure: failure(7_000, 1) }), ['a', 'b'])
+  })
+
   it('is not held up by a clock that was ahead, or by the claim of a server that is down', () => {
     const schedule = scheduleOf(3 * HOUR_MS, { goodAtMs: 99 * HOUR_MS }, { isRunning: true })
     assert.deepEqual([dueAtMs(schedule), schedule.running, schedule.isOverdue], [0, undefined, true])
@@ -80,6 +94,7 @@ describe('servers with a schedule', () => {
         records,
         isAlive: (peer) => peer === id,
         isReady: () => true,
+        contents: () => [],
         metricsOfLeader: async () => {
           reads++
           return [...leader.values()]

@@ -12,7 +12,7 @@ const ASK_TIMEOUT_MS = 5_000
 
 export async function openBackups(
   { config, network, endpoints, logger }: OpenNode,
-  { members, consensus, readiness }: ReplicatedState,
+  { members, consensus, readiness, stored, tokens }: ReplicatedState,
   parts: {
     readonly clusterId: string
     readonly monitor: MetricStore
@@ -31,6 +31,12 @@ export async function openBackups(
       records,
       isAlive,
       isReady: () => readiness.reason() === undefined && consensus.leader() !== undefined,
+      contents: () => [
+        ...(stored.names().size > 0 ? (['names'] as const) : []),
+        ...(tokens.list().some(({ expireAtMs }) => (expireAtMs ?? Number.POSITIVE_INFINITY) > Date.now())
+          ? (['tokens'] as const)
+          : [])
+      ],
       async metricsOfLeader(signal) {
         const leader = consensus.leader()
         if (leader === undefined) return []

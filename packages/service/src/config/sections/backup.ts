@@ -1,6 +1,7 @@
 /** The section `backup` of `service.json`: the backups that a server makes on a schedule. Read by `schema.ts`, and carried out by `backups/`. */
 
 import { isAbsolute } from 'node:path'
+import type { BackupContent } from '@quorate/client'
 import * as z from 'zod'
 import type { Values } from '../field.ts'
 import { boolean, choice, duration, integer, path, size, text } from '../field-types.ts'
@@ -20,6 +21,11 @@ export const backupShape = {
   keepDaily: keep('Keep the last backup of each of so many days.'),
   keepWeekly: keep('The same for weeks.'),
   keepMonthly: keep('The same for months.'),
+  verifyWithinMs: duration(
+    '720h',
+    'Each run verifies a part of the target, so that all of it is read within this time. `0s` verifies nothing.',
+    { zero: true, longestMs: Number.POSITIVE_INFINITY }
+  ),
   withNames: boolean(false, 'Include the names with their keys. It needs a password or an identity file.'),
   withServices: boolean(false, 'Include the registered services.'),
   withTokens: boolean(false, 'Include the access tokens.'),
@@ -41,6 +47,13 @@ export const backupShape = {
 } as const
 
 export type BackupSection = Values<typeof backupShape>
+
+/** What the backups include besides pins and content. */
+export const includedBy = ({ withNames, withServices, withTokens }: BackupSection): BackupContent[] => [
+  ...(withNames ? (['names'] as const) : []),
+  ...(withServices ? (['services'] as const) : []),
+  ...(withTokens ? (['tokens'] as const) : [])
+]
 
 export function backupRules(section: BackupSection): readonly { readonly key: string; readonly reason: string }[] {
   const isS3 = section.target.startsWith('s3://')

@@ -27,7 +27,7 @@ export interface Observed {
   readonly mirrors: readonly MirrorStatus[]
   /** Undefined if no server has a schedule. */
   readonly backups?:
-    | (Pick<BackupSchedule, 'isOverdue' | 'failures'> & { readonly ageMs: number | undefined })
+    | (Pick<BackupSchedule, 'isOverdue' | 'failures' | 'damage' | 'leftOut'> & { readonly ageMs: number | undefined })
     | undefined
 }
 
@@ -202,6 +202,16 @@ export const metricTable: readonly MetricSpec[] = [
     'quorate_backup_overdue',
     '1 if there has been no good backup for two intervals and a minute. Missing without a schedule.',
     ({ backups }) => backups && Number(backups.isOverdue)
+  ),
+  gauge(
+    'quorate_backup_damaged',
+    '1 while a target of the scheduled backups is known to be damaged. Missing without a schedule.',
+    ({ backups }) => backups && Number((backups.damage?.length ?? 0) > 0)
+  ),
+  gauge(
+    'quorate_backup_leaves_out',
+    '1 if the scheduled backups leave out names, tokens or registered services that the cluster has. Missing without a schedule.',
+    ({ backups }) => backups && Number((backups.leftOut?.length ?? 0) > 0)
   ),
   labelled(
     'gauge',
