@@ -49,6 +49,8 @@ export async function openKeyFiles(name: string, files: readonly Uint8Array[], k
   const open = key.type === 'password' ? passwordOpener(key.password) : identityOpener(await byRecipient(key))
   const hasNormalForm = new Map<string, boolean>()
   let problem = `the ${key.type} in ${key.source} is wrong for ${name}`
+  if (key.type === 'password' && key.password !== key.password.trim())
+    problem += '. It begins or ends with a space, which counts'
   for (const bytes of files) {
     const logN = /^-> scrypt \S+ (\d+)$/m.exec(Buffer.from(bytes).toString('latin1'))?.[1]
     if (logN === undefined && key.type === 'password') problem = `${name} needs an identity file, not a password`

@@ -43,6 +43,7 @@ describe('an encrypted target', () => {
       'private text'
     )
     await assert.rejects(openTarget(root, { env: { QUORATE_BACKUP_PASSWORD: 'other' } }), /password in \w+ is wrong/)
+    await assert.rejects(openTarget(root, { passwordFile: await saved(t, 'pässword \r\n') }), /ends with a space/)
   })
 
   const [composed, decomposed, mixed] = ['caf\u00e9 \u00fc', 'cafe\u0301 u\u0308', 'caf\u00e9 u\u0308']

@@ -31,7 +31,8 @@ describe('a bucket with a default retention', () => {
       const { backup } = await createBackup({ source: sourceOf('old content'), target }, {}, signal)
       await createBackup({ source: sourceOf('new content'), target }, {}, signal)
       const pruned = await pruneBackups(target, { remove: [backup.id] }, signal)
-      assert.equal(pruned.deletedFileCount, 1)
+      assert.deepEqual([pruned.deletedFileCount, pruned.freedBytes], [1, 0])
+      assert.ok(pruned.hiddenBytes > 100_000)
       assert.equal((await listBackups(target, signal)).backups.length, 1)
 
       for (const { url, headers } of bucket.requests)
@@ -74,5 +75,20 @@ describe('a bucket with its blocks in cold storage', () => {
     assert.deepEqual(await pathsOf(target, 'retired'), [])
     bucket.isArchived = () => false
     await restore()
+  })
+
+  it('is pruned without the files that cannot be repacked', async (t) => {
+    const bucket = new MockBucket()
+    await using target = await openTarget(await bucket.start(t), options)
+    const { backup } = await createBackup({ source: sourceOf('kept', 'much more that is removed'), target }, {}, signal)
+    await createBackup({ source: sourceOf('kept'), target }, {}, signal)
+    const cars = await pathsOf(target, 'blocks')
+    bucket.isArchived = (key) => key.startsWith('prefix/blocks/')
+    const { removed, warnings } = await pruneBackups(target, { remove: [backup.id] }, signal)
+    assert.match(warnings.join(), /cold storage/)
+    assert.deepEqual(
+      [removed, await pathsOf(target, 'blocks'), await pathsOf(target, 'retired')],
+      [[backup.id], cars, []]
+    )
   })
 })

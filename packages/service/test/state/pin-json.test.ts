@@ -31,6 +31,11 @@ describe('a file of pins', () => {
     )
   })
 
+  it('may have a time with a space', async () => {
+    const [pin] = await read(JSON.stringify({ cid: pins[0]!.cid, expire_at: '2030-01-31 23:59:59Z' }))
+    assert.equal(pin?.expireAtMs, Date.UTC(2030, 0, 31, 23, 59, 59))
+  })
+
   it('may have any JSON layout, or an array as in old releases of IPFS Cluster', async () => {
     const objects = lines.map((line) => JSON.parse(line) as unknown)
     for (const text of [
