@@ -10,8 +10,12 @@ import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { createBackup } from '../../packages/backup/src/create/create-backup.ts'
 import { readCar } from '../../packages/backup/src/format/car-file.ts'
+import type { Target } from '../../packages/backup/src/ports.ts'
 import { openTarget } from '../../packages/backup/src/targets/open-target.ts'
+import { generateIdentity } from '../../packages/backup/test/support/identity.ts'
+import { MemorySource } from '../../packages/backup/test/support/memory-source.ts'
 import { targetSuite } from '../../packages/backup/test/targets/target-suite.ts'
 import { whyNoNamespaces } from '../nemesis/sandbox.ts'
 import { absentCid, readContent } from './support/content.ts'
@@ -23,6 +27,19 @@ import { S3Server, withoutS3 } from './support/s3.ts'
 const MB = 1_000_000
 const [age, ageKeygen] = [outsideProgram('age'), outsideProgram('age-keygen')]
 const withoutNamespaces = (await whyNoNamespaces()) ?? false
+
+/** Makes two backups. Only the first needs 3.5 MB, of which a part shares its file with a needed block if `isShared`. */
+async function fillForPrune(target: Target, { isShared = true } = {}): Promise<void> {
+  const source = new MemorySource()
+  const create = () => createBackup({ source, target }, { carBytes: MB }, new AbortController().signal)
+  for (const letter of 'abcdefg') source.pin(source.leaf(letter.repeat(MB / 2)))
+  const kept = source.leaf('kept')
+  if (isShared) source.pin(kept)
+  await create()
+  source.pins.clear()
+  source.pin(kept)
+  await create()
+}
 
 describe('backups', { skip: withoutS3 }, () => {
   const content = new Map<string, Buffer>()
@@ -173,6 +190,29 @@ describe('backups', { skip: withoutS3 }, () => {
     assert.match(await backup(1, create, { AWS_REGION: 'eu-west-1' }), /in the region garage, not eu-west-1/)
   })
 
+  it('are pruned on a disk without a free byte', { skip: withoutNamespaces }, async () => {
+    const [full, small] = [join(scratch, 'full'), join(scratch, 'small')]
+    const key = join(scratch, 'key')
+    await writeFile(key, await generateIdentity())
+    await using target = await openTarget(full, { create: true, identityFile: key })
+    await fillForPrune(target)
+    const script = `mount -t tmpfs -o size=8m small "$0" && cp -r "${full}" "$0/t" && { cat /dev/zero >"$0/rest"; exec "$@"; }`
+    const { code, stdout, stderr } = await run(
+      ['unshare', '-rm', 'sh', '-c', script, small, ...defaultPrograms.ctl],
+      ['backup', 'prune', join(small, 't'), '--keep-last', '1', '--identity-file', key]
+    )
+    assert.match(stdout, /removed 1 of 2 backups, and freed 3\.\d MB/, stderr)
+    assert.equal(code, 0)
+  })
+
+  it('are pruned in a bucket that is over its quota', async (t) => {
+    await using target = await openTarget(s3.target('full'), { create: true, env: s3.env })
+    await fillForPrune(target, { isShared: false })
+    await s3.garage('bucket', 'set-quotas', '--max-size', '1MB', s3.bucket)
+    t.after(() => s3.garage('bucket', 'set-quotas', '--max-size', 'none', s3.bucket))
+    assert.match(await backup(0, ['prune', s3.target('full'), '--keep-last', '1']), /removed 1 of 2 .* freed 3\.\d MB/)
+  })
+
   it('go to a bucket with a password, and refuse another', async () => {
     assert.match(await backup(0, ['create', s3.target('encrypted')], password), /3 pins, 30 MB/)
     assert.match(
@@ -206,11 +246,15 @@ describe('backups', { skip: withoutS3 }, () => {
   it('give a new cluster every byte and option, also after kill -9', async () => {
     await cleanUp(peers)
     await startCluster(2)
-    assert.match(await backup(0, ['restore', folder, 'file-2']), /restored 1 pin /)
+    await backup(0, ['create', folder])
+    const clusters = (await backup(0, ['ls', folder])).match(/ [\da-f]{32}\S* /g)
+    assert.deepEqual([clusters?.length, new Set(clusters).size], [2, 2])
+    assert.match(await backup(0, ['restore', folder, 'file-2']), /has no pins\nrestored 1 pin /)
     await interrupt('SIGKILL', ['restore', folder])
     await backup(0, ['restore', s3.target('encrypted')], password)
     assert.deepEqual(await pinsOf(peers[0]!), pins)
     for (const [cid, data] of content) assert.ok(data.equals(await readContent(peers[1]!, cid)), cid)
+    assert.match(await backup(1, ['create', folder, '--include', 'all']), /cannot hold the keys of names/)
     await cleanUp(peers)
     peers = []
   })

@@ -86,10 +86,11 @@ const KEY_ADVICE = '. Use --password-file, --identity-file or QUORATE_BACKUP_PAS
 /** The values of `--include`. */
 export function readExtras(args: Arguments): ExtraKind[] {
   const words = args.all('include').flatMap((text) => text.split(',').map((word) => word.trim()))
-  return [...new Set(words)].map((word) => {
+  const kinds = words.flatMap((word) => (word === 'all' ? ['names', 'services', 'tokens'] : word))
+  return [...new Set(kinds)].map((word) => {
     if (word === 'names' || word === 'services' || word === 'tokens') return word
     throw new CtlError(
-      `option --include must be names, services or tokens, or several with commas, not ${JSON.stringify(word)}`
+      `option --include must be names, services or tokens, several with commas, or all, not ${JSON.stringify(word)}`
     )
   })
 }

@@ -11,7 +11,10 @@ const doing = 'backing up'
 
 export const backupCreate: Command = {
   options: {
-    include: { type: 'string', describe: 'Also back up some of names,services,tokens. Names need an encrypted target' },
+    include: {
+      type: 'string',
+      describe: 'Also back up some of names,services,tokens, or all. Names need an encrypted target'
+    },
     ...targetFlags
   },
   operands: targetOperand,

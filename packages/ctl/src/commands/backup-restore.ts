@@ -21,7 +21,7 @@ export const backupRestore: Command = {
       default: 'skip',
       describe: 'Pins that have expired since: skip, or keep without expiry'
     },
-    include: { type: 'string', describe: 'Also restore some of names,services,tokens' },
+    include: { type: 'string', describe: 'Also restore some of names,services,tokens, or all' },
     ...targetFlags
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
