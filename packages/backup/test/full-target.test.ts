@@ -92,6 +92,9 @@ describe('pruneBackups on a full target', () => {
 
   it('reports nothing as freed that the bucket only hides', async () => {
     await fill('-', '+')
+    Object.assign(target, { hidesDeleted: async () => undefined })
+    const dry = await pruneBackups(target, { keep: { last: 1 }, dryRun: true }, signal)
+    assert.match(dry.warnings.join(), /unknown whether the bucket keeps/)
     Object.assign(target, { hidesDeleted: async () => true })
     const { freedBytes, hiddenBytes } = await prune()
     assert.deepEqual([freedBytes, hiddenBytes > 10_000], [0, true])

@@ -80,7 +80,9 @@ export async function pruneBackups(target: Target, options: PruneOptions, signal
     if (cars.length + plan.removed.length === 0) throw new TargetError('full', message)
     warnings.push(message)
   }
-  const hides = (await target.hidesDeleted?.(signal)) === true
+  const hides = target.hidesDeleted === undefined ? false : await target.hidesDeleted(signal)
+  if (hides === undefined && bytes > 0)
+    warnings.push('it is unknown whether the bucket keeps deleted files as old versions. If it does, no space is freed')
   return {
     kept: plan.kept.map(infoOf),
     removed: plan.removed,
