@@ -86,8 +86,10 @@ export async function createBackup(
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
   const cars = usable(sizes.keys(), CAR_PATH).sort()
-  const extras: Partial<Record<ExtraKind, unknown>> = {}
+  const extras: Partial<Record<ExtraKind | 'series', unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
+  const series = (await source.series?.(signal)) ?? []
+  if (series.length > 0) extras.series = series
 
   const timeMs = Date.now()
   await using reading = new AsyncDisposableStack()

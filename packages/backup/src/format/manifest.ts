@@ -54,7 +54,8 @@ export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 
   readonly carsChecksum: string
   readonly pinFiles: readonly string[]
   readonly missing: readonly MissingPin[]
-  readonly extras: Readonly<Partial<Record<ExtraKind, unknown>>>
+  /** `series` is in every backup of a cluster with versions or follows. */
+  readonly extras: Readonly<Partial<Record<ExtraKind | 'series', unknown>>>
 }
 
 export interface Manifest extends BackupInfo, ManifestContent {}

@@ -78,8 +78,15 @@ export async function restoreBackup(
       notes.push(`the cluster had names (${backup.namesLeftOut}), but the backup was made without them`)
   }
 
-  // Last, because the first token may make the cluster ask for credentials.
-  for (const [kind, source] of [...extras].sort(([a], [b]) => a.localeCompare(b))) {
+  // The versions need their names. The tokens come last, because the first one may make the cluster ask for credentials.
+  for (const kind of ['names', 'series', 'services', 'tokens'] as const) {
+    if (kind === 'series') {
+      const series = Array.isArray(backup.extras.series) ? backup.extras.series : []
+      notes.push(...((await destination.restoreSeries?.(series, (options.select ?? []).length > 0, signal)) ?? []))
+      continue
+    }
+    const source = extras.get(kind)
+    if (source === undefined) continue
     if (source.id !== backup.id) notes.push(`the ${kind} are those of the newer backup ${source.id}`)
     for (const note of await destination.restoreExtra(kind, source.extras[kind], signal)) notes.push(note)
   }
