@@ -32,9 +32,10 @@ for (const kind of ['plain', 'encrypted']) {
     for (const folder of ['blocks', 'index', 'pins']) {
       for (const cut of cuts) {
         await cut(join(root, folder, (await readdir(join(root, folder)))[0]!))
-        const { newBlockCount, warnings, backup } = await create()
+        const { newBlockCount, damaged, warnings, backup } = await create()
         assert.deepEqual([newBlockCount, backup.isComplete], [folder === 'blocks' ? 2 : 0, true])
         assert.equal(warnings.length, folder === 'blocks' && cut === rm ? 0 : 1)
+        assert.equal(damaged.length, warnings.length)
         assert.equal((await create()).isUnchanged, true)
         await pruneBackups(target, {}, signal)
         const { damage, affected } = await verifyBackups(target, {}, signal)

@@ -54,6 +54,8 @@ export interface CreateResult {
   readonly newBytes: number
   /** The pins are those of the backup before, so they were not read. */
   readonly isUnchanged: boolean
+  /** The paths of the damaged files that it has met. */
+  readonly damaged: readonly string[]
   /** A sentence for each damaged file that it has met, and for a wrong clock. */
   readonly warnings: readonly string[]
 }
@@ -121,7 +123,7 @@ export async function createBackup(
       `backup ${before.id} is dated in the future. Check the clock of this machine and of the one that made it`
     )
   const { newBlockCount, newBytes } = run.progress
-  return { backup, missing, newBlockCount, newBytes, isUnchanged, warnings }
+  return { backup, missing, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
 }
 
 /** It never equals the checksum of release 0.8.0 or before, which overlooks shortened files, so that its `isComplete` is not taken over. */
