@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { beforeEach, describe, it } from 'node:test'
 import { RAW } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
@@ -6,7 +9,10 @@ import { createBackup } from '../src/create/create-backup.ts'
 import { reportDamage } from '../src/format/layout.ts'
 import { chooseKept, type KeepRules } from '../src/prune/keep.ts'
 import { type PruneOptions, pruneBackups } from '../src/prune/prune-backups.ts'
+import { restoreBackup } from '../src/restore/restore-backup.ts'
+import { openTarget } from '../src/targets/open-target.ts'
 import { assertWhole, signal, storedBlocks } from './support/judge.ts'
+import { MemoryDestination } from './support/memory-destination.ts'
 import { MemorySource } from './support/memory-source.ts'
 import { MemoryTarget } from './support/memory-target.ts'
 
@@ -93,6 +99,21 @@ describe('pruneBackups', () => {
     assert.deepEqual([real.removed, real.repackedFileCount, real.freedBytes > 5000], [[old], 1, true])
     assert.deepEqual([await assertWhole(target), storedBlocks(target).length, target.files.size], [[id], 2, 5])
     await assert.rejects(prune({ remove: [old] }), { code: 'no-such-backup' })
+  })
+
+  it('keeps the content of incomplete backups in a folder after all pins were removed', async (t) => {
+    const root = await mkdtemp(join(tmpdir(), 'quorate-prune-'))
+    t.after(() => rm(root, { recursive: true }))
+    await using folder = await openTarget(root, { create: true, env: {} })
+    source.pin(new MemorySource().leaf('absent'))
+    source.pin(source.leaf('a'), { name: 'a' })
+    await createBackup({ source, target: folder }, {}, signal)
+    source.pins.clear()
+    await createBackup({ source, target: folder }, {}, signal)
+    assert.deepEqual((await pruneBackups(folder, { keep: { last: 1, daily: 7 } }, signal)).removed, [])
+    const destination = new MemoryDestination()
+    const { failed } = await restoreBackup({ target: folder, destination }, { select: ['a'] }, signal)
+    assert.deepEqual([destination.pins.size, failed], [1, []])
   })
 
   it('keeps a block that is stored under another codec, but not its links', async () => {
