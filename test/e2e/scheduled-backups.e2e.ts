@@ -1,14 +1,16 @@
 /** Two of three servers have the section `backup`, each with a folder of its own. The third has none. */
 
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { listBackups, openTarget } from '@quorate/backup'
 import { backupScheduleIn, backupsMetric } from '@quorate/client'
+import { findChromium, openBrowser, openPage } from './support/browser.ts'
 import { cleanUp, type Daemon, freePort, initPeers, until } from './support/daemon.ts'
 
+const chromium = findChromium()
 const PASSWORD = 'correct-horse-battery'
 /** Of content that no peer has. */
 const ABSENT = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -142,10 +144,34 @@ describe('backups on a schedule', () => {
     )
   })
 
-  it('make doctor warn of the names that they leave out', async () => {
+  it('make doctor warn of the names and tokens that they leave out', async () => {
     await plain.client.names.create('www')
-    await until('the servers know it', async () => (await schedule())?.leftOut?.some(({ peer }) => peer === first.id))
-    assert.match((await plain.ctl('doctor')).stdout, /^warning backups .*peer2 leave out the names with their keys/m)
+    await plain.client.tokenCreate({ role: 'read' })
+    await until('the servers know it', async () =>
+      (await schedule())?.leftOut?.some(({ peer, kinds }) => peer === first.id && kinds.length === 2)
+    )
+    assert.match(
+      (await plain.ctl('doctor')).stdout,
+      /^warning backups .*peer2 leave out the names with their keys and the access tokens/m
+    )
+  })
+
+  it('make the web page warn too', { skip: chromium === undefined && 'Chromium is not installed' }, async () => {
+    await using browser = await openBrowser(chromium!)
+    const page = await openPage(browser, `${plain.api}/ui/`, { width: 1440 }, [])
+    const region = page.getByRole('region', { name: 'Backups' })
+    await region.getByText('peer2 leave out the names').waitFor()
+    assert.equal(await region.locator('.mark.warning').count(), 1)
+  })
+
+  it('report a shortened file, although the same run saves it again', async () => {
+    const blocks = join(folderOf(first), 'blocks')
+    const logged = first.log.length
+    for (const name of await readdir(blocks)) await truncate(join(blocks, name))
+    await until('a run reports it', () =>
+      /cannot remove old backups.*the target is damaged/.test(first.log.slice(logged))
+    )
+    await until('a run finds no damage', async () => (await schedule())?.failures.length === 0)
   })
 
   it('forget a server that is removed while it is down, as gossip does', async () => {

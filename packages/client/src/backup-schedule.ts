@@ -206,7 +206,7 @@ export function describeBackups(
     ...(failure === undefined ? [] : [`${what} on ${nameOf(failure.peer)}: ${failure.message}`]),
     ...damage.map(
       ({ peer, damagedFiles, affectedPins }) =>
-        `${nameOf(peer)} has found ${counted(damagedFiles, 'damaged file')} in its target, and ${counted(affectedPins, 'pin')} that a backup cannot restore`
+        `${nameOf(peer)} has found ${counted(damagedFiles, 'damaged file')} in its target${affectedPins === 0 ? '' : `, and ${counted(affectedPins, 'pin')} that a backup cannot restore`}`
     ),
     ...leftOut.map(
       ({ peer, kinds }) =>

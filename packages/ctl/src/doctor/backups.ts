@@ -14,7 +14,7 @@ const advice: Readonly<Record<BackupFailureKind, string>> = {
 }
 
 const DAMAGE_ADVICE =
-  'quorate-ctl backup verify --quick TARGET on that machine names the files and backups. The next backup saves again what the cluster has. If the damage stays, remove those backups: quorate-ctl backup prune TARGET --remove ID'
+  'the log of that server names the files, and its next backup saves again what the cluster has. If the damage stays, quorate-ctl backup verify --quick TARGET names the backups. Remove them: quorate-ctl backup prune TARGET --remove ID'
 
 /** @param failure - why the check cannot be made */
 export function backups(facts: Facts, failure: string | undefined, nowMs = Date.now()): Finding {

@@ -21,6 +21,10 @@ import { hideTarget } from './hide-target.ts'
 import type { RunMessage, RunOutcome, RunProgress, RunRequest } from './messages.ts'
 
 const ALIVE_INTERVAL_MS = 1_000
+/** Of each step of a run. */
+const MAX_WARNINGS = 10
+/** The time to notice that most pins were removed, before the last backup with them goes. */
+const BEFORE_LOSS_DAYS = 14
 
 const send = (message: RunMessage): void => void process.send?.(message, () => undefined)
 
@@ -46,6 +50,11 @@ function advance(next: RunProgress): void {
   steps++
 }
 
+function warn(messages: readonly string[]): void {
+  for (const message of messages.slice(0, MAX_WARNINGS))
+    send({ type: 'warning', message: hideTarget(message, section, secrets) })
+}
+
 const reportAlive = (): void => send({ type: 'alive', memoryBytes: process.memoryUsage.rss(), steps, progress })
 
 /** The daemon comes first when the processor or the memory of the machine is short. A system may not offer this. */
@@ -60,6 +69,7 @@ async function yieldToDaemon(): Promise<void> {
 async function secretOf(value: string, file: string | undefined): Promise<string> {
   if (file === undefined) return value
   const [line = ''] = (await readTextFile(file, () => undefined)).trim().split(/[\r\n]/, 1)
+  if (line.trim() === '') throw new Error(`the file ${file} is empty`)
   secrets.push(line.trim())
   return line.trim()
 }
@@ -115,6 +125,7 @@ async function verify(target: Target, repaired: readonly string[]): Promise<{ bl
       },
       signal
     )
+    warn(damage.map(({ reason }) => reason))
     const damagedFiles = new Set([...repaired, ...damage.map(({ path }) => path)]).size + damagedKeys
     const verified = { targetId, atMs: Date.now(), damagedFiles, affectedPins: affected.length, coldFiles }
     send({ type: 'found', findings: { verified } })
@@ -136,16 +147,20 @@ const hasRules = Object.values(keep).some((count) => count > 0)
 
 async function prune(target: Target): Promise<void> {
   if (!hasRules) return
-  await pruneBackups(
+  const { warnings } = await pruneBackups(
     target,
-    { keep, onProgress: ({ done, total }) => advance({ done, total, unit: 'files pruned' }) },
+    {
+      keep: { ...keep, beforeLossDays: BEFORE_LOSS_DAYS },
+      onProgress: ({ done, total }) => advance({ done, total, unit: 'files pruned' })
+    },
     signal
   )
+  warn(warnings)
 }
 
 async function backUp(target: Target): Promise<RunOutcome['failure']> {
   const source = clusterSource(createClient(request.api))
-  const { backup, missing, newBytes } = await createBackup(
+  const { backup, missing, newBytes, damaged, warnings } = await createBackup(
     { source, target },
     {
       extras: includedBy(section),
@@ -160,11 +175,12 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     throw error
   })
   reportAlive()
+  warn(warnings)
   const { id, pinCount: pins, namesLeftOut } = backup
   if (backup.isComplete)
     send({ type: 'good', summary: { id, pins, newBytes, ...(namesLeftOut !== undefined && { namesLeftOut }) } })
   await findServices(source)
-  const { blocker, unrecorded } = await verify(target, [])
+  const { blocker, unrecorded } = await verify(target, damaged)
   if (!backup.isComplete) {
     const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
     return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }

@@ -23,6 +23,8 @@ export interface RunFindings {
   /** Whether a node has registered services. */
   readonly hasServices?: boolean
   readonly verified?: BackupVerification
+  /** For the log. */
+  readonly warnings?: readonly string[]
 }
 
 /** It names neither the target nor a secret. */
@@ -40,4 +42,5 @@ export type RunMessage =
   /** The backup is good, and the verification and the prune begin. */
   | { readonly type: 'good'; readonly summary: NonNullable<RunOutcome['summary']> }
   | { readonly type: 'found'; readonly findings: RunFindings }
+  | { readonly type: 'warning'; readonly message: string }
   | { readonly type: 'end'; readonly failure?: RunOutcome['failure'] }

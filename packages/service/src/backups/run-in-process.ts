@@ -39,6 +39,8 @@ export async function runInProcess(
   child.on('message', (message: RunMessage) => {
     if (message.type === 'end') ended.resolve(message.failure)
     else if (message.type === 'good') summary = message.summary
+    else if (message.type === 'warning')
+      findings = { ...findings, warnings: [...(findings.warnings ?? []), message.message] }
     else if (message.type === 'found') findings = { ...findings, ...message.findings }
     else {
       if (message.steps > steps) stall.refresh()

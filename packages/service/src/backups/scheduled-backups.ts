@@ -189,6 +189,7 @@ export class ScheduledBackups implements BackgroundWorker {
       (error: unknown): RunOutcome => ({ isGood: false, failure: { kind: 'run', message: errorMessage(error) } })
     )
     const { isGood, failure, summary, verified } = outcome
+    for (const warning of outcome.warnings ?? []) logger.warn({ warning }, 'a backup has met a problem in its target')
     this.#run = undefined
     this.#dueSinceMs = undefined
     if (!isGood && this.#stopping.signal.aborted) return
