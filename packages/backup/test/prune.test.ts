@@ -17,7 +17,7 @@ import { MemorySource } from './support/memory-source.ts'
 import { MemoryTarget } from './support/memory-target.ts'
 
 describe('chooseKept', () => {
-  /** An ID is a time of 2026. `!`: incomplete, `*`: of another cluster, `-`: no pins, `_`: no content, `.`: one tiny pin, `<`: its log began again. It is April 1. */
+  /** An ID is a time of 2026. `!`: incomplete, `*`: of another cluster, `-`: no pins, `_`: no content, `.`: one tiny pin, `<`: its log began again, `k`: with the keys of names, `?`: without them. It is April 1. */
   const kept = (ids: string, rules: KeepRules): string => {
     const backups = ids.split(' ').map((id, at, all) => ({
       id,
@@ -31,6 +31,8 @@ describe('chooseKept', () => {
       pinCount: /-<?$/.test(id) ? 0 : id.endsWith('.') ? 1 : 10,
       bytes: /[-_][<!]?$/.test(id) ? 0 : id.endsWith('.') ? 1 : 1000,
       isComplete: !id.endsWith('!'),
+      extraKinds: id.endsWith('k') ? (['names'] as const) : [],
+      ...(id.endsWith('?') && { namesLeftOut: 1 }),
       cluster: `${id.endsWith('*')}`
     }))
     return [...chooseKept(backups, rules, Date.parse('2026-04-01'))].sort().join(' ')
@@ -56,6 +58,11 @@ describe('chooseKept', () => {
     assert.equal(kept('03-01T00! 03-02T00! 03-03T00.', { last: 1 }), '03-02T00! 03-03T00.')
     assert.equal(kept('03-01T00 03-01T01- 03-01T02-', { daily: 1 }), '03-01T00 03-01T02-')
     assert.equal(kept('03-01T00! 03-02T00_! 03-03T00_!', { last: 1 }), '03-01T00! 03-03T00_!')
+  })
+
+  it('keeps the last keys of names while later backups leave them out', () => {
+    assert.equal(kept('03-01T00k 03-02T00k 03-03T00? 03-04T00?', { last: 1 }), '03-02T00k 03-04T00?')
+    assert.equal(kept('03-01T00k 03-02T00', { last: 1 }), '03-02T00')
   })
 
   it('lets no backup from the future displace one of the present', () => {

@@ -5,7 +5,11 @@
 
 import { type BackupInfo, isAhead } from './manifest.ts'
 
-export type Dated = Pick<BackupInfo, 'id' | 'timeMs' | 'isComplete' | 'cluster' | 'index' | 'pinCount' | 'bytes'>
+export type Dated = Pick<
+  BackupInfo,
+  'id' | 'timeMs' | 'isComplete' | 'cluster' | 'index' | 'pinCount' | 'bytes' | 'namesLeftOut'
+> &
+  Partial<Pick<BackupInfo, 'extraKinds'>>
 
 /**
  * @param backups - the oldest first

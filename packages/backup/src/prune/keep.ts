@@ -60,6 +60,9 @@ export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: n
   for (const [cluster, ofCluster] of byCluster(backups, nowMs)) {
     // Only the first backup may show that this is another cluster than the one before with the same ID.
     if (cluster !== ofCluster[0]!.cluster) kept.add(ofCluster[0]!.id)
+    // A backup that was made without the names must not displace the last copy of their keys.
+    const withKeys = ofCluster.findLast(({ extraKinds }) => extraKinds?.includes('names'))
+    if (withKeys !== undefined && ofCluster.at(-1)!.namesLeftOut !== undefined) kept.add(withKeys.id)
     for (const group of Map.groupBy(ofCluster, (backup) => kindOf(backup, nowMs)).values()) {
       for (const name of names) {
         const newestOfPeriods = [...new Map(group.map((backup) => [periods[name](backup), backup.id])).values()]

@@ -13,6 +13,9 @@ import { pinRoot, readPinFile } from '../format/pin-list.ts'
 import { readBackups } from '../list.ts'
 import type { ExtraKind, Target } from '../ports.ts'
 
+/** A cluster without a backup for so long has been replaced. Its last backups stay in the target, and must not stop every later restore. */
+const REPLACED_MS = 7 * 86_400_000
+
 export interface Choice {
   readonly backup: Manifest
   /** Sentences about the backups that the user may have meant. */
@@ -20,7 +23,7 @@ export interface Choice {
 }
 
 /**
- * Takes the newest backup with pins. If other clusters have such backups too, it must have all pins of the newest of each.
+ * Takes the newest backup with pins. If other clusters have such backups too, it must have all pins of the newest of each, unless it has long replaced it.
  *
  * @throws {BackupError} `bad-request` if the user must choose, `damaged` if a newer backup cannot be read, and `no-such-backup`
  */
@@ -46,7 +49,12 @@ export async function chooseBackup(
   if (chosen === undefined) throw new BackupError(`${target.name} has no finished backup`, 'no-such-backup')
 
   const backup = await findBackup(target, chosen.id, signal)
+  const notes = damaged.map(({ message }) => message)
   for (const other of others) {
+    if (Math.min(chosen.timeMs, Date.now()) - other.timeMs > REPLACED_MS && !hasShrunk(other, chosen)) {
+      notes.push(`took backup ${describe(chosen)}. An earlier cluster has --backup ${describe(other)}`)
+      continue
+    }
     // A cluster that has got the pins of another may still lack its names or tokens.
     const hasExtras = request.extras?.some((kind) => other.extraKinds.includes(kind)) === true
     if (hasExtras || !(await covers(target, backup, await findBackup(target, other.id, signal), signal)))
@@ -56,7 +64,6 @@ export async function chooseBackup(
       )
   }
 
-  const notes = damaged.map(({ message }) => message)
   const newest = backups.at(-1)!
   if (newest !== chosen) {
     const fault = newest.pinCount === 0 ? 'has no pins' : 'is dated in the future'

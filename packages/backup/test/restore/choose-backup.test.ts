@@ -62,6 +62,16 @@ for (const [title, newId, newName] of [
       await assert.rejects(restore({ extras: ['tokens'] }), { code: 'bad-request' })
     })
 
+    it('takes the backup of a cluster that has long replaced the lost one, unless it is much smaller', async () => {
+      mock.timers.tick(8 * DAY_MS)
+      await backUp(newId, 60, 'x')
+      await assert.rejects(restore(), { code: 'bad-request' })
+      const id = await backUp(newId, 61, 'abx')
+      const { backup, notes } = await restore({ extras: ['tokens'] })
+      assert.equal(backup, id)
+      assert.match(notes.join(), new RegExp(`An earlier cluster has --backup ${old}`))
+    })
+
     it('does not take the empty backup if the other one is damaged', async () => {
       target.flip(`backups/${old}.json`, 20)
       await assert.rejects(restore(), { code: 'damaged' })
