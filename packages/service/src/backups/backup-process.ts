@@ -11,6 +11,7 @@ import {
   pruneBackups,
   type Target,
   TargetError,
+  type TargetOptions,
   verifyNextPart
 } from '@quorate/backup'
 import { errorMessage } from '@quorate/base'
@@ -79,10 +80,12 @@ async function open(): Promise<Target> {
   const { target, passwordFile, identityFile, s3Addressing } = section
   const mayBeNew =
     target.startsWith('s3://') || (!request.hasBackups && (await stat(target).then(Boolean, () => false)))
-  return await openTarget(target, {
+  const options: TargetOptions = {
     signal,
-    create: mayBeNew,
-    onDamagedKey: () => void damagedKeys++,
+    onDamagedKey: (message) => {
+      damagedKeys++
+      warn([message])
+    },
     env: {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:https?|no)_proxy$/i.test(name))),
       QUORATE_BACKUP_PASSWORD: section.password || undefined
@@ -94,7 +97,12 @@ async function open(): Promise<Target> {
     region: section.s3Region,
     accessKeyId: await secretOf(section.s3AccessKeyId, section.s3AccessKeyIdFile),
     secretAccessKey: await secretOf(section.s3SecretAccessKey, section.s3SecretAccessKeyFile)
-  })
+  }
+  const opened = await openTarget(target, { ...options, create: mayBeNew })
+  if (damagedKeys === 0) return opened
+  // Only `create` replaces a damaged copy of the key. The other copy proves that the disk is mounted.
+  await opened[Symbol.asyncDispose]()
+  return await openTarget(target, { ...options, create: true })
 }
 
 /** Only the nodes know which of their services were registered, and which come from their configuration. */

@@ -1,10 +1,14 @@
 /** Servers that share a schedule, with metrics that arrive when the test says so. */
 
 import assert from 'node:assert/strict'
+import { readdir, rm } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
+import { openTarget } from '@quorate/backup'
 import { type BackupRecord, backupScheduleIn } from '@quorate/client'
+import { listen } from '../../../backup/test/support/mock-bucket.ts'
 import { until } from '../../../base/test/until.ts'
 import { hideTarget } from '../../src/backups/hide-target.ts'
 import { BackupRecords } from '../../src/backups/records.ts'
@@ -129,6 +133,22 @@ describe('servers with a schedule', () => {
 })
 
 describe('the process of a backup', () => {
+  it('replaces a lost copy of the key', async (context) => {
+    const target = await temporaryFolder(context)
+    await using _made = await openTarget(target, { create: true, env: { QUORATE_BACKUP_PASSWORD: 'secret' } })
+    const copies = await readdir(join(target, 'keys'))
+    await rm(join(target, 'keys', copies[0]!))
+    const port = await listen(
+      context,
+      createServer((_, response) => response.writeHead(400).end())
+    )
+    const api = { multiaddr: `/ip4/127.0.0.1/tcp/${port}`, basicAuth: 'a:b' }
+    const section = configOf({ target, password: 'secret' }).backup!
+    const { warnings } = await runInProcess({ section, api, hasBackups: true }, nothing, context.signal)
+    assert.match(warnings!.join(), /of the key of <target> is damaged or missing/)
+    assert.deepEqual(await readdir(join(target, 'keys')), copies)
+  })
+
   it('is ended when it takes too much memory', async (context) => {
     const folder = await temporaryFolder(context)
     const section = configOf({ target: join(folder, 'missing'), max_memory: '1MB' }).backup!
