@@ -29,6 +29,8 @@ export class Cluster {
   mayKeepGarbage = false
   /** How long a request takes on this machine at the moment, roughly. */
   stepMs = 400
+  /** Grows whenever a peer forms a new cluster. */
+  generation = 0
   readonly #all: Peer[] = []
   #joins = 0
   readonly #secret = secret()
@@ -57,6 +59,7 @@ export class Cluster {
       CLUSTER_KEEPREMOVED: this.setup['keep-removed'] ? '1h' : '0s',
       CLUSTER_REPINGRACEPERIOD: this.setup['quick-repin'] ? '1s' : '5m'
     }
+    if (this.peers.length === 0) this.generation++
     const peer = await Peer.init(`peer${++this.#joins}`, settings, disks)
     this.#all.push(peer)
     await peer.daemon.start(this.running.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address])).ready()

@@ -27,6 +27,9 @@ export const INPUTS: Readonly<Record<string, Readonly<Record<string, Buffer>>>> 
   folder: { 'folder/a': a, 'folder/sub/tiny': tiny }
 }
 
+/** An item that sequences pin, and never add. */
+export const UNFETCHABLE = 'unfetchable'
+
 export const ENCODINGS: Readonly<Record<string, Partial<AddOptions>>> = {
   v1: { cidVersion: 1, rawLeaves: true },
   v1pb: { cidVersion: 1, rawLeaves: false },
@@ -85,8 +88,9 @@ export class Items {
   async #encode(name: string): Promise<Item> {
     const [input = '', encodingName] = name.split(':')
     const encoding = encodingName === undefined ? {} : ENCODINGS[encodingName]
-    if (INPUTS[input] === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
-    const sources = Object.entries(INPUTS[input]).map(([path, content]) => ({ path, content }))
+    const contents = input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : INPUTS[input]
+    if (contents === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
+    const sources = Object.entries(contents).map(([path, content]) => ({ path, content }))
     await this.#peer.ready()
     const cid = (await collect(this.#peer.client.add(sources, encoding))).at(-1)!.cid!
     const refs = String(await this.#call(`refs?recursive=true&unique=true&arg=${cid}`)).match(/(?<="Ref":")\w+/g)

@@ -10,6 +10,7 @@ import { Items } from './items.ts'
 import { judge, judgeRemoval, looksLost } from './judge.ts'
 import { NOTHING } from './model.ts'
 import { OPERATIONS } from './operations/index.ts'
+import { judgeBackups } from './operations/restore.ts'
 import { removeFolder } from './peer.ts'
 import { formatStep, type Script, type Step } from './script.ts'
 import { Undecided, Violation, World } from './world.ts'
@@ -56,6 +57,7 @@ export class Runner {
       }
       await judge(world)
       await judgeRemoval(world)
+      await judgeBackups(world)
       cluster.isUsedUp ||= cluster.mayKeepGarbage || cluster.missingPeers < 0
       return { verdict: 'passed', message: '', script, logs: '' }
     } catch (error) {

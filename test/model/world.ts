@@ -2,9 +2,10 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError } from '@quorate/client'
+import type { Backup } from './backups.ts'
 import type { Cluster } from './cluster.ts'
 import type { Block, Items } from './items.ts'
-import { ALL, type Claim, Entry, ONE_COPY } from './model.ts'
+import { ALL, Entry, ONE_COPY } from './model.ts'
 import type { Peer } from './peer.ts'
 
 /** The product has broken a promise. */
@@ -38,8 +39,10 @@ export class World {
   readonly names = new Map<string, string>()
   /** What the name `feed` points to. */
   feed: Entry | undefined
-  /** The pins of the latest backup, and whether it has all their content. */
-  backup: Map<Entry, { readonly pin: Claim; readonly isWhole: boolean }> | undefined
+  /** The backups in the target, the oldest first. */
+  backups: Backup[] = []
+  /** Whether a file of the target has been damaged. */
+  isTargetHarmed = false
   /** The options of the follow. */
   followOptions = ONE_COPY
   /** The leader has acted on all expiries until then. */
@@ -78,6 +81,16 @@ export class World {
     if (!this.#entries.has(item.cid))
       this.#entries.set(item.cid, new Entry(item, this.cluster.setup['keep-removed'] !== undefined))
     return this.#entries.get(item.cid)!
+  }
+
+  /** The cluster has no pins, names or content any more. */
+  clear(): void {
+    this.names.clear()
+    this.feed = undefined
+    for (const entry of this.entries) {
+      entry.orphan()
+      entry.disown()
+    }
   }
 
   isHarmed(peer: Peer, blocks: readonly Block[]): boolean {

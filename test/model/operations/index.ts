@@ -2,16 +2,20 @@
 
 import { untilExpired } from '../expiry.ts'
 import type { Args } from '../script.ts'
+import { backupOperations } from './backups.ts'
 import { faultOperations } from './faults.ts'
 import { nameOperations } from './names.ts'
 import type { Operations } from './operation.ts'
 import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
+import { restoreOperations } from './restore.ts'
 import { undoOperations } from './undo.ts'
 
 export const OPERATIONS: Operations = {
   ...pinOperations,
   ...undoOperations,
+  ...backupOperations,
+  ...restoreOperations,
   ...nameOperations,
   ...peerOperations,
   ...faultOperations,
@@ -44,7 +48,22 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'], weight: () => 2 },
   follows: { operations: ['follow', 'unfollow'] },
   parts: { operations: ['add-part', 'add-part', 'add-part'] },
-  backups: { operations: ['backup', 'restore-backup'] },
+  backups: { operations: ['backup', 'rm-all', 'restore-backup'], options: ['direct', 'age'], weight: () => 2 },
+  pruning: {
+    operations: ['pin-unfetchable', 'backup', 'backup', 'rm-all', 'prune', 'prune'],
+    options: ['scheduled'],
+    weight: () => 2
+  },
+  damagedBackups: {
+    operations: ['backup', 'prune', 'restore-backup'],
+    options: ['damage', 'remove', 'age'],
+    weight: () => 2
+  },
+  disasters: {
+    operations: ['publish', 'backup', 'lose-all', 'restore-backup'],
+    options: ['names', 'scheduled'],
+    weight: () => 2
+  },
   moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
   members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
   crashes: { operations: ['restart', 'stop', 'check-reports'], options: ['kill', 'lose'] },

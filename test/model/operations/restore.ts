@@ -1,0 +1,111 @@
+/** The restore of a backup, as a step and as the last check of a sequence. */
+
+import { type Backup, checkListing, DAMAGED, INCOMPLETE, readLists, runBackup, type SavedPin } from '../backups.ts'
+import type { ShownPin } from '../cluster.ts'
+import { judge, judgeRemoval } from '../judge.ts'
+import { ALL, type Entry, merge, ROOT } from '../model.ts'
+import type { Args } from '../script.ts'
+import { demand, Undecided, type World } from '../world.ts'
+import { AGE, backupOf } from './backups.ts'
+import { FLAG, type Operations, PEER } from './operation.ts'
+
+interface Restored {
+  readonly backup: string
+  readonly failed: readonly { readonly cid: string }[]
+}
+
+/** The backups that a restore without `--backup` may take. `undefined` stands for a refusal. */
+function defaultsOf({ backups }: World): (Backup | undefined)[] {
+  const latest = backups.at(-1)!
+  const withPins = backups.findLast(({ isEmpty }) => !isEmpty) ?? latest
+  if (withPins.generation !== latest.generation) return [withPins, undefined]
+  const isPlain = latest === withPins && backups.every(({ generation }) => generation === latest.generation)
+  return isPlain ? [latest] : [latest, withPins, undefined]
+}
+
+/** "A pin that the cluster has keeps its options, and gets the content that it lacks." A direct pin becomes recursive for that. */
+function restorePin(world: World, entry: Entry, saved: SavedPin, shown: ShownPin | undefined, hasLists: boolean): void {
+  const pin = merge([...saved.claims.values()])
+  // The manual leaves open whether a pin without all its content comes back.
+  if (!saved.isWhole && (shown === undefined || (shown.mode === 'direct' && pin.extent === ALL))) return
+  const own = entry.claims.get('operator')
+  const wasPinned = entry.mayBePinned
+  if (own?.extent === ROOT && pin.extent === ALL && entry.pin.extent === ROOT) {
+    const expiresAtMs = shown?.expireAtMs ?? Infinity
+    entry.claim('operator', { ...own, extent: ALL, copies: Math.min(own.copies, pin.copies), expiresAtMs })
+  }
+  for (const [holder, claim] of hasLists ? saved.claims : new Map([['operator', pin] as const])) {
+    if (claim.expiresAtMs <= Date.now() && !pin.isProtected) continue
+    if (!wasPinned || holder === 'version' || holder === 'follow') entry.claim(holder, claim)
+    else if (own === undefined) entry.mayStay = true
+  }
+  if (saved.isWhole && !world.cluster.peers.some((peer) => world.isHarmed(peer, entry.item.blocks)))
+    entry.store(pin.extent)
+}
+
+async function restore(world: World, chosen: Backup | undefined, args: Args): Promise<void> {
+  const candidates = chosen ? [chosen] : defaultsOf(world)
+  // "A name whose key or label the cluster has is left as it is."
+  const withNames =
+    args.names && world.names.size === 0 && candidates.every((it) => it?.names && it.isComplete && !it.isHarmed)
+  const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : [])]
+  const startMs = Date.now()
+  const { code, results, said } = await runBackup<Restored>(world, args.at, 'restore', ...words)
+  const [report] = results
+  if (report === undefined && code === DAMAGED && candidates.some((it) => it?.isHarmed)) return
+  const backup = world.backups.find(({ id }) => id === report?.backup)
+  demand(candidates.includes(backup) && (backup !== undefined || code === 1 || code === 2), 'wrong-backup', said)
+  if (report === undefined || backup === undefined) return
+
+  const expiries = [...backup.pins.values()].flatMap(({ claims }) => [...claims.values()].map((it) => it.expiresAtMs))
+  if (expiries.some((atMs) => atMs > startMs && atMs <= Date.now() + 1000))
+    throw new Undecided('a pin of the backup has just expired')
+  const mayLack = !backup.isComplete || backup.isHarmed
+  // A shard or a part of an upload may be left from content that the model does not know.
+  if (code === INCOMPLETE && !mayLack && world.mayHaveLeftovers) throw new Undecided(said)
+  const isTrue = code === DAMAGED ? world.isTargetHarmed : code === (report.failed.length > 0 ? INCOMPLETE : 0)
+  demand(isTrue, 'backup-code', said)
+  demand(mayLack || report.failed.length === 0, 'not-restored', said)
+  world.mayHaveLeftovers ||= report.failed.length > 0
+
+  const pins = await world.cluster.pins()
+  for (const [entry, { claims, isWhole }] of backup.pins) {
+    const { isProtected, expiresAtMs } = merge([...claims.values()])
+    if (!isProtected && expiresAtMs <= startMs) continue
+    const shown = pins.find(({ cid }) => cid === entry.item.cid)
+    // Exit code 0 promises all content, whatever has happened to the backup.
+    const saved = { claims, isWhole: code === 0 || (isWhole && !backup.isHarmed) }
+    restorePin(world, entry, saved, shown, Boolean(withNames))
+  }
+  if (!withNames || backup.names === undefined) return
+  const { names, feed, followOptions, lists } = backup.names
+  for (const [label, path] of names) world.names.set(label, path)
+  Object.assign(world, { feed, followOptions })
+  const restored = await readLists(world)
+  demand(restored === lists, 'lists-not-restored', `the backup had ${lists}, and the cluster has ${restored}`)
+}
+
+export const restoreOperations: Operations = {
+  'restore-backup': {
+    usesClaims: true,
+    args: { at: PEER },
+    options: { age: AGE, names: FLAG },
+    async run(world, args) {
+      const { cluster, backups } = world
+      if (backups.length === 0 || !cluster.isWhole || cluster.takers.length === 0) return false
+      await restore(world, args.age === undefined ? undefined : backupOf(world, args.age), args)
+      return true
+    }
+  }
+}
+
+/** Restores each unharmed backup by itself, and judges the result. Call it when the cluster is empty. */
+export async function judgeBackups(world: World): Promise<void> {
+  if (world.backups.length > 0) await checkListing(world)
+  for (const backup of world.backups.filter(({ isHarmed, isEmpty }) => !isHarmed && !isEmpty)) {
+    world.clear()
+    await restore(world, backup, { names: 'yes' })
+    await judge(world)
+    await judgeRemoval(world)
+  }
+}
