@@ -24,8 +24,9 @@ export interface Backup {
   readonly isComplete: boolean
   readonly isEmpty: boolean
   readonly pins: ReadonlyMap<Entry, SavedPin>
-  /** If they were included. `lists` is from `readLists`. */
-  readonly names?: Pick<World, 'names' | 'feed' | 'followOptions'> & { readonly lists: string }
+  readonly lists: Lists
+  /** If they were included. */
+  readonly names: Pick<World, 'names' | 'feed'> | undefined
   /** Whether a file of the target was damaged after it was made. */
   isHarmed: boolean
 }
@@ -70,12 +71,18 @@ export async function checkListing(world: World): Promise<void> {
   demand(String(shown) === String(expected), 'backup-list', `expected ${expected}, but ${said}`)
 }
 
-/** The versions of the name `site` and the follows, as text to compare. */
-export async function readLists({ cluster, names }: World): Promise<string> {
+export interface Lists {
+  /** Those of the name `site`, the newest first. */
+  readonly versions: readonly { readonly cid: string; readonly isCurrent: boolean }[]
+  readonly follows: readonly { readonly path: string; readonly cid: string }[]
+}
+
+export async function readLists({ cluster, names }: World): Promise<Lists> {
   const client = cluster.client()
   await cluster.pins()
-  const site = names.has('site') ? await client.versions.list('site') : undefined
-  const versions = site?.versions.map(({ cid, isCurrent }) => ({ cid, isCurrent }))
-  const follows = (await collect(client.follows.list())).map(({ path, cid }) => ({ path, cid }))
-  return JSON.stringify({ key: site?.key, keep: versions?.length ? site?.keep : undefined, versions, follows })
+  const versions = names.has('site') ? (await client.versions.list('site')).versions : []
+  return {
+    versions: versions.map(({ cid, isCurrent }) => ({ cid, isCurrent })),
+    follows: (await collect(client.follows.list())).map(({ path, cid }) => ({ path, cid }))
+  }
 }

@@ -57,10 +57,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   if (pinned.length === 0 && world.backups.at(-1)?.isEmpty !== false) return false
   if (args.damage) await damageTarget(world, args.damage)
   if (args.names && !existsSync(targetOf(world))) await writeFile(identityOf(world), IDENTITY)
-  const { feed, followOptions } = world
   const hasNames = args.names !== undefined && existsSync(identityOf(world))
-  const names = hasNames && { names: new Map(world.names), feed, followOptions, lists: await readLists(world) }
-
   const words = hasNames ? ['--include', 'names'] : []
   const { code, results, said } = await runBackup<Created>(world, args.at, 'create', ...words)
   const [made] = results
@@ -85,7 +82,8 @@ async function backUp(world: World, args: Args): Promise<boolean> {
     isEmpty: made.pin_count === 0,
     isHarmed: false,
     pins,
-    ...(names && { names })
+    lists: await readLists(world),
+    names: hasNames ? { names: new Map(world.names), feed: world.feed } : undefined
   })
   return true
 }

@@ -1,9 +1,19 @@
 /** The restore of a backup, as a step and as the last check of a sequence. */
 
-import { type Backup, checkListing, DAMAGED, INCOMPLETE, readLists, runBackup, type SavedPin } from '../backups.ts'
+import { isDeepStrictEqual } from 'node:util'
+import {
+  type Backup,
+  checkListing,
+  DAMAGED,
+  INCOMPLETE,
+  type Lists,
+  readLists,
+  runBackup,
+  type SavedPin
+} from '../backups.ts'
 import type { ShownPin } from '../cluster.ts'
 import { judge, judgeRemoval } from '../judge.ts'
-import { ALL, type Entry, merge, ROOT } from '../model.ts'
+import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
 import type { Args } from '../script.ts'
 import { demand, Undecided, type World } from '../world.ts'
 import { AGE, backupOf } from './backups.ts'
@@ -24,30 +34,51 @@ function defaultsOf({ backups }: World): (Backup | undefined)[] {
 }
 
 /** "A pin that the cluster has keeps its options, and gets the content that it lacks." A direct pin becomes recursive for that. */
-function restorePin(world: World, entry: Entry, saved: SavedPin, shown: ShownPin | undefined, hasLists: boolean): void {
+function restorePin(world: World, entry: Entry, saved: SavedPin, shown: ShownPin | undefined): void {
   const pin = merge([...saved.claims.values()])
   // The manual leaves open whether a pin without all its content comes back.
   if (!saved.isWhole && (shown === undefined || (shown.mode === 'direct' && pin.extent === ALL))) return
   const own = entry.claims.get('operator')
-  const wasPinned = entry.mayBePinned
-  if (own?.extent === ROOT && pin.extent === ALL && entry.pin.extent === ROOT) {
-    const expiresAtMs = shown?.expireAtMs ?? Infinity
-    entry.claim('operator', { ...own, extent: ALL, copies: Math.min(own.copies, pin.copies), expiresAtMs })
-  }
-  for (const [holder, claim] of hasLists ? saved.claims : new Map([['operator', pin] as const])) {
-    if (claim.expiresAtMs <= Date.now() && !pin.isProtected) continue
-    if (!wasPinned || holder === 'version' || holder === 'follow') entry.claim(holder, claim)
-    else if (own === undefined) entry.mayStay = true
-  }
+  if (!entry.mayBePinned) entry.claim('operator', pin)
+  else if (own === undefined || entry.pin.extent > own.extent) entry.mayStay = true
+  else if (own.extent < pin.extent) entry.claim('operator', merge([own, pin]))
   if (saved.isWhole && !world.cluster.peers.some((peer) => world.isHarmed(peer, entry.item.blocks)))
     entry.store(pin.extent)
+}
+
+/** Gives the restored versions and follows their claims. `fresh` are the entries that had no pin before. */
+async function restoreLists(
+  world: World,
+  backup: Backup,
+  { versions, follows }: Lists,
+  fresh: readonly Entry[]
+): Promise<void> {
+  for (const [entry, { claims }] of backup.pins) {
+    const { cid } = entry.item
+    const follow = follows.find((it) => it.cid === cid && it.path === backup.lists.follows[0]?.path)
+    for (const [holder, claim] of claims) {
+      const isListed = holder === 'version' ? versions.some((it) => it.cid === cid) : holder === 'follow' && follow
+      if (!isListed || entry.claims.has(holder)) continue
+      entry.claim(holder, fresh.includes(entry) ? claim : ONE_COPY)
+      // The manual does not say which options the other holders of such a pin get back.
+      if (claims.size > 1) entry.mayStay = true
+      else if (fresh.includes(entry)) entry.release('operator')
+      if (holder === 'follow') world.followOptions = claim
+    }
+    if (follow !== undefined && follow.path !== world.names.get('feed')) {
+      // The key of the followed name is lost, so the operator ends the follow.
+      await world.request(false, () => world.cluster.client().follows.end(follow.path))
+      entry.handOver('follow')
+    }
+  }
 }
 
 async function restore(world: World, chosen: Backup | undefined, args: Args): Promise<void> {
   const candidates = chosen ? [chosen] : defaultsOf(world)
   // "A name whose key or label the cluster has is left as it is."
-  const withNames =
-    args.names && world.names.size === 0 && candidates.every((it) => it?.names && it.isComplete && !it.isHarmed)
+  const withNames = args.names && world.names.size === 0 && candidates.every((it) => it === undefined || it.names)
+  const fresh = world.entries.filter(({ mayBePinned }) => !mayBePinned)
+  const isFollowing = world.entries.some(({ claims }) => claims.has('follow'))
   const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : [])]
   const startMs = Date.now()
   const { code, results, said } = await runBackup<Restored>(world, args.at, 'restore', ...words)
@@ -75,14 +106,19 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
     const shown = pins.find(({ cid }) => cid === entry.item.cid)
     // Exit code 0 promises all content, whatever has happened to the backup.
     const saved = { claims, isWhole: code === 0 || (isWhole && !backup.isHarmed) }
-    restorePin(world, entry, saved, shown, Boolean(withNames))
+    restorePin(world, entry, saved, shown)
   }
-  if (!withNames || backup.names === undefined) return
-  const { names, feed, followOptions, lists } = backup.names
-  for (const [label, path] of names) world.names.set(label, path)
-  Object.assign(world, { feed, followOptions })
-  const restored = await readLists(world)
-  demand(restored === lists, 'lists-not-restored', `the backup had ${lists}, and the cluster has ${restored}`)
+  if (withNames && backup.names) {
+    for (const [label, path] of backup.names.names) world.names.set(label, path)
+    world.feed = backup.names.feed
+  }
+  const [follow] = backup.lists.follows
+  if (follow && !isFollowing && follow.path === world.names.get('feed') && follow.cid !== world.feed?.item.cid)
+    throw new Undecided('the restored follow moves on to other content')
+  const lists = await readLists(world)
+  const message = `the backup has ${JSON.stringify(backup.lists)}, and the cluster has ${JSON.stringify(lists)}`
+  demand(!withNames || code !== 0 || isDeepStrictEqual(lists, backup.lists), 'lists-not-restored', message)
+  await restoreLists(world, backup, lists, fresh)
 }
 
 export const restoreOperations: Operations = {
