@@ -7,12 +7,7 @@ import { isFailure, Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
 /** The seeds of a group have the same setup, and share a cluster. */
-const GROUPS = [
-  [0, 1, 3, 5, 6, 7],
-  [20, 21, 22, 23, 28],
-  [30, 31, 34, 35, 37],
-  [41, 45, 46, 49]
-]
+const GROUPS = [[6], [21, 28, 835], [610, 1926], [41, 2764]]
 const PATIENCE_MS = 60_000
 
 const runner = new Runner(PATIENCE_MS)
@@ -21,7 +16,10 @@ after(() => runner.close())
 /** Shrunk sequences that have failed. */
 const SCRIPTS = [
   'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
-  'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc'
+  'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc',
+  'cluster; add item=a; pin-unfetchable; backup; rm-all scheduled; prune keep=last-2',
+  'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
+  'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names'
 ]
 
 for (const script of SCRIPTS)
