@@ -16,7 +16,7 @@ import { makeLeader } from './support/released-folders.ts'
 import { addSharded, collectAll, succeed } from './support/sharded.ts'
 import { tier } from './support/tier.ts'
 
-/** The latest release is tested with each change, and the oldest one that can share a cluster with this one before each release. */
+/** The latest release with a lower feature level is tested with each change, and the oldest one that can share a cluster with this one before each release. */
 const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : { commit: '14112792', version: '0.7.0' }
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
