@@ -145,7 +145,11 @@ export async function judgeRemoval(world: World): Promise<void> {
     const pins = await cluster.pins()
     cluster.isUsedUp ||= world.mayHaveLeftovers && pins.length > 0
     if (world.mayHaveLeftovers && pins.length > 0) return
-    demand(pins.length === 0, 'surplus', `after all removals, these stay: ${pins.map(({ type }) => type)}`)
+    demand(
+      pins.length === 0,
+      'surplus',
+      `after all removals, these stay: ${pins.map(({ type, name }) => `${type} "${name}"`)}`
+    )
     await collect(client.purgePins({ all: true }))
     for (const { daemon } of cluster.peers.filter(({ hasGivenDisks }) => hasGivenDisks))
       await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
