@@ -21,13 +21,22 @@ export interface Client {
   readonly prefix?: string | undefined
 }
 
+/** Anybody can pose as a proxy, so the log names only this many. */
+const MAX_REPORTED = 8
+
 export class TrustedProxies {
   readonly #ranges = new BlockList()
   readonly #trustsUnix: boolean
   readonly #isEmpty: boolean
+  readonly #onUntrusted: ((address: string) => void) | undefined
+  readonly #reported = new Set<string>()
 
-  /** @param entries - addresses, CIDR ranges, and `unix` */
-  constructor(entries: readonly string[]) {
+  /**
+   * @param entries - addresses, CIDR ranges, and `unix`
+   * @param onUntrusted - called once for each of the first few addresses whose headers are ignored
+   */
+  constructor(entries: readonly string[], onUntrusted?: (address: string) => void) {
+    this.#onUntrusted = onUntrusted
     for (const range of entries.map(parseRange))
       if (range !== undefined) this.#ranges.addSubnet(range.address, range.bits, range.family)
     this.#trustsUnix = entries.includes('unix')
@@ -37,7 +46,10 @@ export class TrustedProxies {
   /** @param isUnix - whether the request came through a Unix socket. A missing address does not tell, because a closed socket has none either */
   clientOf({ socket, headers }: Pick<IncomingMessage, 'socket' | 'headers'>, isUnix = false): Client {
     let address = unmapped(socket.remoteAddress ?? '')
-    if (this.#isEmpty || !(isUnix ? this.#trustsUnix : this.#has(address))) return { address }
+    if (this.#isEmpty || !(isUnix ? this.#trustsUnix : this.#has(address))) {
+      if ('x-forwarded-host' in headers || 'x-forwarded-for' in headers) this.#report(isUnix ? 'unix' : address)
+      return { address }
+    }
     const hops = listOf(headers['x-forwarded-for'])
     let proxies = 1
     for (let hop = ipOf(hops.pop()); hop !== undefined; hop = ipOf(hops.pop())) {
@@ -54,6 +66,12 @@ export class TrustedProxies {
       isHttps: reported('x-forwarded-proto')?.toLowerCase() === 'https',
       prefix: prefixOf(reported('x-forwarded-prefix'))
     }
+  }
+
+  #report(address: string): void {
+    if (address === '' || this.#reported.size === MAX_REPORTED || this.#reported.has(address)) return
+    this.#reported.add(address)
+    this.#onUntrusted?.(address)
   }
 
   #has(address: string): boolean {
@@ -97,6 +115,18 @@ export function rememberClient(request: IncomingMessage, client: Client): void {
 
 export const clientOf = (request: IncomingMessage): Client =>
   (request as Located)[CLIENT] ?? { address: request.socket.remoteAddress ?? '' }
+
+/**
+ * For an error that depends on the host of a request. It omits the address of the proxy, because strangers read it.
+ *
+ * @param section - such as `api.gateway`
+ * @returns undefined unless a proxy that is not trusted reports another host
+ */
+export function ignoredHost(request: IncomingMessage, section: string): string | undefined {
+  const [reported] = listOf(request.headers['x-forwarded-host'])
+  if (!reported || reported === request.headers.host || clientOf(request).isForwarded) return undefined
+  return `X-Forwarded-Host ${JSON.stringify(reported.slice(0, 80))} is ignored, because the address of the proxy is not in ${section}.trusted_proxies`
+}
 
 /** Whether a request shows signs of a proxy, trusted or not. Anybody can fake them, so use this only to be more careful. */
 export const mayBeForwarded = (request: IncomingMessage): boolean =>

@@ -7,6 +7,12 @@ export const FOREVER = 'public, max-age=29030400, immutable'
 /** The page of a directory may change with the version of this program. */
 export const FOR_A_WEEK = 'public, max-age=604800, stale-while-revalidate=2678400'
 
+/** With these, a browser keeps to the media type of an answer, runs no script in it, and gives it an origin of its own. */
+export const INERT_HEADERS = {
+  'x-content-type-options': 'nosniff',
+  'content-security-policy': 'sandbox allow-downloads'
+} as const
+
 /** For what a name points to. */
 export const cacheFor = (ttlMs: number): string => `public, max-age=${Math.max(0, Math.floor(ttlMs / 1000))}`
 

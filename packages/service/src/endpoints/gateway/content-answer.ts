@@ -7,6 +7,7 @@ import {
   type ByteCache,
   cidText,
   contentOf,
+  inlineBytes,
   isSymlink,
   type NodeCache,
   type OpenFile,
@@ -17,13 +18,13 @@ import type { ObjectNode, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-expor
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 import { headersOf } from '../rest/route-server.ts'
-import { contentDisposition, FOR_A_WEEK, rangeOf } from './answer.ts'
+import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
 import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
 import { quoted } from './errors.ts'
 import { endWith, piecesFor } from './file-body.ts'
-import { mediaTypeOf, mediaTypeOfName, SNIFFED_BYTES } from './media-type.ts'
+import { mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
 import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
 import type { ContentRequest } from './request.ts'
 import { Responder } from './responder.ts'
@@ -49,6 +50,8 @@ export class ContentAnswer extends Responder {
   readonly #key: string | undefined
   /** The headers that say how the content was found. */
   #pathHeaders: Readonly<Record<string, string>> = {}
+  /** Set for content that anybody can have made. It is not a site, and browsers must not run it. */
+  #isInert = false
 
   constructor(
     caches: Caches,
@@ -59,21 +62,26 @@ export class ContentAnswer extends Responder {
   ) {
     super(reply, wanted, blocks, signal)
     this.#caches = caches
-    this.#key = SmallAnswers.keyOf(reply.request.raw, wanted)
+    // The answer for content inside its CID changes when that is pinned or unpinned.
+    this.#key = inlineBytes(wanted.root) === undefined ? SmallAnswers.keyOf(reply.request.raw, wanted) : undefined
   }
 
-  async send(): Promise<FastifyReply> {
+  /** @param isStored - see `isStored` in `held-content.ts` */
+  async send(isStored: () => Promise<boolean> = async () => true): Promise<FastifyReply> {
     const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
     if (known !== undefined) return this.#sendAtOnce(200, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
     const { form } = address
+    // The other forms have fixed types, which browsers do not run.
+    this.#isInert = form === 'file' && !(await isStored())
+    if (this.#isInert) this.reply.headers(INERT_HEADERS)
     const above: CID[] = []
     let walked: Walked
     try {
       const blocks = form === 'car' ? noting(this.blocks, above) : this.blocks
       walked = await walk(root, base.length === 0 ? names : [...base, ...names], blocks, this.signal)
     } catch (error) {
-      const hasRules = hasOwnHost && form === 'file' && codeOf(error) === 'content-not-found'
+      const hasRules = hasOwnHost && form === 'file' && !this.#isInert && codeOf(error) === 'content-not-found'
       const redirect = hasRules ? await this.#redirectRule() : undefined
       if (redirect === undefined) throw error
       return this.#followRule(redirect)
@@ -181,11 +189,13 @@ export class ContentAnswer extends Responder {
       type = mediaTypeOf(filename, await firstOf(content(0, sniffedBytes)))
       this.#caches.types.add(etag, type, 2 * type.length)
     }
+    const sentType = this.#isInert ? passiveType(type) : type
     const headers: Record<string, string> = {
-      'content-type': type,
+      'content-type': sentType,
       'content-length': String(length),
       'accept-ranges': 'bytes',
-      'cache-control': this.cacheControl(),
+      // A pin gives the file its own type.
+      'cache-control': sentType === type ? this.cacheControl() : 'no-store',
       etag
     }
     if (filename !== '' || kind !== 'inline')

@@ -45,6 +45,25 @@ export async function heldBlocks(
   throw notHeld(root)
 }
 
+/**
+ * Whether somebody with the right to pin has put a root of `heldBlocks` into the cluster. Anybody can make a CID that contains its content, so such a
+ * CID counts only if it is pinned. It does not count while the pinset cannot be read.
+ */
+export async function isStored(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<boolean> {
+  const bytes = inlineBytes(root)
+  if (bytes === undefined) return true
+  // Health checks ask for the empty CID, and must not wait for a leader.
+  if (bytes.length === 0) return false
+  try {
+    if (await isPinned(parts, root)) return true
+    await parts.pins.refresh('default', { signal })
+    return await isPinned(parts, root)
+  } catch {
+    signal.throwIfAborted()
+    return false
+  }
+}
+
 /** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */
 function fromMembers(
   parts: HeldContentComponents,

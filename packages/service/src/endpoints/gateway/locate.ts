@@ -4,11 +4,12 @@
  * @see https://specs.ipfs.tech/http-gateways/dnslink-gateway/
  */
 
+import { isIP } from 'node:net'
 import { ApiError, RouteNotFoundError } from '@quorate/client/api'
 import { cidText } from '@quorate/ipfs/dag'
 import type { FastifyRequest } from 'fastify'
 import { codeOf } from '../../http/error-response.ts'
-import { clientOf, mayBeForwarded } from '../../http/forwarded.ts'
+import { clientOf, ignoredHost, mayBeForwarded } from '../../http/forwarded.ts'
 import type { Names, ResolvedName } from '../../ports.ts'
 import { quoted } from './errors.ts'
 import { checkedLabel, domainOf, type Host, keyOf, labelOfCid, labelOfName } from './hosts.ts'
@@ -17,6 +18,7 @@ import { type Address, type ContentRequest, parseRoot, withoutDots } from './req
 /** How long a host without a DNSLink serves `/ipfs/…` before DNS is asked again. */
 const RECHECK_MS = 60_000
 const MAX_HOSTS = 1024
+const SECTION = 'api.gateway'
 
 export type Located =
   | ContentRequest
@@ -49,7 +51,8 @@ export class Locator {
 
   #byPath(request: FastifyRequest, host: Host, address: Address, signal: AbortSignal): Located | Promise<Located> {
     const [namespace, id, ...names] = address.parts
-    if ((namespace !== 'ipfs' && namespace !== 'ipns') || id === undefined || id === '') throw new RouteNotFoundError()
+    if ((namespace !== 'ipfs' && namespace !== 'ipns') || id === undefined || id === '')
+      throw new RouteNotFoundError(`not found: ${whyNoSite(request, host, address)}`)
     const rest = (): string => address.path.split('/').slice(3).join('/') + address.search
     // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
     const hasSubdomains = host.kind === 'parent' || (host.kind === 'local' && !mayBeForwarded(request.raw))
@@ -116,7 +119,11 @@ export class Locator {
       const isAbsent = code === 'content-not-found' || code === 'bad-request'
       // A gateway keeps working while DNS does not, but a site does not turn into a gateway.
       const mayBeSite = code === 'rate-limited' || (!isAbsent && this.#known.get(host.name) === 'site')
-      if (mayBeSite || !isContentPath(address)) throw error
+      if (mayBeSite || !isContentPath(address)) {
+        // The name is then that of the gateway, and a DNS record for it would not help.
+        const ignored = isAbsent ? ignoredHost(request.raw, SECTION) : undefined
+        throw ignored === undefined ? error : new ApiError('content-not-found', ignored, { cause: error })
+      }
       this.#remember(host.name, performance.now() + RECHECK_MS)
       return await this.#byPath(request, host, address, signal)
     }
@@ -133,6 +140,21 @@ export class Locator {
 }
 
 const isContentPath = ({ parts }: Address): boolean => parts[0] === 'ipfs' || parts[0] === 'ipns'
+
+/** Tells the usual mistakes with a site and its reverse proxy apart. */
+function whyNoSite({ raw, headers }: FastifyRequest, host: Host, address: Address): string {
+  const paths = 'content is at /ipfs/<CID> and /ipns/<name>'
+  if (isContentPath(address)) return `the path names nothing: ${paths}`
+  const ignored = ignoredHost(raw, SECTION)
+  if (ignored !== undefined) return ignored
+  const name = (headers.host ?? '').replace(/:\d+$/, '')
+  const noSite = `the host ${quoted(name)} is not a site`
+  if (host.kind === 'parent') return `${noSite}, because it is in ${SECTION}.subdomain_hosts: ${paths}`
+  if (name.includes('.') && !name.startsWith('[') && isIP(name) === 0)
+    return `${noSite}, because it is not in ${SECTION}.allowed_hosts: ${paths}`
+  // With its default settings, nginx sends no header that reveals it.
+  return `${noSite}: ${paths}. A reverse proxy in front of a site must pass on the Host header of the browser`
+}
 
 const schemeOf = (request: FastifyRequest): string => (clientOf(request.raw).isHttps ? 'https' : request.protocol)
 

@@ -44,6 +44,14 @@ export function mediaTypeOfName(name: string): string | undefined {
 export const mediaTypeOf = (name: string, start: Uint8Array): string =>
   mediaTypeOfName(name) ?? withCharset(sniff(start))
 
+/** Types that no browser runs or applies to a page. */
+const PASSIVE =
+  /^(?:text\/plain|image\/(?:png|jpeg|gif|webp|avif)|(?:audio|video|inode)\/[\w.-]+|application\/(?:json|octet-stream))(?:;|$)/
+
+/** The type itself if it is passive. Otherwise one with which a browser only shows or saves the bytes. */
+export const passiveType = (type: string): string =>
+  PASSIVE.test(type) ? type : /^text\/|\bxml\b/.test(type) ? withCharset('text/plain') : UNKNOWN
+
 const withCharset = (type: string): string => (type.startsWith('text/') ? `${type}; charset=utf-8` : type)
 
 function sniff(start: Uint8Array): string {

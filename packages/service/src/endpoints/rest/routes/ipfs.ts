@@ -2,6 +2,7 @@
 
 import { routes } from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
+import { INERT_HEADERS } from '../../gateway/answer.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerBytes } from '../stream-answer.ts'
@@ -19,6 +20,8 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
       response.writeHead(200, {
         ...headersOf(reply),
         'Content-Type': 'application/octet-stream',
+        // The web page has the same origin, and its policy allows every script from there.
+        ...INERT_HEADERS,
         // Escaped, because names may contain characters that are invalid in a header.
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
