@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { copyFileSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs'
+import { copyFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -22,25 +22,14 @@ const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : 
 const PAUSE_MS = 100
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
-/** Builds the sources of the release with the libraries of this checkout, which needs no registry. */
+/** Builds the sources of the release with the libraries of its own lock file. */
 function buildRelease(folder: string): Programs {
   const archive = join(folder, 'release.tar')
   execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE.commit])
   execFileSync('tar', ['-xf', archive, '-C', folder])
-  // Without the packages of this checkout, which would replace those of the release.
-  const linkLibraries = (libraries: string): void => {
-    mkdirSync(join(folder, libraries), { recursive: true })
-    for (const name of readdirSync(join(root, libraries))) {
-      if (name !== '@quorate') symlinkSync(join(root, libraries, name), join(folder, libraries, name))
-    }
-  }
-  linkLibraries('node_modules')
-  mkdirSync(join(folder, 'node_modules/@quorate'))
-  for (const name of readdirSync(join(folder, 'packages'))) {
-    symlinkSync(join(folder, 'packages', name), join(folder, 'node_modules/@quorate', name))
-    const libraries = join('packages', name, 'node_modules')
-    if (existsSync(join(root, libraries))) linkLibraries(libraries)
-  }
+  // The root has only the tools of the tests.
+  const options = ['--workspaces', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
+  execFileSync('npm', ['ci', ...options, '--loglevel=error'], { cwd: folder })
   const dist = join(folder, 'built/dist')
   execFileSync(process.execPath, ['--conditions=quorate-source', join(folder, 'packages/quorate/build.ts'), dist])
   copyFileSync(join(folder, 'packages/quorate/package.json'), join(folder, 'built/package.json'))

@@ -9,12 +9,13 @@ function messagesOf(thrown: unknown): string[] {
   const message = thrown instanceof Error ? thrown.message : String(thrown)
   if (OWN_ADDRESS.test(message)) return ['the only known address is that of this peer itself']
   if (NO_ANSWER.test(message)) return ['no answer in time']
-  const [, other] = UNEXPECTED_PEER.exec(message) ?? []
+  const other = UNEXPECTED_PEER.exec(message)?.slice(1).find(Boolean)
   return [other === undefined ? message : `another peer, ${other}, answers at its address`]
 }
 
-/** How libp2p says that a machine has a new identity, or its address belongs to another machine now. */
-const UNEXPECTED_PEER = /^Payload identity key (\S+) does not match expected remote identity key/
+/** How Noise and libp2p say that a machine has a new identity, or its address belongs to another machine now. */
+const UNEXPECTED_PEER =
+  /^Payload identity key (\S+) does not match expected remote identity key|^Expected remote peer \S+ but connected to (\S+)/
 
 /** How libp2p and Node say that an attempt took too long. */
 const NO_ANSWER = /^The operation was aborted( due to timeout)?$/

@@ -83,7 +83,9 @@ class TlsEncrypter implements ConnectionEncrypter {
       const connection = new TlsConnection(socket, transport)
       const remotePeer = await peerOfCertificate(certificate)
       if (expected?.equals(remotePeer) === false)
-        throw new UnexpectedPeerError(`The peer is ${remotePeer.toString()}, not ${expected.toString()}`)
+        throw new UnexpectedPeerError(
+          `Expected remote peer ${expected.toString()} but connected to ${remotePeer.toString()}`
+        )
       const streamMuxer = muxers.get(socket.alpnProtocol || NO_MUXER)
       return { connection, remotePeer, ...(streamMuxer && { streamMuxer }) }
     } catch (error) {

@@ -10,6 +10,7 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tls as libraryTls } from '@libp2p/tls'
+import { errorMessage } from '@quorate/base'
 import type { Libp2p } from 'libp2p'
 import { createCredentials } from '../../src/tls/certificate.ts'
 import { tls } from '../../src/tls/tls.ts'
@@ -51,7 +52,7 @@ describe('tls', () => {
     const [dialer, listener] = [await openTls(context), await openTls(context)]
     const address = listener.getMultiaddrs()[0]!.decapsulate(`/p2p/${listener.peerId.toString()}`)
     const other = address.encapsulate(`/p2p/${peerIdFromPrivateKey(identity).toString()}`)
-    await assert.rejects(dialer.dial(other), /The peer is \w+, not \w+/)
+    assert.match(await dialer.dial(other).then(String, errorMessage), /another peer, \w+, answers at its address/)
   })
 
   it('closes the socket of a connection that is aborted while it shuts down', async (context) => {
