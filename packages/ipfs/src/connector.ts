@@ -68,9 +68,43 @@ export interface AnnounceStatus {
 
 /**
  * Whether the public network can find the content of a node. `reached`: it announces a public address, and a stranger has connected from the internet.
- * `announced`: none has. `local`: it announces only addresses in the allowed networks. `silent`: the configuration turns announcing off.
+ * `announced`: none has. `closed`: strangers have tried in vain. `refusing`: it has lately had no room for a stranger. `local`: it announces only addresses
+ * in the allowed networks. `silent`: the configuration turns announcing off.
  */
-export type PublicReachState = 'reached' | 'announced' | 'local' | 'silent' | 'no-address' | 'no-dht'
+export type PublicReachState =
+  | 'reached'
+  | 'announced'
+  | 'closed'
+  | 'refusing'
+  | 'local'
+  | 'silent'
+  | 'no-address'
+  | 'no-dht'
+
+/** What a node has observed of its records in the DHT. */
+export interface AnnounceHealth {
+  /** `confirmed`: servers of the DHT hold the records, or there is nothing to announce. `pending`: that is not known yet. */
+  readonly state: 'confirmed' | 'pending' | 'failing'
+  /** Short. Empty if confirmed. */
+  readonly detail: string
+}
+
+/** What a public node has observed of the public network. */
+export interface PublicStatus {
+  readonly state: PublicReachState
+  /** The addresses that it announces, without its ID. */
+  readonly addresses: readonly MultiaddrString[]
+  /** Its outer address, if other nodes have failed to connect to it. */
+  readonly closedAddress?: MultiaddrString
+  /** The configured DNS names that it does not announce, because strangers cannot use them. */
+  readonly privateNames: readonly string[]
+  /** An address of each bootstrap node whose last dial has failed. */
+  readonly silentBootstrapNodes: readonly MultiaddrString[]
+  /** The hosts of the routers whose last request got no answer. */
+  readonly silentRouters: readonly string[]
+  /** Undefined if the node announces nothing. */
+  readonly announcing?: AnnounceHealth
+}
 
 /** What a node has found when it read its copy of a pin. */
 export interface PinCheck {

@@ -9,6 +9,7 @@
 import { noise } from '@chainsafe/libp2p-noise'
 import { identify } from '@libp2p/identify'
 import type { PrivateKey } from '@libp2p/interface'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
@@ -19,9 +20,15 @@ import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
+import type { ConnectionLimits } from './transport/connection-limits.ts'
 import type { DialGuard } from './transport/dial-guard.ts'
 import type { CertificateFiles } from './transport/web-socket-listener.ts'
 import { webSockets } from './transport/web-sockets.ts'
+
+/** `ConnectionLimits` keeps the strangers far below this. */
+const OUT_OF_REACH = 10_000
+/** The routing table keeps peers that are not connected, and has no addresses of its own. libp2p would forget them after an hour. */
+const PEER_AGE_MS = 48 * 3_600_000
 
 export interface HostInit {
   readonly network: EmbeddedNetwork
@@ -32,6 +39,9 @@ export interface HostInit {
   readonly certificate?: CertificateFiles | undefined
   /** Only a public node uses it. */
   readonly guard: DialGuard
+  readonly limits: ConnectionLimits
+  /** The address that the node has learned from others, if it is confirmed. */
+  readonly outerAddress: () => Multiaddr | undefined
   /** True if this address belongs to a trusted node or a remote node. */
   readonly isSource: (address: Multiaddr) => boolean
 }
@@ -40,15 +50,20 @@ export interface HostInit {
 export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   const isPublic = init.network === 'public'
   const basic = { announceListenAddresses, identify: identify(), ping: ping() }
-  const { guard, certificate } = init
+  const { guard, limits, certificate } = init
   const dialOrder = new DialOrder(init.isSource)
+  const self = peerIdFromPrivateKey(init.privateKey)
+  const withOuter = (addresses: Multiaddr[]): Multiaddr[] => {
+    const outer = init.outerAddress()?.encapsulate(`/p2p/${self}`)
+    return outer === undefined || addresses.some((one) => one.equals(outer)) ? addresses : [...addresses, outer]
+  }
   return {
     start: false,
     privateKey: init.privateKey,
     addresses: {
       listen: [...init.listenMultiaddrs],
       appendAnnounce: [...(init.announceMultiaddrs ?? [])],
-      announceFilter: (addresses) => offered(addresses)
+      announceFilter: (addresses) => offered(withOuter(addresses))
     },
     transports: [
       dialOrder.watch(isPublic ? guard.watch(tcp()) : tcp()),
@@ -58,21 +73,24 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
           lookupFor: (address, host) => (isPublic ? guard.lookupFor(address, host) : undefined)
         })
       )
-    ],
+    ].map((transport) => limits.watch(transport)),
     // TLS is faster for large transfers. Older releases and some other nodes have only Noise.
     connectionEncrypters: [tls(), fastNoise(noise())],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
       addressSorter: dialOrder.compare,
-      maxConnections: isPublic ? 300 : 1000,
-      // The defaults (5 connections a second, 10 at once) would reject trusted nodes that share an IP address.
+      maxConnections: OUT_OF_REACH,
+      maxParallelDials: OUT_OF_REACH,
+      maxDialQueueLength: OUT_OF_REACH,
+      maxIncomingPendingConnections: OUT_OF_REACH,
+      // The default (5 connections a second) would reject trusted nodes that share an IP address.
       inboundConnectionThreshold: 100,
-      maxIncomingPendingConnections: 100,
       reconnectRetries: 0
     },
     // A node under load may answer a ping late, which must not interrupt a transfer.
     connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 30_000 } },
-    connectionGater: isPublic ? {} : { denyDialMultiaddr: (address) => !init.isSource(address) },
+    connectionGater: { ...limits.gater, ...(!isPublic && { denyDialMultiaddr: (address) => !init.isSource(address) }) },
+    peerStore: { maxAddressAge: PEER_AGE_MS, maxPeerAge: PEER_AGE_MS },
     // Each service declares the libp2p components that it needs, which the type of the map cannot express.
     services: (isPublic ? { ...basic, dht: await dhtService(guard) } : basic) as NonNullable<Libp2pOptions['services']>
   }

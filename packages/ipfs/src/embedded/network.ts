@@ -2,16 +2,16 @@
  * The network of the embedded node: its libp2p host, its permanent connections, and the block exchange. Called by `node.ts`.
  */
 
+import { randomBytes } from 'node:crypto'
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { isPrivate } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
-import { connectedPeers, hostOf } from '@quorate/wire/hosts'
+import { connectedPeers } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
-import type { PublicReachState, SwarmRoles } from '../connector.ts'
+import type { PublicReachState, PublicStatus, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
@@ -27,18 +27,18 @@ import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { hostOptions } from './network-config.ts'
+import { PublicAddresses } from './reach/public-addresses.ts'
 import { DhtClient } from './routing/dht-client.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
 import type { PublicRouting } from './routing/public-routing.ts'
 import { peerOf, Swarm } from './swarm.ts'
-import { AddressGuard, isPublicIp } from './transport/address-guard.ts'
+import { AddressGuard } from './transport/address-guard.ts'
+import { ConnectionLimits } from './transport/connection-limits.ts'
 import { DialGuard } from './transport/dial-guard.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
-/** How long a connection from the internet counts as proof that this node can be reached. */
-const REACHED_MS = 24 * 3_600_000
 
 /** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
@@ -67,6 +67,7 @@ interface PublicParts {
   readonly routing: PublicRouting
   readonly addresses: AddressGuard
   readonly dials: DialGuard
+  readonly announceMultiaddrs: readonly string[]
 }
 
 /** How one pin gets the blocks that the sources lack. */
@@ -96,15 +97,23 @@ export class Network {
   readonly #reader: RemoteReader
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
-  #reachedAtMs = Number.NEGATIVE_INFINITY
+  readonly #limits: ConnectionLimits
+  readonly #own: PublicAddresses | undefined
+  readonly #addressListeners: (() => void)[] = []
 
-  private constructor(libp2p: Libp2p, components: NetworkComponents, publicParts: PublicParts | undefined) {
+  private constructor(
+    libp2p: Libp2p,
+    components: NetworkComponents,
+    limits: ConnectionLimits,
+    publicParts: PublicParts | undefined
+  ) {
     const isPublic = publicParts !== undefined
     const { blocks, keeper, logger } = components
     this.#components = components
     this.#libp2p = libp2p
     this.#connected = connectedPeers(libp2p)
     this.#public = publicParts
+    this.#limits = limits
     this.#swarm = new Swarm(libp2p, logger)
     const swarm = this.#swarm
     const isSource = (peer: string): boolean => swarm.isSource(peer)
@@ -140,7 +149,12 @@ export class Network {
     this.#suppliers = suppliers
     this.#privateHost = isPublic
       ? undefined
-      : new PrivateHost({ libp2p, mayRead, isSource, onRefused: (stream, peer) => suppliers.accept(stream, peer) })
+      : new PrivateHost({
+          libp2p,
+          mayRead,
+          isSource,
+          onRefused: (stream, peer) => suppliers.accept(stream, peer)
+        })
     this.exchange = new Exchange({
       libp2p: this.#privateHost?.libp2p ?? libp2p,
       blocks,
@@ -148,15 +162,38 @@ export class Network {
       answersDirectly: (peer) => this.#client.answers(peer.toString()),
       hasOtherPeers: () => this.#client.hasOthers()
     })
-    libp2p.addEventListener('connection:open', ({ detail: { direction, remoteAddr, remotePeer } }) => {
-      if (isPublic && direction === 'inbound' && !isSource(remotePeer.toString()) && isPublicIp(hostOf(remoteAddr)))
-        this.#reachedAtMs = performance.now()
-    })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
       if (!isSource(detail.toString())) return
       this.#client.onConnected(detail.toString())
       this.exchange.askSourcesNow()
     })
+    this.#own = publicParts && this.#watchAddresses(publicParts)
+  }
+
+  #watchAddresses({ routing, addresses, announceMultiaddrs }: PublicParts): PublicAddresses {
+    const own = new PublicAddresses(
+      {
+        libp2p: this.#libp2p,
+        guard: addresses,
+        isSource: (peer) => this.isSource(peer),
+        explore: async (signal) => routing.dhtPeerCount > 0 && (await this.dht.closestPeers(randomBytes(32), signal)),
+        arrivals: () => this.#limits.arrivals,
+        onChange: () => this.#tellAddressChange(),
+        logger: this.#components.logger
+      },
+      announceMultiaddrs
+    )
+    let isInDht = false
+    const compare = (): void => {
+      const wasInDht = isInDht
+      isInDht = routing.dhtPeerCount > 0
+      if (wasInDht || !isInDht) return
+      own.checkSoon()
+      this.#tellAddressChange()
+    }
+    this.#libp2p.addEventListener('peer:identify', compare)
+    this.#libp2p.addEventListener('peer:disconnect', compare)
+    return own
   }
 
   /** Resolves when the node listens. @throws if the address is in use */
@@ -165,31 +202,42 @@ export class Network {
     let network: Network | undefined
     const addresses = new AddressGuard(init.allowedNetworks ?? [])
     const dials = new DialGuard(addresses)
+    const announceMultiaddrs = init.announceMultiaddrs ?? []
+    const limits = new ConnectionLimits({
+      isKnown: (peer) => (network === undefined ? false : network.#swarm.isKnown(peer)),
+      isNeeded: ({ remoteAddr }) => !isPublic || dials.isOrigin(remoteAddr)
+    })
     const libp2p = await createLibp2p(
       await hostOptions({
         network: init.network,
         privateKey: await loadOrCreateIdentity(init.folder, components.logger),
         listenMultiaddrs: init.listenMultiaddrs,
-        announceMultiaddrs: init.announceMultiaddrs ?? [],
+        announceMultiaddrs,
         certificate: init.certificate,
         guard: dials,
+        limits,
+        outerAddress: () => (network === undefined ? undefined : network.#own?.confirmed),
         isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
       })
     )
     const routing = isPublic
       ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
       : undefined
-    network = new Network(libp2p, components, routing && { routing, addresses, dials })
+    network = new Network(libp2p, components, limits, routing && { routing, addresses, dials, announceMultiaddrs })
+    limits.start(libp2p)
     await libp2p.start()
     await network.#rpc.start()
     await network.exchange.start()
     if (isPublic) void network.connectSwarm([], new AbortController().signal)
     await routing?.start()
+    await network.#own?.start()
     return network
   }
 
   async stop(): Promise<void> {
     this.#swarm.stop()
+    this.#limits.stop()
+    await this.#own?.stop()
     await this.#public?.routing.stop()
     this.#client.stop()
     this.#pushed.stop()
@@ -230,20 +278,35 @@ export class Network {
     return this.#public?.routing
   }
 
-  /** The addresses that are announced to the DHT: the public ones, and those in the allowed networks. */
+  /** The addresses that are announced to the DHT. */
   #announcedAddresses(): Multiaddr[] {
-    return this.#libp2p
-      .getMultiaddrs()
-      .filter((address) => !isPrivate(address) || this.#public?.addresses.isListed(hostOf(address)))
+    return this.#own?.announced() ?? []
+  }
+
+  /** Calls the listener when the announced addresses have changed, and when the node is back in the DHT. */
+  onAddressChange(listener: () => void): void {
+    this.#addressListeners.push(listener)
+  }
+
+  #tellAddressChange(): void {
+    for (const listener of this.#addressListeners) listener()
   }
 
   /** Undefined on a private node. */
+  publicStatus(): PublicStatus | undefined {
+    if (this.#public === undefined || this.#own === undefined) return undefined
+    const status = this.#own.status()
+    const isRefusing = this.#limits.isRefusing && status.addresses.length > 0
+    return {
+      ...status,
+      state: this.#public.routing.dhtPeerCount === 0 ? 'no-dht' : isRefusing ? 'refusing' : status.state,
+      silentBootstrapNodes: this.#swarm.silentBootstrapNodes(),
+      silentRouters: []
+    }
+  }
+
   publicReach(): PublicReachState | undefined {
-    if (this.#public === undefined) return undefined
-    if (this.#public.routing.dhtPeerCount === 0) return 'no-dht'
-    const addresses = this.#announcedAddresses()
-    if (addresses.every(isPrivate)) return addresses.length === 0 ? 'no-address' : 'local'
-    return performance.now() - this.#reachedAtMs < REACHED_MS ? 'reached' : 'announced'
+    return this.publicStatus()?.state
   }
 
   /** Access to the DHT of the public network. */

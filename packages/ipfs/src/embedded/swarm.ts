@@ -16,9 +16,6 @@ const LONGEST_PAUSE_MS = 30_000
 /** A relay that has restarted cannot connect to a node behind a router, so that node must not wait long. */
 const LONGEST_RELAY_PAUSE_MS = 2000
 const DIAL_TIMEOUT_MS = 10_000
-/** libp2p closes connections with this tag last. */
-const TAG = 'quorate-source'
-const TAG_VALUE = 100
 
 const ONLY_TRUSTED: SwarmRoles = { relays: [], remotes: [], readers: [], isComplete: false }
 
@@ -26,6 +23,8 @@ interface Link {
   readonly id: PeerId
   addresses: readonly Multiaddr[]
   readonly stop: AbortController
+  /** Whether the last dial has failed. */
+  isSilent: boolean
   /** Resolves after the first attempt, even if it failed. */
   readonly firstAttempt: Promise<void>
 }
@@ -61,6 +60,18 @@ export class Swarm {
   /** True for the trusted nodes and the readers. */
   mayRead(peer: string): boolean {
     return this.isTrusted(peer) || this.#readers.has(peer)
+  }
+
+  /** True for the sources, the readers and the bootstrap nodes. */
+  isKnown(peer: string): boolean {
+    return this.#links.has(peer) || this.#readers.has(peer)
+  }
+
+  /** An address of each bootstrap node that does not answer. */
+  silentBootstrapNodes(): string[] {
+    return [...this.#links]
+      .filter(([peer, { isSilent }]) => isSilent && !this.isSource(peer) && !this.isConnected(peer))
+      .map(([, { addresses }]) => String(addresses[0]))
   }
 
   isConnected(peer: string): boolean {
@@ -110,7 +121,6 @@ export class Swarm {
       if (wanted.has(name)) continue
       this.#links.delete(name)
       link.stop.abort()
-      this.#libp2p.peerStore.merge(link.id, { tags: { [TAG]: undefined } }).catch(() => undefined)
     }
     const attempts: Promise<void>[] = []
     for (const [name, peerAddresses] of wanted) {
@@ -146,6 +156,7 @@ export class Swarm {
       id: peerIdFromString(name),
       addresses,
       stop: new AbortController(),
+      isSilent: false,
       firstAttempt: new Promise((resolve) => {
         attempted = resolve
       })
@@ -158,8 +169,6 @@ export class Swarm {
   async #keepConnected(name: string, link: Link, attempted: () => void): Promise<void> {
     const stopped = link.stop.signal
     let pauseMs = FIRST_PAUSE_MS
-    let reported = false
-    await this.#libp2p.peerStore.merge(link.id, { tags: { [TAG]: { value: TAG_VALUE } } }).catch(() => undefined)
     while (!stopped.aborted) {
       if (this.#libp2p.getConnections(link.id).length === 0) {
         try {
@@ -167,10 +176,10 @@ export class Swarm {
             signal: AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
           })
           this.#logger.debug({ peer: name }, 'connected to an IPFS node')
-          reported = false
+          link.isSilent = false
         } catch (error) {
           if (stopped.aborted) break
-          if (!reported) {
+          if (!link.isSilent) {
             const addressList = link.addresses.map(String)
             const what = this.isSource(name) ? 'a known IPFS node' : 'an IPFS bootstrap node'
             this.#logger.info(
@@ -178,7 +187,7 @@ export class Swarm {
               `cannot reach ${what} yet`
             )
           }
-          reported = true
+          link.isSilent = true
         }
       }
       attempted()

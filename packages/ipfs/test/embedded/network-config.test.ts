@@ -8,6 +8,7 @@ import { hostOptions } from '../../src/embedded/network-config.ts'
 import { BOOTSTRAP_MULTIADDRS } from '../../src/embedded/routing/public-network.ts'
 import { peerOf } from '../../src/embedded/swarm.ts'
 import { AddressGuard } from '../../src/embedded/transport/address-guard.ts'
+import { ConnectionLimits } from '../../src/embedded/transport/connection-limits.ts'
 import { DialGuard } from '../../src/embedded/transport/dial-guard.ts'
 
 const privateKey = await generateKeyPair('Ed25519')
@@ -16,6 +17,8 @@ const stranger = '/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWFy2aGTktmLuZnvixXVkyctZTZq
 const init = {
   privateKey,
   guard: new DialGuard(new AddressGuard([])),
+  limits: new ConnectionLimits({ isKnown: () => false, isNeeded: () => false }),
+  outerAddress: () => undefined,
   listenMultiaddrs: ['/ip4/127.0.0.1/tcp/4001'],
   isSource: (address: unknown) => String(address) === trusted
 }

@@ -34,6 +34,11 @@ export class DialGuard {
     return { [Symbol.dispose]: () => count(-1) }
   }
 
+  /** Whether a running pin names this address. */
+  isOrigin(address: Multiaddr): boolean {
+    return this.#origins.has(withoutPeerId(address))
+  }
+
   /** False if a dial would be refused without resolving a name. */
   mayAllow(address: Multiaddr): boolean {
     const host = hostOf(address)

@@ -1,0 +1,152 @@
+/**
+ * Asks another node to dial this one. This is only the client of AutoNAT, so nobody can make this node dial. The libraries for libp2p are not used,
+ * because they always serve too, and get no observed TCP address to confirm. Called by `outer-address.ts`.
+ *
+ * @see https://github.com/libp2p/specs/tree/master/autonat
+ */
+
+import { randomBytes } from 'node:crypto'
+import type { Connection, Libp2p, Stream } from '@libp2p/interface'
+import { lpStream } from '@libp2p/utils'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { asError, ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+
+export const AUTONAT_V1 = '/libp2p/autonat/1.0.0'
+export const AUTONAT_V2 = '/libp2p/autonat/2/dial-request'
+export const DIAL_BACK = '/libp2p/autonat/2/dial-back'
+
+/** A server of version 1 reports a failed dial after 15 seconds. */
+const REQUEST_TIMEOUT_MS = 20_000
+const DIAL_BACK_TIMEOUT_MS = 5000
+const FRAMES = { maxDataLength: 8192 }
+/** A server may ask for this much data before it dials, so that it cannot be used to amplify an attack. */
+const MAX_DIAL_DATA_BYTES = 100_000
+const DIAL_DATA = new Uint8Array(4000)
+
+/** Field numbers and values of the two versions. */
+const v1 = { type: 1, dial: 2, response: 3, peer: 1, id: 1, addresses: 2, status: 1, ok: 0, dialError: 100 } as const
+const v2 = {
+  request: 1,
+  response: 2,
+  dataRequest: 3,
+  dataResponse: 4,
+  addresses: 1,
+  nonce: 2,
+  dataBytes: 2,
+  data: 1,
+  dialStatus: 3,
+  dialBackNonce: 1,
+  dialError: 100
+} as const
+const wire = { varint: 0, fixed64: 1, bytes: 2 } as const
+
+/** `open`: a connection has arrived. `closed`: the server says that its dial has failed. */
+export type DialResult = 'open' | 'closed' | 'unknown'
+
+export class AutoNat {
+  readonly #libp2p: Libp2p
+  readonly #arrivals: () => number
+  /** The nonces of the running requests, and whether each has come back. */
+  readonly #nonces = new Map<string, boolean>()
+
+  /** @param arrivals - counts the connections that strangers have begun to open */
+  constructor(libp2p: Libp2p, arrivals: () => number) {
+    this.#libp2p = libp2p
+    this.#arrivals = arrivals
+  }
+
+  async start(): Promise<void> {
+    await this.#libp2p.handle(DIAL_BACK, (stream, connection) => this.#onDialBack(stream, connection), {
+      maxInboundStreams: 2
+    })
+  }
+
+  /** Never rejects. The word of the server alone does not make an address `open`. */
+  async ask(server: Connection, protocol: string, address: Multiaddr, stopped: AbortSignal): Promise<DialResult> {
+    const signal = AbortSignal.any([stopped, AbortSignal.timeout(REQUEST_TIMEOUT_MS)])
+    let stream: Stream | undefined
+    try {
+      stream = await server.newStream(protocol, { signal })
+      const result = await (protocol === AUTONAT_V2
+        ? this.#askV2(stream, address, signal)
+        : this.#askV1(stream, address, signal))
+      stream.close({ signal }).catch(() => undefined)
+      return result
+    } catch (error) {
+      stream?.abort(asError(error))
+      return 'unknown'
+    }
+  }
+
+  async #askV1(stream: Stream, address: Multiaddr, signal: AbortSignal): Promise<DialResult> {
+    const messages = lpStream(stream, FRAMES)
+    const arrivals = this.#arrivals()
+    const peer = [field(v1.id, this.#libp2p.peerId.toMultihash().bytes), field(v1.addresses, address.bytes)]
+    const isDial = Uint8Array.of(v1.type << 3, 0)
+    await messages.write(Buffer.concat([isDial, field(v1.dial, field(v1.peer, ...peer))]), { signal })
+    const response = fieldsOf(fieldsOf((await messages.read({ signal })).subarray()).get(v1.response))
+    const status = response.get(v1.status) ?? v1.ok
+    if (status === v1.ok && this.#arrivals() > arrivals) return 'open'
+    return status === v1.dialError ? 'closed' : 'unknown'
+  }
+
+  async #askV2(stream: Stream, address: Multiaddr, signal: AbortSignal): Promise<DialResult> {
+    const messages = lpStream(stream, FRAMES)
+    const read = async () => fieldsOf((await messages.read({ signal })).subarray())
+    const nonce = randomBytes(8)
+    const key = nonce.toString('hex')
+    this.#nonces.set(key, false)
+    try {
+      const nonceTag = Uint8Array.of((v2.nonce << 3) | wire.fixed64)
+      await messages.write(field(v2.request, field(v2.addresses, address.bytes), nonceTag, nonce), { signal })
+      let message = await read()
+      if (message.has(v2.dataRequest)) {
+        const bytes = fieldsOf(message.get(v2.dataRequest)).get(v2.dataBytes)
+        if (typeof bytes !== 'number' || bytes > MAX_DIAL_DATA_BYTES) return 'unknown'
+        for (let sent = 0; sent < bytes; sent += DIAL_DATA.length)
+          await messages.write(field(v2.dataResponse, field(v2.data, DIAL_DATA)), { signal })
+        message = await read()
+      }
+      if (this.#nonces.get(key)) return 'open'
+      return fieldsOf(message.get(v2.response)).get(v2.dialStatus) === v2.dialError ? 'closed' : 'unknown'
+    } finally {
+      this.#nonces.delete(key)
+    }
+  }
+
+  /** libp2p aborts the stream if this rejects. */
+  async #onDialBack(stream: Stream, { direction }: Connection): Promise<void> {
+    const signal = AbortSignal.timeout(DIAL_BACK_TIMEOUT_MS)
+    const messages = lpStream(stream, FRAMES)
+    const nonce = fieldsOf((await messages.read({ signal })).subarray()).get(v2.dialBackNonce)
+    const key = nonce instanceof Uint8Array ? Buffer.from(nonce).toString('hex') : ''
+    // A nonce on a connection that this node has opened proves nothing.
+    if (direction !== 'inbound' || !this.#nonces.has(key)) throw new Error('no request has this nonce')
+    this.#nonces.set(key, true)
+    // An empty message means OK.
+    stream.send(Uint8Array.of(0))
+    await stream.close({ signal })
+  }
+}
+
+function field(number: number, ...parts: readonly Uint8Array[]): Uint8Array {
+  return new ByteWriter()
+    .varint((number << 3) | wire.bytes)
+    .bytes(Buffer.concat(parts))
+    .finish()
+}
+
+/** The last value of each field of a message of Protocol Buffers. @throws {MalformedError} also if the message is missing */
+export function fieldsOf(message: Uint8Array | number | undefined): Map<number, Uint8Array | number> {
+  if (!(message instanceof Uint8Array)) throw new MalformedError('a message of AutoNAT is missing')
+  const fields = new Map<number, Uint8Array | number>()
+  for (const reader = new ByteReader(message); reader.remaining > 0; ) {
+    const tag = reader.varint()
+    const [number, type] = [Math.floor(tag / 8), tag % 8]
+    if (type === wire.varint) fields.set(number, reader.varint())
+    else if (type === wire.fixed64) fields.set(number, reader.raw(8))
+    else if (type === wire.bytes) fields.set(number, reader.bytes())
+    else throw new MalformedError(`field ${number} of a message of AutoNAT has the type ${type}`)
+  }
+  return fields
+}

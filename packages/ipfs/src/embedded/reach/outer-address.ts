@@ -1,0 +1,144 @@
+/**
+ * Finds out at which address the internet reaches this node. The nodes that it dials report its IP address. The port is one that it listens on,
+ * and servers of AutoNAT are asked to dial the two together. Created by `public-addresses.ts`.
+ *
+ * @see docs/decisions/0064-being-reached.md
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Connection, IdentifyResult, Libp2p } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { hostOf } from '@quorate/wire/hosts'
+import { isPublicIp } from '../transport/address-guard.ts'
+import { networkOf } from '../transport/ip-network.ts'
+import { AUTONAT_V1, AUTONAT_V2, AutoNat, type DialResult } from './autonat.ts'
+import { Observations } from './observations.ts'
+
+/** The pause between checks doubles from the first to the longest. It is the longest while the address is open. */
+const FIRST_PAUSE_MS = 2000
+const LONGEST_PAUSE_MS = 3 * 60_000
+/** A check waits this long for the lookup that connects the node to further servers. */
+const EXPLORE_MS = 5000
+const SERVERS_PER_CHECK = 4
+/** One server may lie, or be unable to dial. */
+const MIN_FAILURES = 2
+
+export interface OuterAddressComponents {
+  readonly libp2p: Libp2p
+  /** Connects to some nodes of the DHT. */
+  readonly explore: (signal: AbortSignal) => Promise<unknown>
+  /** Counts the connections that strangers have begun to open. */
+  readonly arrivals: () => number
+  /** The address with this IP address at which the node should be reachable. */
+  readonly addressAt: (ip: string) => Multiaddr | undefined
+  readonly onChange: () => void
+}
+
+export interface OuterFinding {
+  readonly address: Multiaddr
+  readonly result: DialResult
+}
+
+export class OuterAddress {
+  readonly #components: OuterAddressComponents
+  readonly #autoNat: AutoNat
+  readonly #observations = new Observations()
+  /** The connected servers with their protocols. The one that was asked last is at the end. */
+  readonly #servers = new Map<Connection, string>()
+  readonly #stopped = new AbortController()
+  #woken = new AbortController()
+  #finding: OuterFinding | undefined
+  #running: Promise<void> | undefined
+
+  constructor(components: OuterAddressComponents) {
+    this.#components = components
+    const { libp2p, arrivals } = components
+    this.#autoNat = new AutoNat(libp2p, arrivals)
+    libp2p.addEventListener('peer:identify', ({ detail }) => this.#onIdentified(detail))
+    libp2p.addEventListener('connection:close', ({ detail }) => this.#servers.delete(detail))
+  }
+
+  /** Undefined until other nodes agree on a public address. */
+  get finding(): OuterFinding | undefined {
+    return this.#finding
+  }
+
+  async start(): Promise<void> {
+    await this.#autoNat.start()
+    this.#running = this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort()
+    await this.#running
+  }
+
+  /** Ends the pause before the next check. */
+  checkSoon(): void {
+    this.#woken.abort()
+  }
+
+  #onIdentified({ connection, observedAddr, protocols }: IdentifyResult): void {
+    const server = hostOf(connection.remoteAddr)
+    // Anybody can connect to this node, as often as they like.
+    if (connection.direction === 'inbound' || !server.includes('.') || observedAddr === undefined) return
+    const protocol = [AUTONAT_V2, AUTONAT_V1].find((one) => protocols.includes(one))
+    const isName = connection.remoteAddr.toString().startsWith('/dns')
+    if (protocol !== undefined && connection.status === 'open' && (isName || isPublicIp(server))) {
+      if (this.#servers.size === 0 && this.#finding?.result === 'unknown') this.checkSoon()
+      this.#servers.set(connection, protocol)
+    }
+    const before = this.#observations.agreed
+    this.#observations.add(server, hostOf(observedAddr))
+    const { agreed } = this.#observations
+    if (agreed !== undefined && agreed !== before) this.checkSoon()
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped
+    let pauseMs = FIRST_PAUSE_MS
+    while (!signal.aborted) {
+      await delay(pauseMs, undefined, { signal: AbortSignal.any([signal, this.#woken.signal]) }).catch(() => undefined)
+      const wasWoken = this.#woken.signal.aborted
+      this.#woken = new AbortController()
+      if (signal.aborted) return
+      // New connections bring current reports. Old ones may outlive a change of the address.
+      const exploring = AbortSignal.any([signal, AbortSignal.timeout(EXPLORE_MS)])
+      const explored = this.#components.explore(exploring).catch(() => undefined)
+      await Promise.all([this.#check(signal), explored])
+      if (this.#finding?.result === 'unknown') await this.#check(signal)
+      if (this.#finding?.result === 'open') pauseMs = LONGEST_PAUSE_MS
+      else pauseMs = wasWoken ? FIRST_PAUSE_MS : Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+      // Reports that keep changing must not keep the node busy.
+      await delay(FIRST_PAUSE_MS, undefined, { signal }).catch(() => undefined)
+    }
+  }
+
+  async #check(signal: AbortSignal): Promise<void> {
+    const { agreed } = this.#observations
+    const address = agreed === undefined ? this.#finding?.address : this.#components.addressAt(agreed)
+    if (address === undefined) return
+    if (this.#finding?.address.equals(address) !== true) this.#set({ address, result: 'unknown' })
+    // A server of version 1 dials the IP address that it sees, whichever one it is asked for.
+    if (agreed === undefined) return
+    const byNetwork = Map.groupBy(this.#servers, ([{ remoteAddr }]) => networkOf(hostOf(remoteAddr)))
+    const results = await Promise.all(
+      [...byNetwork.values()].slice(0, SERVERS_PER_CHECK).map(async (servers) => {
+        const [server, protocol] = servers[0]!
+        this.#servers.delete(server)
+        this.#servers.set(server, protocol)
+        const result = await this.#autoNat.ask(server, protocol, address, signal)
+        if (result === 'open' && this.#observations.agreed === agreed) this.#set({ address, result })
+        return result
+      })
+    )
+    const failures = results.filter((result) => result === 'closed').length
+    if (!results.includes('open') && failures >= MIN_FAILURES) this.#set({ address, result: 'closed' })
+  }
+
+  #set(finding: OuterFinding): void {
+    const before = this.#finding
+    this.#finding = finding
+    if (before?.result !== finding.result || !before.address.equals(finding.address)) this.#components.onChange()
+  }
+}
