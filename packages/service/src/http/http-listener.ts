@@ -40,8 +40,9 @@ import { type Certificate, readCertificate, watchCertificate } from './certifica
 import { Connections } from './connections.ts'
 import { corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
-import { clientOf, rememberClient, TrustedProxies } from './forwarded.ts'
+import { clientOf, ignoredHost, rememberClient, TrustedProxies } from './forwarded.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
+import { keepPrivate } from './private-answer.ts'
 import { RateLimit } from './rate-limit.ts'
 import { hostRefusal, originRefusal, type WebAccessPolicy } from './web-access.ts'
 
@@ -110,7 +111,11 @@ export class HttpListener implements Startable {
     this.#config = config
     this.#logger = logger
     this.#maxConnections = maxConnections
-    this.#proxies = new TrustedProxies(config.trustedProxies)
+    this.#proxies = new TrustedProxies(config.trustedProxies, (address) =>
+      logger.warn(
+        `${endpoint.name} ignores the X-Forwarded headers from ${address}. If that is your reverse proxy, add it to ${endpoint.section}.trusted_proxies`
+      )
+    )
     this.#rateLimit = new RateLimit(config)
   }
 
@@ -275,10 +280,10 @@ export class HttpListener implements Startable {
     const checksHost = !isSecure && allowsAnybody(config)
     let acceptedHost: string | undefined
     /** Nearly all requests have the same host as the one before. */
-    const checkHost = (host: string): void => {
+    const checkHost = (host: string, request: IncomingMessage): void => {
       if (!checksHost || host === acceptedHost) return
       const fault = hostRefusal(policy, host)
-      if (fault !== undefined) throw new ApiError('forbidden', fault)
+      if (fault !== undefined) throw this.#refusal(fault, request)
       acceptedHost = host
     }
     const ownHeaders = Object.entries(config.headers)
@@ -318,7 +323,7 @@ export class HttpListener implements Startable {
   /** Checks a request. Throws if it is rejected, answers it if it is a preflight request, and otherwise lets it pass. */
   #admit(
     policy: WebAccessPolicy,
-    checkHost: (host: string) => void,
+    checkHost: (host: string, request: IncomingMessage) => void,
     request: FastifyRequest,
     reply: FastifyReply
   ): Checked {
@@ -329,9 +334,9 @@ export class HttpListener implements Startable {
     if (ownHost === undefined && raw.httpVersion === '1.1')
       throw new ApiError('bad-request', 'the request has no Host header, which HTTP/1.1 needs')
     // Both names are checked, because a proxy may pass on an `X-Forwarded-Host` that a web page has set.
-    if (ownHost !== undefined) checkHost(ownHost)
+    if (ownHost !== undefined) checkHost(ownHost, raw)
     if (client.host !== undefined) {
-      checkHost(client.host)
+      checkHost(client.host, raw)
       raw.headers.host = client.host
     }
     const { host } = raw.headers
@@ -347,7 +352,7 @@ export class HttpListener implements Startable {
 
     const [fetchSite, fetchDest] = [header(raw, 'sec-fetch-site'), header(raw, 'sec-fetch-dest')]
     const originFault = originRefusal(policy, { method, host, isHttps: client.isHttps, origin, fetchSite, fetchDest })
-    if (originFault !== undefined) throw new ApiError('forbidden', originFault)
+    if (originFault !== undefined) throw this.#refusal(originFault, raw)
 
     const role = this.#endpoint.roleFor(request)
     const { tokens, tokenHeader } = this.#endpoint
@@ -368,6 +373,7 @@ export class HttpListener implements Startable {
           reply.header('WWW-Authenticate', sender.challenge)
           throw new UnauthorizedError(sender.message)
         }
+        if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
         checkRole(sender, role)
         rememberSender(raw, sender)
       }
@@ -380,6 +386,12 @@ export class HttpListener implements Startable {
       if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
       return admitSender(checked)
     })
+  }
+
+  /** For a host or an origin that is refused. A proxy that is not trusted may be the cause. */
+  #refusal(fault: string, request: IncomingMessage): ApiError {
+    const ignored = ignoredHost(request, this.#endpoint.section)
+    return new ApiError('forbidden', ignored === undefined ? fault : `${fault}. ${ignored}`)
   }
 
   #answerError(reply: FastifyReply, error: unknown): FastifyReply {

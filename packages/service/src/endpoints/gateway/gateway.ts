@@ -18,7 +18,7 @@ import { answerSignal } from './answer-signal.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
 import { sendRecord } from './downloads.ts'
 import { errorResponse } from './errors.ts'
-import { heldBlocks, isOnThisNode } from './held-content.ts'
+import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { Locator } from './locate.ts'
 import { NearBlocks } from './near-blocks.ts'
@@ -102,7 +102,7 @@ function register(
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
       return reply.code(412).send()
     const blocks = readableBlocks(await heldBlocks(parts, near, wanted.root, signal), signal, caches.nodes)
-    return new ContentAnswer(caches, reply, wanted, blocks, signal).send()
+    return new ContentAnswer(caches, reply, wanted, blocks, signal).send(() => isStored(parts, wanted.root, signal))
   }
 
   app.route({
