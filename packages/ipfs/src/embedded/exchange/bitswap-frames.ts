@@ -1,5 +1,5 @@
 /**
- * Encodes the two parts of a bitswap 1.2.0 message that `suppliers.ts` needs: requests for blocks, and blocks. `@helia/bitswap` does not export its
+ * Encodes the parts of a bitswap 1.2.0 message that a node needs to fetch blocks: requests, and their answers. `@helia/bitswap` does not export its
  * codec. A message is a Protocol Buffers message with its length before it.
  *
  * @see https://specs.ipfs.tech/bitswap-protocol/
@@ -12,13 +12,20 @@ import { hashFunctionOf, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 
 export const BITSWAP_PROTOCOL = '/ipfs/bitswap/1.2.0'
 
-/** Field numbers of the message, of its want list, of an entry there, and of a block. */
+/** Field numbers of the message, of its want list, of an entry there, of a block, and of a presence. */
 const WANTLIST = 1
 const PAYLOAD = 3
+const PRESENCE = 4
 const ENTRY = 1
 const ENTRY_CID = 1
+const PRIORITY = 2
+const CANCEL = 3
+const WANT_TYPE = 4
+const SEND_DONT_HAVE = 5
 const PREFIX = 1
 const DATA = 2
+const PRESENCE_CID = 1
+const PRESENCE_TYPE = 2
 /** Wire types of Protocol Buffers. Bitswap uses no others. */
 const VARINT = 0
 const BYTES = 2
@@ -31,10 +38,47 @@ const field = (number: number, bytes: Uint8Array): Uint8Array =>
     .bytes(bytes)
     .finish()
 
-/** A message that requests these blocks, with its length before it. */
-export function encodeWants(cids: readonly CID[]): Uint8Array {
-  const entries = cids.map((cid) => field(ENTRY, field(ENTRY_CID, cid.bytes)))
-  return new ByteWriter().bytes(field(WANTLIST, Buffer.concat(entries))).finish()
+/** Fields with the value 1. */
+const flags = (...numbers: number[]): Uint8Array =>
+  Uint8Array.from(numbers.flatMap((number) => [(number << 3) | VARINT, 1]))
+
+const REQUESTS = {
+  /** A node that lacks the block does not answer. */
+  silent: flags(),
+  block: flags(PRIORITY, SEND_DONT_HAVE),
+  /** Asks whether the node has the block. It may send a small one instead. */
+  have: flags(PRIORITY, WANT_TYPE, SEND_DONT_HAVE),
+  cancel: flags(CANCEL)
+}
+
+export type Request = keyof typeof REQUESTS
+
+const frameOf = (wantlist: Uint8Array): Uint8Array => new ByteWriter().bytes(field(WANTLIST, wantlist)).finish()
+
+/** A message with one request for each block, with its length before it. */
+export function encodeWants(cids: readonly CID[], request: Request = 'silent'): Uint8Array {
+  const entries = cids.map((cid) => field(ENTRY, Buffer.concat([field(ENTRY_CID, cid.bytes), REQUESTS[request]])))
+  return frameOf(Buffer.concat(entries))
+}
+
+/** The requests of a message, as messages of their own with their lengths before them. @throws {MalformedError} */
+export function* requestsOf(message: Uint8Array): Generator<Uint8Array> {
+  for (const [number, wantlist] of fieldsOf(message))
+    if (number === WANTLIST && wantlist.length > 0) yield frameOf(wantlist)
+}
+
+/** What the sender of a message says about the blocks that it has or lacks. @throws if the message or a CID is malformed */
+export function* decodePresences(message: Uint8Array): Generator<{ readonly cid: CID; readonly has: boolean }> {
+  for (const [number, presence] of fieldsOf(message)) {
+    if (number !== PRESENCE) continue
+    let cid: CID | undefined
+    let has = true
+    for (const [part, value] of fieldsOf(presence, true)) {
+      if (part === PRESENCE_CID) cid = CID.decode(value)
+      else if (part === PRESENCE_TYPE) has = value[0] === 0
+    }
+    if (cid !== undefined) yield { cid, has }
+  }
 }
 
 /**
@@ -59,11 +103,12 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
   }
 }
 
-/** The fields that contain bytes, with their numbers. */
-function* fieldsOf(message: Uint8Array): Generator<readonly [number, Uint8Array]> {
+/** The fields that contain bytes, with their numbers. @param withFlags - also the integers, each as the byte 0 or 1 */
+function* fieldsOf(message: Uint8Array, withFlags = false): Generator<readonly [number, Uint8Array]> {
   for (const reader = new ByteReader(message); reader.remaining > 0; ) {
     const tag = reader.varint()
     if (tag % 8 === BYTES) yield [Math.floor(tag / 8), reader.bytes()]
+    else if (tag % 8 === VARINT && withFlags) yield [Math.floor(tag / 8), Uint8Array.of(Math.min(1, reader.varint()))]
     else if (tag % 8 === VARINT) reader.skipVarint()
     else throw new MalformedError(`a bitswap message has a field of type ${tag % 8}`)
   }

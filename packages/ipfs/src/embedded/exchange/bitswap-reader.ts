@@ -1,6 +1,6 @@
 /**
- * Reads the bitswap messages of nodes that may not read here, within limits of memory. `suppliers.ts` takes the blocks from them. A message that this node
- * has no use for is skipped without being kept.
+ * Reads the bitswap messages of strangers within limits of memory, for `suppliers.ts` and `public-host.ts`. A message that this node has no use for is skipped
+ * without being kept.
  */
 
 import type { Stream } from '@libp2p/interface'
@@ -13,6 +13,8 @@ const MAX_LENGTH_BYTES = 4
 /** The limits for incomplete messages: of one node, and of all nodes. Half of the second is kept for the nodes that a pin relies on. */
 const NODE_BYTES = 16 * 1024 * 1024
 const ALL_BYTES = 64 * 1024 * 1024
+/** A node may always have this much in incomplete messages, so that the large messages of others cannot keep its requests out. */
+const REQUEST_BYTES = 64 * 1024
 const MESSAGE_TIMEOUT_MS = 120_000
 
 /** `needed`: a pin relies on this node. `asked`: it was asked like every other one. */
@@ -20,8 +22,8 @@ export type Interest = 'needed' | 'asked' | 'none'
 
 export interface BitswapReaderComponents {
   readonly interestIn: (peer: string) => Interest
-  /** If this throws, the stream is aborted. */
-  readonly onMessage: (peer: string, message: Uint8Array) => void
+  /** Called for each part of a message that is too large to be a request. */
+  readonly onProgress?: (peer: string) => void
 }
 
 export class BitswapReader {
@@ -34,8 +36,8 @@ export class BitswapReader {
     this.#components = components
   }
 
-  /** Reads a stream until it ends. */
-  read(stream: Stream, peer: string): void {
+  /** Reads a stream until it ends. @param onMessage - if it throws, the stream is aborted */
+  read(stream: Stream, peer: string, onMessage: (message: Uint8Array) => void): void {
     let length = 0
     let lengthBytes = 0
     /** The bytes that the current message still lacks. 0 while its length is read. */
@@ -69,8 +71,10 @@ export class BitswapReader {
         message?.set(part, message.length - missing)
         at += part.length
         missing -= part.length
-        if (missing > 0 || message === undefined) continue
-        this.#components.onMessage(peer, message)
+        if (message === undefined) continue
+        if (message.length > REQUEST_BYTES) this.#components.onProgress?.(peer)
+        if (missing > 0) continue
+        onMessage(message)
         drop()
       }
     }
@@ -104,7 +108,8 @@ export class BitswapReader {
     const interest = this.#components.interestIn(peer)
     if (interest === 'none') return undefined
     const allLimit = interest === 'needed' ? ALL_BYTES : ALL_BYTES / 2
-    if ((this.#bytes.get(peer) ?? 0) + bytes > NODE_BYTES || this.#allBytes + bytes > allLimit)
+    const nodeBytes = (this.#bytes.get(peer) ?? 0) + bytes
+    if (nodeBytes > NODE_BYTES || (nodeBytes > REQUEST_BYTES && this.#allBytes + bytes > allLimit))
       throw new RangeError('too many messages are incomplete')
     this.#count(peer, bytes)
     return Buffer.allocUnsafe(bytes)

@@ -1,7 +1,7 @@
 /**
  * Fetches blocks from other IPFS nodes. It first asks its sources over the block protocol (`block-client.ts`),
- * then all connected peers by `@helia/bitswap`, on the libp2p host of the embedded node. On a private node, that host contains no strangers, and
- * `suppliers.ts` asks them instead. Created by `network.ts`, and called by `node.ts`.
+ * then other nodes by bitswap. A private node asks its sources by `@helia/bitswap`, and strangers by `suppliers.ts`. A public node asks both by
+ * `bitswap-client.ts`. On both, `@helia/bitswap` answers the requests of other nodes. Created by `network.ts`, and called by `node.ts`.
  *
  * `@helia/bitswap` expects a Helia node. This file passes it only the few parts that it uses, because `import('helia')` also loads WebRTC,
  * UPnP and more (decision 0010). This file also works around five limitations of `@helia/bitswap` 4.0.19:
@@ -11,7 +11,7 @@
  * - If a request is cancelled and repeated before the message about it is sent, it is lost (`WantList.addEntry` finds the cancelled entry).
  *   A peer with a full want list also drops requests. Every request is therefore repeated after a while.
  * - A request does not end when its block is stored by other means, such as an upload or another pin.
- * - It searches for providers of each block at once. This file leaves that to `routing/search.ts`, which first waits for the connected peers.
+ * - It searches for providers of each block at once. This file leaves that to `routing/search.ts`.
  * - `maxWantListSize` limits the number of blocks that a peer can request at once; the documentation has a different name for it. The limit
  *   matters because all blocks of one peer's list are read into memory together.
  */
@@ -84,8 +84,8 @@ export interface ExchangeComponents {
   readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
   /** Whether a node answers the requests of `askSources`. */
   readonly answersDirectly: (peer: PeerId) => Promise<boolean>
-  /** Whether peers are connected that `askSources` cannot ask. */
-  readonly hasOtherPeers: () => boolean
+  /** Whether peers are connected that `askSources` cannot ask. Undefined if `@helia/bitswap` must request nothing. */
+  readonly hasOtherPeers: (() => boolean) | undefined
 }
 
 type Node = Helia & { readonly libp2p: Libp2p }
@@ -269,12 +269,12 @@ export class Exchange {
   }
 
   /** Resolves when somebody can be asked by bitswap, or soon after the signal aborts. Bitswap takes much processor time for blocks that no peer has. */
-  async #otherPeers(signal: AbortSignal): Promise<void> {
-    let hasOthers = this.#components.hasOtherPeers()
+  async #otherPeers(hasOtherPeers: () => boolean, signal: AbortSignal): Promise<void> {
+    let hasOthers = hasOtherPeers()
     while (!hasOthers && !signal.aborted) {
       this.#nextLook ??= delay(ALONE_MS, undefined, { signal: this.#stopped.signal }).then(() => {
         this.#nextLook = undefined
-        return this.#components.hasOtherPeers()
+        return hasOtherPeers()
       })
       hasOthers = await this.#nextLook
     }
@@ -287,10 +287,12 @@ export class Exchange {
     for (const onMissed of want.onMissed ?? []) onMissed()
     want.onMissed = undefined
     void this.#askSourcesAgain(cid, ended.signal)
+    const { hasOtherPeers } = this.#components
+    if (hasOtherPeers === undefined) return
     let attemptMs = FIRST_ATTEMPT_MS
     try {
       while (!ended.signal.aborted) {
-        await this.#otherPeers(ended.signal)
+        await this.#otherPeers(hasOtherPeers, ended.signal)
         if (ended.signal.aborted) return
         const attempt = AbortSignal.any([ended.signal, AbortSignal.timeout(attemptMs)])
         try {

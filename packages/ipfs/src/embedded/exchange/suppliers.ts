@@ -69,15 +69,12 @@ export class Suppliers {
 
   constructor(components: SuppliersComponents) {
     this.#components = components
-    this.#reader = new BitswapReader({
-      interestIn: (peer) => this.#interestIn(peer),
-      onMessage: (peer, message) => this.#onMessage(peer, message)
-    })
+    this.#reader = new BitswapReader({ interestIn: (peer) => this.#interestIn(peer) })
   }
 
   /** Takes the blocks from a bitswap stream, and ignores its requests. */
   accept(stream: Stream, peer: string): void {
-    this.#reader.read(stream, peer)
+    this.#reader.read(stream, peer, (message) => this.#onMessage(peer, message))
   }
 
   /** Requests a block until the signal aborts. Never rejects. */

@@ -12,7 +12,7 @@ const MAX_PEERS = 20
 
 export class KnownPeers {
   readonly #path: string
-  /** Other bootstrap nodes may belong to another network, which the peers of the earlier one must not be mixed with. */
+  /** The bootstrap nodes. A list that has none in common with the earlier one may belong to another network, which must not be mixed with that one. */
   readonly #network: string
   #addresses: readonly string[] = []
   #saving: Promise<void> = Promise.resolve()
@@ -22,15 +22,18 @@ export class KnownPeers {
     this.#network = bootstrapMultiaddrs.toSorted().join(' ')
   }
 
-  async load(): Promise<Multiaddr[]> {
+  get addresses(): Multiaddr[] {
+    return this.#addresses.map((address) => multiaddr(address))
+  }
+
+  async load(): Promise<void> {
     try {
       const { version, network, addresses } = JSON.parse(await readFile(this.#path, 'utf8'))
-      if (version !== VERSION || network !== this.#network) return []
-      const found = (addresses as string[]).slice(0, MAX_PEERS).map((address) => multiaddr(address))
-      this.#addresses = found.map(String)
-      return found
+      const current = this.#network.split(' ')
+      if (version !== VERSION || !(network as string).split(' ').some((node) => current.includes(node))) return
+      this.#addresses = (addresses as string[]).slice(0, MAX_PEERS).map((address) => multiaddr(address).toString())
     } catch {
-      return []
+      // The node starts with its bootstrap nodes alone.
     }
   }
 

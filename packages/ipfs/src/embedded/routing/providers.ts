@@ -4,7 +4,7 @@
  * its limits. Not used in a private network.
  */
 
-import type { Libp2p, PeerInfo } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
@@ -14,7 +14,8 @@ import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded
 import type { WebAddress } from '../transport/web-address.ts'
 import type { Router } from './routers.ts'
 
-const CONCURRENT_LOOKUPS = 16
+/** In the DHT. Each one dials dozens of nodes. */
+const CONCURRENT_LOOKUPS = 8
 /** Further lookups are skipped. Their searches try again later. */
 const MAX_WAITING_LOOKUPS = 256
 const LOOKUP_TIMEOUT_MS = 30_000
@@ -31,6 +32,8 @@ export interface ProvidersInit {
   readonly libp2p: Libp2p
   readonly http: GuardedHttp
   readonly routers: readonly Router[]
+  /** A lookup in a DHT without peers waits for one. */
+  readonly hasDhtPeers: () => boolean
 }
 
 export interface LookupEvents {
@@ -49,10 +52,9 @@ export class Providers {
     this.#init = init
   }
 
-  /** Asks the DHT and all routers at the same time. Rejects only if the signal aborts. */
+  /** Asks the DHT and all routers at the same time. Resolves when the DHT has answered, so a router may name providers later. Never rejects. */
   async find(cid: CID, events: LookupEvents, signal: AbortSignal): Promise<void> {
-    if (this.#waitingLookups >= MAX_WAITING_LOOKUPS) return
-    const { libp2p, routers } = this.#init
+    const { libp2p, routers, hasDhtPeers } = this.#init
     const read = async (providers: AsyncIterable<PeerInfo>): Promise<void> => {
       let count = 0
       for await (const provider of providers) {
@@ -60,22 +62,22 @@ export class Providers {
         if (++count >= MAX_PROVIDERS) return
       }
     }
+    for (const router of routers)
+      read(router.providers(cid, signal)).catch((error) => events.onRouterFailed(router.name, error))
+    if (this.#waitingLookups >= MAX_WAITING_LOOKUPS || !hasDhtPeers()) return
     this.#waitingLookups++
     await limited(this.#lookups, LOOKUP_TIMEOUT_MS, signal, (lookup) =>
-      Promise.allSettled([
-        read(libp2p.contentRouting.findProviders(cid, { signal: lookup })),
-        ...routers.map((router) =>
-          read(router.providers(cid, lookup)).catch((error) => events.onRouterFailed(router.name, error))
-        )
-      ])
-    ).finally(() => this.#waitingLookups--)
+      read(libp2p.contentRouting.findProviders(cid, { signal: lookup }))
+    ).catch(() => undefined)
+    this.#waitingLookups--
   }
 
   /** Connects to a provider, or to the address of an origin. */
-  async connect(target: PeerInfo | Multiaddr, signal: AbortSignal): Promise<void> {
+  async connect(target: PeerInfo | Multiaddr, signal: AbortSignal): Promise<Connection> {
     const { libp2p } = this.#init
-    if ('id' in target && libp2p.getConnections(target.id).length > 0) return
-    await limited(this.#dials, DIAL_TIMEOUT_MS, signal, async (dial) => {
+    const open = 'id' in target ? libp2p.getConnections(target.id).find(({ status }) => status === 'open') : undefined
+    if (open !== undefined) return open
+    return await limited(this.#dials, DIAL_TIMEOUT_MS, signal, async (dial) => {
       if (!('id' in target)) return await libp2p.dial(target, { signal: dial })
       if (target.multiaddrs.length > 0) await libp2p.peerStore.merge(target.id, { multiaddrs: target.multiaddrs })
       return await libp2p.dial(target.id, { signal: dial })

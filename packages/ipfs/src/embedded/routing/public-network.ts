@@ -1,4 +1,4 @@
-/** How a node finds the public IPFS network. */
+/** How a node finds the public IPFS network. The addresses are those of `autoconf/fallbacks.go` in boxo 0.43.0, without the one for QUIC. */
 
 /** The bootstrap nodes of the public network, over TCP. Their names are resolved at each dial. */
 export const BOOTSTRAP_MULTIADDRS: readonly string[] = [
@@ -6,11 +6,17 @@ export const BOOTSTRAP_MULTIADDRS: readonly string[] = [
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmQCU2EcMqAqQPR2i9bChDtGNJchTbq5TbXJJ16u19uLTa',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmbLHAnMoJPWSCR5Zhtx6BHJX9KiKNN6tpvbUcqanj75Nb',
   '/dnsaddr/bootstrap.libp2p.io/p2p/QmcZf59bWwK5XFi76CZX8cbJ4BhTzzA3gU1ZjYZcYW3dwt',
+  '/dnsaddr/va1.bootstrap.libp2p.io/p2p/12D3KooWKnDdG3iXw9eTFijk3EWSunZcFi54Zka4wmtqtt6rPxc8',
   '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ'
 ]
 
 /** https://specs.ipfs.tech/routing/http-routing-v1/ */
 export const DELEGATED_ROUTING_URL = 'https://delegated-ipfs.dev'
+
+/** A router that knows only providers. */
+export const INDEXER_URL = 'https://cid.contact'
+
+export const ROUTER_URLS: readonly string[] = [DELEGATED_ROUTING_URL, INDEXER_URL]
 
 /** The DHT protocol of the public IPFS network: https://github.com/libp2p/specs/blob/master/kad-dht/README.md */
 export const AMINO_DHT_PROTOCOL = '/ipfs/kad/1.0.0'

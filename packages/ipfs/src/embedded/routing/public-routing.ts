@@ -10,7 +10,7 @@ import { GuardedHttp } from '../transport/guarded-http.ts'
 import { KnownPeers } from './known-peers.ts'
 import { getNameRecords, type NameRouting, putNameRecord } from './name-records.ts'
 import { Providers } from './providers.ts'
-import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from './public-network.ts'
+import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from './public-network.ts'
 import { Router } from './routers.ts'
 import { Search, type SearchInit } from './search.ts'
 
@@ -21,6 +21,7 @@ export class PublicRouting {
   readonly bootstrapMultiaddrs: readonly string[]
   readonly #libp2p: Libp2p
   readonly #http: GuardedHttp
+  readonly #routers: readonly Router[]
   readonly #providers: Providers
   readonly #names: NameRouting
   readonly #known: KnownPeers
@@ -33,9 +34,12 @@ export class PublicRouting {
     this.bootstrapMultiaddrs = init.bootstrapMultiaddrs ?? BOOTSTRAP_MULTIADDRS
     this.#libp2p = libp2p
     this.#http = new GuardedHttp(guard)
-    const routers = (init.routers ?? [DELEGATED_ROUTING_URL]).map((url) => new Router(url, this.#http))
-    this.#providers = new Providers({ libp2p, http: this.#http, routers })
-    this.#names = { dht: (libp2p.services as { dht: KadDHT }).dht, hasDhtPeers: () => this.dhtPeerCount > 0, routers }
+    const routers = (init.routers ?? ROUTER_URLS).map((url) => new Router(url, this.#http))
+    const hasDhtPeers = (): boolean => this.dhtPeerCount > 0
+    this.#routers = routers
+    this.#providers = new Providers({ libp2p, http: this.#http, routers, hasDhtPeers })
+    const { dht } = libp2p.services as { dht: KadDHT }
+    this.#names = { dht, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
     this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
       if (protocols.includes(AMINO_DHT_PROTOCOL) && connection.status === 'open') this.#dhtPeers.add(peerId.toString())
@@ -47,9 +51,21 @@ export class PublicRouting {
     return this.#dhtPeers.size
   }
 
-  async start(): Promise<void> {
-    for (const address of await this.#known.load())
+  /** The routers that were observed to be of no use, each as "host (reason)". */
+  get silentRouters(): readonly string[] {
+    return this.#routers.flatMap(({ name, problem }) => (problem === undefined ? [] : `${name} (${problem})`))
+  }
+
+  /** Connects to the remembered peers of the DHT, in the background. */
+  redial(): void {
+    for (const address of this.#known.addresses)
       this.#providers.connect(address, this.#stopped.signal).catch(() => undefined)
+  }
+
+  async start(): Promise<void> {
+    for (const router of this.#routers) router.start()
+    await this.#known.load()
+    this.redial()
     const save = (): void => {
       void this.#savePeers()
       this.#timer = setTimeout(save, SAVE_INTERVAL_MS)
@@ -60,12 +76,15 @@ export class PublicRouting {
   async stop(): Promise<void> {
     clearTimeout(this.#timer)
     this.#stopped.abort()
+    for (const router of this.#routers) router.stop()
     this.#http.close()
     await this.#savePeers()
   }
 
-  search(init: Omit<SearchInit, 'providers'>): Search {
-    return new Search({ ...init, providers: this.#providers })
+  search(init: Omit<SearchInit, 'providers' | 'bitswap'> & Partial<SearchInit>): Search {
+    const nothing = (): void => undefined
+    const bitswap = { want: nothing, addProvider: nothing, askAll: nothing, outlookOf: () => 'missing' as const }
+    return new Search({ bitswap, ...init, providers: this.#providers })
   }
 
   getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {

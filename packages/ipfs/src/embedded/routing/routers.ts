@@ -1,10 +1,19 @@
-/** Asks routers over HTTP (https://specs.ipfs.tech/routing/http-routing-v1/), which also know large providers that are not in the DHT. */
+/**
+ * Asks routers over HTTP (https://specs.ipfs.tech/routing/http-routing-v1/), which also know large providers that are not in the DHT.
+ *
+ * A probe observes whether a router answers: at the start, after a failed request, and from time to time. While a router hangs or limits the rate, it gets only
+ * probes, and all other requests fail at once.
+ */
 
+import type { IncomingMessage } from 'node:http'
 import type { PeerInfo } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
+import { Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { type GuardedHttp, readBody } from '../transport/guarded-http.ts'
+import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
+import { INDEXER_URL } from './public-network.ts'
+import { reasonOf } from './search-report.ts'
 
 /** The rest of a longer list of providers is ignored. */
 const MAX_ANSWER_BYTES = 1024 * 1024
@@ -12,25 +21,78 @@ const MAX_ADDRESSES = 32
 /** https://specs.ipfs.tech/ipns/ipns-record/#record-size-limit */
 const MAX_RECORD_BYTES = 10 * 1024
 const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
+const PROVIDER_TYPES = 'application/x-ndjson, application/json;q=0.5'
+/** Lookups of providers. Further ones wait, and beyond the second limit they fail. */
+const CONCURRENT_LOOKUPS = 16
+const MAX_LOOKUPS = 256
+const LOOKUP_TIMEOUT_MS = 30_000
+/** The empty folder. Many nodes provide it, so a router that searches the DHT answers soon. */
+const PROBE_PATH = 'providers/bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354'
+const PROBE_TIMEOUT_MS = 5000
+const PROBE_INTERVAL_MS = 10 * 60_000
+/** The pause before the probe that follows a failure. It doubles until another request succeeds. */
+const FIRST_PAUSE_MS = 1000
+const LONGEST_PAUSE_MS = 60_000
+/** A router that fails sooner delays nothing, and is still asked. */
+const QUICK_FAILURE_MS = 1000
+const TOO_MANY_REQUESTS = /status 429$/
 
 export class Router {
   /** Without the credentials that the URL may contain. */
   readonly name: string
+  /** False for a router that knows only providers. */
+  readonly hasNames: boolean
   readonly #base: string
   readonly #http: GuardedHttp
+  readonly #slots = new Semaphore(CONCURRENT_LOOKUPS)
+  readonly #stopped = new AbortController()
+  #lookups = 0
+  #problem: string | undefined
+  /** Aborted, with the failure as its reason, while the router gets only probes. */
+  #usable = new AbortController()
+  #pauseMs = FIRST_PAUSE_MS
+  /** When the next probe begins. -Infinity while one runs. */
+  #probeAtMs = Number.POSITIVE_INFINITY
+  #timer: NodeJS.Timeout | undefined
 
   constructor(url: string, http: GuardedHttp) {
     this.name = new URL(url).host
     this.#base = url.replace(/(?:\/routing\/v1)?\/*$/, '')
+    this.hasNames = this.#base !== INDEXER_URL
     this.#http = http
   }
 
+  /** Why the router is of no use, such as "refused the connection". Undefined if it answers, and until the first probe has ended. */
+  get problem(): string | undefined {
+    return this.#problem
+  }
+
+  start(): void {
+    void this.#probe()
+  }
+
+  stop(): void {
+    this.#stopped.abort()
+    clearTimeout(this.#timer)
+  }
+
   async *providers(cid: CID, signal: AbortSignal): AsyncGenerator<PeerInfo> {
-    const response = await this.#send(
-      `providers/${cid.toV1()}`,
-      { accept: 'application/x-ndjson, application/json;q=0.5' },
-      signal
-    )
+    if (this.#lookups >= MAX_LOOKUPS) throw new BadAnswerError('has too many open requests')
+    this.#lookups++
+    const release = await this.#slots.acquire()
+    const timeout = new AbortController()
+    const timer = setTimeout(() => timeout.abort(), LOOKUP_TIMEOUT_MS)
+    try {
+      yield* this.#providers(cid, AbortSignal.any([signal, timeout.signal]))
+    } finally {
+      clearTimeout(timer)
+      release()
+      this.#lookups--
+    }
+  }
+
+  async *#providers(cid: CID, signal: AbortSignal): AsyncGenerator<PeerInfo> {
+    const response = await this.#send(`providers/${cid.toV1()}`, { accept: PROVIDER_TYPES }, signal)
     if (response === undefined) return
     const isOneObject = response.headers['content-type']?.startsWith('application/json') === true
     let text = ''
@@ -62,7 +124,66 @@ export class Router {
     response.destroy()
   }
 
-  #send(path: string, headers: Record<string, string>, signal: AbortSignal, body?: Uint8Array) {
+  async #send(
+    path: string,
+    headers: Record<string, string>,
+    signal: AbortSignal,
+    body?: Uint8Array
+  ): Promise<IncomingMessage | undefined> {
+    const usable = this.#usable.signal
+    usable.throwIfAborted()
+    const startMs = performance.now()
+    try {
+      const response = await this.#request(path, headers, AbortSignal.any([signal, usable]), body)
+      this.#pauseMs = FIRST_PAUSE_MS
+      if (this.#problem !== undefined) this.#probeIn(FIRST_PAUSE_MS)
+      return response
+    } catch (error) {
+      usable.throwIfAborted()
+      if (TOO_MANY_REQUESTS.test(reasonOf(error))) this.#fail(error, true)
+      // The cause may be this one request, so the probe decides.
+      else if (this.#problem === undefined && (!signal.aborted || performance.now() - startMs > QUICK_FAILURE_MS))
+        this.#probeIn(FIRST_PAUSE_MS)
+      throw error
+    }
+  }
+
+  async #probe(): Promise<void> {
+    this.#probeAtMs = Number.NEGATIVE_INFINITY
+    const startMs = performance.now()
+    const timeout = AbortSignal.timeout(PROBE_TIMEOUT_MS)
+    const [result] = await Promise.allSettled([
+      this.#request(PROBE_PATH, { accept: PROVIDER_TYPES }, AbortSignal.any([this.#stopped.signal, timeout]))
+    ])
+    this.#probeAtMs = Number.POSITIVE_INFINITY
+    if (result.status === 'rejected') {
+      const isSlow = timeout.aborted || performance.now() - startMs > QUICK_FAILURE_MS
+      this.#fail(result.reason, isSlow || TOO_MANY_REQUESTS.test(reasonOf(result.reason)))
+      return
+    }
+    result.value?.destroy()
+    this.#problem = undefined
+    if (this.#usable.signal.aborted) this.#usable = new AbortController()
+    this.#probeIn(PROBE_INTERVAL_MS)
+  }
+
+  #fail(error: unknown, isResting: boolean): void {
+    this.#problem = reasonOf(error)
+    if (isResting) this.#usable.abort(new BadAnswerError(this.#problem))
+    else if (this.#usable.signal.aborted) this.#usable = new AbortController()
+    this.#probeIn(this.#pauseMs)
+    this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
+  }
+
+  /** An earlier probe stays. */
+  #probeIn(ms: number): void {
+    if (this.#stopped.signal.aborted || performance.now() + ms >= this.#probeAtMs) return
+    this.#probeAtMs = performance.now() + ms
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => void this.#probe(), ms).unref()
+  }
+
+  #request(path: string, headers: Record<string, string>, signal: AbortSignal, body?: Uint8Array) {
     const url = new URL(`${this.#base}/routing/v1/${path}`)
     return this.#http.send({ url, trust: 'operator', headers, signal, ...(body && { body }) })
   }

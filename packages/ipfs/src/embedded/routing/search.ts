@@ -1,31 +1,40 @@
 /**
- * The search of one pin in the public network, for the blocks that the sources lack. It runs beside bitswap, which asks every connected node.
- * A gateway that has sent a block is asked first for the next one. Otherwise it tries the origins, and then every provider of the block.
+ * The search of one pin in the public network, for the blocks that the sources lack. It requests them by bitswap (`bitswap-client.ts`), from the gateways among the
+ * origins, and from the gateway that has sent the latest block. When `lookup-pace.ts` says so, it looks up providers and tries each one.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerInfo } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import { blockKey } from '../../dag/cids.ts'
+import { type BitswapClient, Session } from '../exchange/bitswap-client.ts'
 import type { Trust } from '../transport/address-guard.ts'
 import { type WebAddress, webAddress } from '../transport/web-address.ts'
+import { type Lookup, LookupPace } from './lookup-pace.ts'
 import type { Providers } from './providers.ts'
 import { reasonOf, SearchReport } from './search-report.ts'
 
-/** The connected nodes have this time to send a block, before providers are looked up. */
-const STARVED_MS = 1000
+const TICK_MS = 125
+/** When the gateways are asked again for a block. */
 const FIRST_PAUSE_MS = 5000
 const LONGEST_PAUSE_MS = 60_000
-/** The attempts of one search. Two searches whose providers hang do not take all the slots of `Providers`. */
+/** A gateway has stopped sending after this time without a whole block. */
+const GATEWAY_SILENCE_MS = 5000
+/** All connected nodes are asked for a block if its lookup has not brought it within this time. */
+const ASK_ALL_MS = 4000
+/** For the providers of one search, and for each of its gateways. Two searches whose providers hang do not take all the slots of `Providers`. */
 const CONCURRENT_ATTEMPTS = 12
 const GATEWAYS_OF_A_PROVIDER = 3
 const REPORT_INTERVAL_MS = 100
 
 export interface SearchInit {
   readonly providers: Pick<Providers, 'find' | 'connect' | 'getBlock'>
+  readonly bitswap: Pick<BitswapClient, 'want' | 'addProvider' | 'askAll' | 'outlookOf'>
+  /** Without one, the first block that is asked for counts as the root. */
+  readonly root?: CID | undefined
   readonly origins: readonly Multiaddr[]
-  /** The bytes match the CID. */
+  /** Gets the blocks of gateways. The bytes match the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
   /** Gets the text of `SearchReport` soon after it has changed. */
   readonly onReport?: ((text: string) => void) | undefined
@@ -36,18 +45,47 @@ interface Gateway {
   readonly name: string
   readonly address: WebAddress
   readonly trust: Trust
+  readonly slots: Semaphore
+}
+
+interface Want {
+  readonly cid: CID
+  readonly signal: AbortSignal
+  /** The gateways that were asked since the last pause, and how many of them have not answered. */
+  readonly asked: Set<Gateway>
+  requests: number
+  pauseMs: number
+  againAtMs: number
+  /** When a lookup last began for its sake. 0 if none has. */
+  lookedUpAtMs: number
+  isLookedUp: boolean
+  askAllAtMs: number
 }
 
 export class Search {
   readonly #init: SearchInit
   readonly #report = new SearchReport()
   readonly #slots = new Semaphore(CONCURRENT_ATTEMPTS)
+  readonly #session = new Session()
+  readonly #pace = new LookupPace(performance.now())
+  readonly #wants = new Set<Want>()
+  readonly #originGateways: readonly Gateway[]
+  #root: CID | undefined
   /** It has sent the latest block. */
   #gateway: Gateway | undefined
+  #gatewayAtMs = Number.NEGATIVE_INFINITY
+  #gatewayBytes = 0
+  /** Exists while blocks are wanted. */
+  #active: { readonly timer: NodeJS.Timeout; readonly ended: AbortController } | undefined
   #reporting: NodeJS.Timeout | undefined
 
   constructor(init: SearchInit) {
     this.#init = init
+    this.#root = init.root
+    this.#originGateways = init.origins.flatMap((origin) => {
+      const address = webAddress(origin, 'http')
+      return address === undefined ? [] : gatewayOf(address.url.host, address, 'origin')
+    })
   }
 
   /** Connects to the origins that are not gateways. Never rejects. */
@@ -57,32 +95,98 @@ export class Search {
   }
 
   /** Searches until the signal aborts. Never rejects. */
-  async ask(cid: CID, signal: AbortSignal): Promise<void> {
-    try {
-      for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-        if (this.#gateway !== undefined) await this.#request(this.#gateway, cid, signal)
-        signal.throwIfAborted()
-        await this.#askAll(cid, signal)
-        await delay(pauseMs, undefined, { signal })
-      }
-    } catch {
-      // The block has arrived, or is not wanted any more.
+  ask(cid: CID, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return Promise.resolve()
+    const nowMs = performance.now()
+    this.#root ??= cid
+    const want: Want = {
+      cid,
+      signal,
+      asked: new Set(),
+      requests: 0,
+      pauseMs: FIRST_PAUSE_MS,
+      againAtMs: nowMs + FIRST_PAUSE_MS,
+      lookedUpAtMs: 0,
+      isLookedUp: false,
+      askAllAtMs: Number.POSITIVE_INFINITY
     }
+    this.#wants.add(want)
+    if (this.#active === undefined) {
+      this.#active = { timer: setInterval(() => this.#tick(), TICK_MS).unref(), ended: new AbortController() }
+      this.#pace.resume(nowMs, this.#bytes)
+    }
+    this.#init.bitswap.want(this.#session, cid, signal)
+    this.#askGateways(want)
+    return new Promise((resolve) => {
+      signal.addEventListener('abort', () => {
+        this.#wants.delete(want)
+        // The block has arrived, or the whole search is ending.
+        this.#pace.onBlock(performance.now(), want.lookedUpAtMs > 0 && !this.#isRoot(want))
+        resolve()
+      })
+    })
   }
 
-  async #askAll(cid: CID, signal: AbortSignal): Promise<void> {
-    const attempts = this.#init.origins.flatMap((origin) => {
-      const address = webAddress(origin, 'http')
-      return address === undefined
-        ? []
-        : this.#request({ name: address.url.host, address, trust: 'origin' }, cid, signal)
-    })
-    await delay(STARVED_MS, undefined, { signal })
+  get #bytes(): number {
+    return this.#session.bytes + this.#gatewayBytes
+  }
+
+  #isRoot({ cid }: Want): boolean {
+    return blockKey(cid) === blockKey(this.#root!)
+  }
+
+  #tick(): void {
+    const { timer, ended } = this.#active!
+    if (this.#wants.size === 0) {
+      clearInterval(timer)
+      ended.abort()
+      this.#active = undefined
+      return
+    }
+    const { bitswap, origins, root } = this.#init
+    const nowMs = performance.now()
+    const starved: Want[] = []
+    let isAnswerExpected = origins.length > 0 || root === undefined
+    for (const want of this.#wants) {
+      if (want.requests === 0 && nowMs >= want.againAtMs) {
+        want.asked.clear()
+        want.pauseMs = Math.min(2 * want.pauseMs, LONGEST_PAUSE_MS)
+        want.againAtMs = nowMs + want.pauseMs
+      }
+      this.#askGateways(want)
+      if (nowMs >= want.askAllAtMs) {
+        want.askAllAtMs = Number.POSITIVE_INFINITY
+        bitswap.askAll(want.cid)
+      }
+      const outlook = bitswap.outlookOf(want.cid)
+      const isDownloading = want.requests > 0 && nowMs - this.#gatewayAtMs < GATEWAY_SILENCE_MS
+      if (this.#pace.isStalled || !(isDownloading || outlook === 'coming' || outlook === 'slow')) starved.push(want)
+      isAnswerExpected ||= outlook === 'unanswered'
+    }
+    starved.sort((a, b) => a.lookedUpAtMs - b.lookedUpAtMs)
+    const other = starved.find((want) => !want.isLookedUp && !this.#isRoot(want))
+    const state = { bytes: this.#bytes, isStarved: starved.length > 0, hasOtherBlock: other !== undefined }
+    const lookup = this.#pace.next(nowMs, { ...state, isAnswerExpected })
+    if (lookup === 'block') void this.#lookUp(lookup, other!.cid, other!, other!.signal)
+    else if (lookup === 'root') void this.#lookUp(lookup, this.#root!, starved[0]!, starved[0]!.signal)
+    else if (lookup === 'faster') void this.#lookUp(lookup, this.#root!, undefined, ended.signal)
+  }
+
+  /** Never rejects. @param want - the block that the providers are asked for. Without one, it is the newest at that time */
+  async #lookUp(lookup: Lookup, cid: CID, want: Want | undefined, signal: AbortSignal): Promise<void> {
+    const { providers, bitswap } = this.#init
+    const target = (): Want | undefined => want ?? [...this.#wants].at(-1)
+    if (want !== undefined) {
+      want.askAllAtMs = Math.min(want.askAllAtMs, performance.now() + ASK_ALL_MS)
+      if (lookup === 'block') Object.assign(want, { lookedUpAtMs: performance.now(), isLookedUp: true })
+    }
+    // An origin may have restarted, or closed its connection.
+    if (lookup !== 'block') void this.connectToOrigins(signal)
     // A record with wrong addresses must not hide another one of the same node.
     const seen = new Set<string>()
     const onProvider = (provider: PeerInfo): void => {
       const key = `${provider.id} ${provider.multiaddrs}`
-      if (!seen.has(key)) attempts.push(this.#try(provider, cid, signal))
+      if (!seen.has(key)) this.#try(provider, target(), signal)
       seen.add(key)
     }
     const onRouterFailed = (name: string, error: unknown): void => {
@@ -90,48 +194,60 @@ export class Search {
       this.#report.noteRouter(name, reasonOf(error))
       this.#reportSoon()
     }
-    await this.#init.providers.find(cid, { onProvider, onRouterFailed }, signal)
-    await Promise.all(attempts)
+    await providers.find(cid, { onProvider, onRouterFailed }, signal)
+    this.#pace.onEnded(performance.now(), lookup)
+    if (want !== undefined && lookup === 'block') want.isLookedUp = false
+    const last = target()
+    if (!signal.aborted && last !== undefined && (seen.size === 0 || want === undefined)) bitswap.askAll(last.cid)
   }
 
-  async #try({ id, multiaddrs }: PeerInfo, cid: CID, signal: AbortSignal): Promise<void> {
+  #try({ id, multiaddrs }: PeerInfo, want: Want | undefined, signal: AbortSignal): void {
     const name = id.toString()
     const gateways = multiaddrs.flatMap((address) => webAddress(address, 'http') ?? [])
     const others = multiaddrs.filter((address) => webAddress(address, 'http') === undefined)
-    await Promise.all([
-      ...gateways
-        .slice(0, GATEWAYS_OF_A_PROVIDER)
-        .map((address) => this.#request({ name, address, trust: 'stranger' }, cid, signal)),
-      gateways.length > 0 && others.length === 0 ? undefined : this.#connect(name, { id, multiaddrs: others }, signal)
-    ])
+    if (want !== undefined)
+      for (const address of gateways.slice(0, GATEWAYS_OF_A_PROVIDER))
+        void this.#request(gatewayOf(name, address, 'stranger'), want, this.#slots)
+    if (gateways.length === 0 || others.length > 0) void this.#connect(name, { id, multiaddrs: others }, signal)
   }
 
   #connect(name: string, target: PeerInfo | Multiaddr, signal: AbortSignal): Promise<void> {
-    return this.#attempt(name, signal, async () => {
-      await this.#init.providers.connect(target, signal)
+    return this.#attempt(name, this.#slots, signal, async () => {
+      this.#init.bitswap.addProvider(this.#session, await this.#init.providers.connect(target, signal))
       return 'is connected, but did not send the missing block'
     })
   }
 
-  #request(gateway: Gateway, cid: CID, signal: AbortSignal): Promise<void> {
-    return this.#attempt(gateway.name, signal, async () => {
-      try {
-        const bytes = await this.#init.providers.getBlock(gateway.address, gateway.trust, cid, signal)
-        this.#gateway = gateway
-        this.#init.onBlock(cid, bytes)
-        return 'sent other blocks'
-      } catch (error) {
-        if (this.#gateway === gateway && !signal.aborted) this.#gateway = undefined
-        throw error
-      }
+  /** Asks the gateway that has sent the latest block. The origins follow if it fails or is silent. */
+  #askGateways(want: Want): void {
+    const latest = this.#gateway
+    if (latest === undefined && this.#originGateways.length === 0) return
+    if (this.#init.bitswap.outlookOf(want.cid) === 'coming') return
+    if (latest !== undefined && !want.asked.has(latest)) void this.#request(latest, want)
+    if (latest !== undefined && want.requests > 0 && performance.now() - this.#gatewayAtMs < GATEWAY_SILENCE_MS) return
+    for (const origin of this.#originGateways) if (!want.asked.has(origin)) void this.#request(origin, want)
+  }
+
+  async #request(gateway: Gateway, want: Want, slots = gateway.slots): Promise<void> {
+    const { cid, signal } = want
+    want.asked.add(gateway)
+    want.requests++
+    await this.#attempt(gateway.name, slots, signal, async () => {
+      const bytes = await this.#init.providers.getBlock(gateway.address, gateway.trust, cid, signal)
+      this.#gateway = gateway
+      this.#gatewayAtMs = performance.now()
+      this.#gatewayBytes += bytes.length
+      this.#init.onBlock(cid, bytes)
+      return 'sent other blocks'
     })
+    want.requests--
   }
 
   /** Never rejects. @param task - resolves to the outcome */
-  async #attempt(name: string, signal: AbortSignal, task: () => Promise<string>): Promise<void> {
+  async #attempt(name: string, slots: Semaphore, signal: AbortSignal, task: () => Promise<string>): Promise<void> {
     this.#report.note(name, 'has not answered yet', true)
     this.#reportSoon()
-    const release = await this.#slots.acquire()
+    const release = await slots.acquire()
     try {
       if (!signal.aborted) this.#report.note(name, await task())
     } catch (error) {
@@ -151,5 +267,12 @@ export class Search {
     }, REPORT_INTERVAL_MS).unref()
   }
 }
+
+const gatewayOf = (name: string, address: WebAddress, trust: Trust): Gateway => ({
+  name,
+  address,
+  trust,
+  slots: new Semaphore(CONCURRENT_ATTEMPTS)
+})
 
 const nameOf = (origin: Multiaddr): string => origin.toString().replace(/^.*\/p2p\//, '')

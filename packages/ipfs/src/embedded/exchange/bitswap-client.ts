@@ -1,0 +1,358 @@
+/**
+ * Requests blocks by bitswap on a public node. `@helia/bitswap` cannot do this well, because it requests each block from every connected node, on a new stream.
+ * Called by `routing/search.ts`, which finds the providers. `public-host.ts` passes the answers in.
+ *
+ * A block is requested from one supplier of its session: the one that owes the fewest. If all lack it, the providers of the session and a few likely nodes are asked
+ * whether they have it, and a node that says so becomes a supplier. An overdue block is also requested from a supplier that is not behind.
+ *
+ * @see docs/decisions/0066-fetch-from-suppliers.md
+ */
+
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
+import type { CID } from 'multiformats/cid'
+import { blockKey } from '../../dag/cids.ts'
+import { BITSWAP_PROTOCOL, decodeBlocks, decodePresences } from './bitswap-frames.ts'
+import { WantSender } from './want-sender.ts'
+
+const TICK_MS = 250
+const OVERDUE_MS = 1500
+/** A node has stopped sending after this time without a part of a block. */
+const SILENCE_MS = 2000
+/** How long a supplier is the last choice, after it lacked a block or another node was faster. */
+const AVOID_MS = 15_000
+/** When a request to a silent node is repeated. The first time is longer than the time for which a node refuses to send the same block twice. */
+const FIRST_REPEAT_MS = 6000
+const LONGEST_REPEAT_MS = 60_000
+/** The strangers that are asked although they are not known as providers. */
+const LIKELY_NODES = 16
+/** The bytes that are requested at a time. Kubo sends less than this in one round trip. */
+const FLIGHT_BYTES = 8 * 1024 * 1024
+/** Below the length of the want lists of Quorate, Kubo and Helia. */
+const MAX_WANTS = 256
+/** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
+const USUAL_BLOCK_BYTES = 256 * 1024
+const ESTIMATE_WEIGHT = 1 / 8
+
+/** A connected node that speaks bitswap. */
+interface Node {
+  readonly id: string
+  readonly isInbound: boolean
+  readonly sender: WantSender
+  /** The blocks that it was asked to send, with the time of the request, the oldest first. */
+  readonly owed: Map<Wanted, number>
+  /** When a requested block, or a part of one, last arrived. -Infinity if none has. */
+  heardAtMs: number
+  isConnected: boolean
+}
+
+interface Question {
+  /** `asked`: whether it has the block. `owes`: the want is in `Node.owed`. */
+  state: 'asked' | 'has' | 'lacks' | 'owes'
+  readonly sinceMs: number
+  readonly repeatMs: number
+}
+
+interface Wanted {
+  readonly cid: CID
+  readonly key: string
+  /** One entry for each running `want`. */
+  readonly sessions: Session[]
+  readonly questions: Map<Node, Question>
+}
+
+/** The nodes of one DAG. Only `BitswapClient` reads and changes it. */
+export class Session {
+  /** They were found for this DAG. */
+  readonly providers = new Set<Node>()
+  /** They had a block of it. The value is the time until which the node is the last choice. */
+  readonly suppliers = new Map<Node, number>()
+  /** The size of all blocks that have arrived. */
+  bytes = 0
+}
+
+/**
+ * `coming`: a supplier was asked a moment ago. `slow`: it is overdue, but its node keeps sending. `unanswered`: another node was asked a moment ago.
+ * `missing`: no node is expected to send it.
+ */
+export type Outlook = 'coming' | 'slow' | 'unanswered' | 'missing'
+
+export interface BitswapClientComponents {
+  readonly libp2p: Pick<Libp2p, 'getConnections' | 'addEventListener'>
+  readonly isSource: (peer: string) => boolean
+  /** True for the sources that answer the block protocol. */
+  readonly isAskedOtherwise: (peer: string) => Promise<boolean>
+  /** The bytes match the CID. */
+  readonly onBlock: (cid: CID, bytes: Uint8Array) => void
+}
+
+export class BitswapClient {
+  readonly #components: BitswapClientComponents
+  /** In the order in which they have connected. */
+  readonly #nodes = new Map<string, Node>()
+  readonly #wants = new Map<string, Wanted>()
+  /** Undefined if it must be computed again. */
+  #likely: readonly Node[] | undefined
+  /** It has sent the latest block. */
+  #latest: Node | undefined
+  #blockBytes = USUAL_BLOCK_BYTES
+  /** Runs while blocks are wanted. */
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(components: BitswapClientComponents) {
+    this.#components = components
+    const { libp2p, isAskedOtherwise } = components
+    libp2p.addEventListener('peer:identify', ({ detail: { protocols, connection } }) => {
+      if (!protocols.includes(BITSWAP_PROTOCOL)) return
+      void isAskedOtherwise(connection.remotePeer.toString()).then((isAsked) => isAsked || this.#nodeOf(connection))
+    })
+    libp2p.addEventListener('peer:disconnect', ({ detail }) => this.#onDisconnected(detail))
+  }
+
+  /** How many blocks should be wanted at a time, to keep a long link busy. 0 unless a node is sending. */
+  get usefulWants(): number {
+    return this.#latest !== undefined && isSending(this.#latest)
+      ? Math.min(MAX_WANTS, Math.ceil(FLIGHT_BYTES / this.#blockBytes))
+      : 0
+  }
+
+  /** Requests a block until the signal aborts. */
+  want(session: Session, cid: CID, signal: AbortSignal): void {
+    if (signal.aborted) return
+    const key = blockKey(cid)
+    const wanted: Wanted = this.#wants.get(key) ?? { cid, key, sessions: [], questions: new Map() }
+    this.#wants.set(key, wanted)
+    wanted.sessions.push(session)
+    signal.addEventListener('abort', () => {
+      wanted.sessions.splice(wanted.sessions.indexOf(session), 1)
+      if (wanted.sessions.length > 0) return
+      this.#wants.delete(key)
+      for (const node of wanted.questions.keys()) this.#cancel(node, wanted)
+    })
+    this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref()
+    this.#plan(wanted)
+  }
+
+  /** Asks a provider or an origin for the blocks that no supplier has, and whether it has the newest one. */
+  addProvider(session: Session, connection: Connection): void {
+    const node = this.#nodeOf(connection)
+    if (node === undefined) return
+    session.providers.add(node)
+    const wants = [...this.#wants.values()].filter(({ sessions }) => sessions.includes(session))
+    for (const wanted of wants) this.#plan(wanted)
+    const newest = wants.at(-1)
+    if (newest !== undefined && !newest.questions.has(node)) this.#ask(node, newest, 'have')
+  }
+
+  /** Asks all connected nodes whether they have a wanted block. */
+  askAll(cid: CID): void {
+    const wanted = this.#wants.get(blockKey(cid))
+    if (wanted === undefined) return
+    for (const node of this.#nodes.values()) if (!wanted.questions.has(node)) this.#ask(node, wanted, 'have')
+  }
+
+  outlookOf(cid: CID): Outlook {
+    const wanted = this.#wants.get(blockKey(cid))
+    return wanted === undefined ? 'missing' : outlookOf(wanted)
+  }
+
+  isOwedBy(peer: string): boolean {
+    return (this.#nodes.get(peer)?.owed.size ?? 0) > 0
+  }
+
+  /** Must be called when a part of a large message has arrived. */
+  onProgress(peer: string): void {
+    const node = this.#nodes.get(peer)
+    if (node !== undefined && node.owed.size > 0) node.heardAtMs = performance.now()
+  }
+
+  /** Takes the answers from a message. @throws if it is malformed */
+  onMessage(peer: string, message: Uint8Array): void {
+    const node = this.#nodes.get(peer)
+    if (node === undefined || this.#wants.size === 0) return
+    for (const { cid, bytes } of decodeBlocks(message)) {
+      const wanted = this.#wants.get(blockKey(cid))
+      if (wanted !== undefined) this.#onBlock(node, wanted, bytes)
+    }
+    for (const { cid, has } of decodePresences(message)) {
+      const wanted = this.#wants.get(blockKey(cid))
+      if (wanted !== undefined) this.#onPresence(node, wanted, has)
+    }
+  }
+
+  #onBlock(node: Node, wanted: Wanted, bytes: Uint8Array): void {
+    node.heardAtMs = performance.now()
+    if (this.#latest !== node) this.#likely = undefined
+    this.#latest = node
+    this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
+    for (const other of wanted.questions.keys())
+      if (other !== node && isOverdue(other.owed.get(wanted))) avoid(other, wanted)
+    for (const session of wanted.sessions) session.bytes += bytes.length
+    addSupplier(node, wanted)
+    this.#components.onBlock(wanted.cid, bytes)
+  }
+
+  #onPresence(node: Node, wanted: Wanted, has: boolean): void {
+    const question = wanted.questions.get(node)
+    if (question === undefined) return
+    const wasOwed = question.state === 'owes'
+    if (has) addSupplier(node, wanted)
+    else if (node.owed.delete(wanted)) avoid(node, wanted)
+    if (has && wasOwed) return
+    question.state = has ? 'has' : 'lacks'
+    if (has || wasOwed) this.#plan(wanted)
+  }
+
+  /** Sends the requests that a block needs now. */
+  #plan(wanted: Wanted): void {
+    const outlook = outlookOf(wanted)
+    if (outlook === 'coming') return
+    const supplier = bestSupplier(wanted, outlook === 'slow')
+    if (supplier !== undefined) this.#ask(supplier, wanted, 'block')
+    if (supplier !== undefined || outlook === 'slow') return
+    // The first guess is asked for the block itself, which saves a round trip.
+    let isGuessed = outlook === 'unanswered'
+    const providers = wanted.sessions.flatMap((session) => [...session.providers])
+    for (const node of [...providers, ...this.#likelyNodes()]) {
+      if (!node.isConnected || wanted.questions.has(node)) continue
+      const isGuess = !isGuessed && (node === this.#latest || providers.includes(node))
+      this.#ask(node, wanted, isGuess ? 'block' : 'have')
+      if (isGuess && isSending(node)) return
+      isGuessed ||= isGuess
+    }
+  }
+
+  #ask(node: Node, wanted: Wanted, request: 'have' | 'block', repeatMs = FIRST_REPEAT_MS): void {
+    const sinceMs = performance.now()
+    wanted.questions.set(node, { state: request === 'have' ? 'asked' : 'owes', sinceMs, repeatMs })
+    if (request === 'block' && !node.owed.has(wanted)) node.owed.set(wanted, sinceMs)
+    node.sender.send(wanted.key, wanted.cid, request)
+  }
+
+  /** Also for the node that has sent the block, because `@helia/bitswap` would ignore the next request for it. */
+  #cancel(node: Node, wanted: Wanted): void {
+    node.owed.delete(wanted)
+    node.sender.send(wanted.key, wanted.cid, 'cancel')
+  }
+
+  #tick(): void {
+    if (this.#wants.size === 0) {
+      clearInterval(this.#timer)
+      this.#timer = undefined
+    }
+    this.#likely = undefined
+    const nowMs = performance.now()
+    for (const wanted of this.#wants.values()) {
+      // A node drops requests if its list is full, and an answer is lost if its stream fails.
+      for (const [node, { state, sinceMs, repeatMs }] of wanted.questions) {
+        const waitMs = state === 'owes' && isSending(node) ? LONGEST_REPEAT_MS : repeatMs
+        if (nowMs - sinceMs < waitMs || !this.#isCandidate(node, wanted)) continue
+        node.sender.send(wanted.key, wanted.cid, 'cancel')
+        this.#ask(node, wanted, state === 'owes' ? 'block' : 'have', Math.min(2 * repeatMs, LONGEST_REPEAT_MS))
+      }
+      this.#plan(wanted)
+    }
+  }
+
+  #isCandidate(node: Node, { sessions }: Wanted): boolean {
+    return (
+      sessions.some(({ providers, suppliers }) => providers.has(node) || suppliers.has(node)) ||
+      this.#likelyNodes().includes(node)
+    )
+  }
+
+  /** The sources, the latest suppliers, and the nodes that have connected to this one last. Nodes that this one has dialled are mostly servers of the DHT. */
+  #likelyNodes(): readonly Node[] {
+    if (this.#likely !== undefined) return this.#likely
+    const all = [...this.#nodes.values()].reverse()
+    const earlier = all.filter(({ heardAtMs }) => Number.isFinite(heardAtMs)).sort((a, b) => b.heardAtMs - a.heardAtMs)
+    const others = all.filter(({ isInbound }) => isInbound || all.length <= LIKELY_NODES)
+    const strangers = [...new Set([...earlier.slice(0, LIKELY_NODES / 2), ...others])].slice(0, LIKELY_NODES)
+    this.#likely = [...strangers, ...all.filter(({ id }) => this.#components.isSource(id))]
+    return this.#likely
+  }
+
+  /** Undefined if the connection has closed. */
+  #nodeOf({ remotePeer, direction, status }: Connection): Node | undefined {
+    const id = remotePeer.toString()
+    const known = this.#nodes.get(id)
+    if (known !== undefined || status !== 'open') return known
+    const sender = new WantSender({
+      connection: () => this.#components.libp2p.getConnections(remotePeer).find((each) => each.status === 'open'),
+      owesBlocks: () => node.owed.size > 0,
+      onFailed: () => {
+        for (const wanted of [...node.owed.keys()]) this.#onPresence(node, wanted, false)
+      }
+    })
+    const isInbound = direction === 'inbound'
+    const node: Node = {
+      id,
+      isInbound,
+      sender,
+      owed: new Map(),
+      heardAtMs: Number.NEGATIVE_INFINITY,
+      isConnected: true
+    }
+    this.#nodes.set(id, node)
+    this.#likely = undefined
+    return node
+  }
+
+  #onDisconnected(peer: PeerId): void {
+    const node = this.#nodes.get(peer.toString())
+    if (node === undefined) return
+    this.#nodes.delete(node.id)
+    this.#likely = undefined
+    node.isConnected = false
+    node.owed.clear()
+    for (const { questions, sessions } of this.#wants.values()) {
+      questions.delete(node)
+      for (const { providers, suppliers } of sessions) {
+        providers.delete(node)
+        suppliers.delete(node)
+      }
+    }
+  }
+}
+
+const isSending = ({ heardAtMs }: Node): boolean => performance.now() - heardAtMs < SILENCE_MS
+
+const isOverdue = (sinceMs: number | undefined): boolean =>
+  sinceMs !== undefined && performance.now() - sinceMs > OVERDUE_MS
+
+function outlookOf(wanted: Wanted): Outlook {
+  let outlook: Outlook = 'missing'
+  for (const [node, { state }] of wanted.questions) {
+    if (state !== 'owes') continue
+    if (isOverdue(node.owed.get(wanted))) {
+      if (isSending(node)) outlook = 'slow'
+    } else if (isSending(node) || wanted.sessions.some(({ suppliers }) => suppliers.has(node))) return 'coming'
+    else if (outlook === 'missing') outlook = 'unanswered'
+  }
+  return outlook
+}
+
+/** The supplier that should be asked next. @param isSecond - leaves out the suppliers that are behind, because the cause may be the link of this node */
+function bestSupplier(wanted: Wanted, isSecond: boolean): Node | undefined {
+  const nowMs = performance.now()
+  let best: Node | undefined
+  let lowest = Number.POSITIVE_INFINITY
+  for (const { suppliers } of wanted.sessions) {
+    for (const [node, avoidedUntilMs] of suppliers) {
+      const state = wanted.questions.get(node)?.state
+      if (!node.isConnected || state === 'lacks' || state === 'owes') continue
+      const isBehind = isOverdue(node.owed.values().next().value)
+      if (isSecond && (isBehind || avoidedUntilMs > nowMs)) continue
+      const load = node.owed.size + (isBehind || avoidedUntilMs > nowMs ? MAX_WANTS : 0)
+      if (load < lowest) [best, lowest] = [node, load]
+    }
+  }
+  return best
+}
+
+function addSupplier(node: Node, { sessions }: Wanted): void {
+  for (const { suppliers } of sessions) if (!suppliers.has(node)) suppliers.set(node, 0)
+}
+
+function avoid(node: Node, { sessions }: Wanted): void {
+  for (const { suppliers } of sessions) if (suppliers.has(node)) suppliers.set(node, performance.now() + AVOID_MS)
+}

@@ -1,0 +1,86 @@
+/**
+ * Sends the bitswap requests of `bitswap-client.ts` to one node. The requests of one turn of the event loop share a write. The stream stays open while the node
+ * owes blocks, because opening one takes a round trip, and because a connection with an open stream is not closed as idle.
+ */
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Connection, Stream } from '@libp2p/interface'
+import { asError } from '@quorate/base'
+import type { CID } from 'multiformats/cid'
+import { BITSWAP_PROTOCOL, encodeWants, type Request } from './bitswap-frames.ts'
+
+const SEND_TIMEOUT_MS = 10_000
+const IDLE_MS = 2000
+
+export interface WantSenderComponents {
+  /** Undefined if the node is not connected. */
+  readonly connection: () => Connection | undefined
+  readonly owesBlocks: () => boolean
+  /** Requests may have been lost. */
+  readonly onFailed: () => void
+}
+
+export class WantSender {
+  readonly #components: WantSenderComponents
+  /** By block key. Cancellations are sent first, because a node ignores a request that it still knows. */
+  readonly #unsent = { cancel: new Map<string, CID>(), have: new Map<string, CID>(), block: new Map<string, CID>() }
+  #stream: Stream | undefined
+  #isSending = false
+  #idle: NodeJS.Timeout | undefined
+
+  constructor(components: WantSenderComponents) {
+    this.#components = components
+  }
+
+  send(key: string, cid: CID, request: Exclude<Request, 'silent'>): void {
+    this.#unsent.have.delete(key)
+    this.#unsent.block.delete(key)
+    this.#unsent[request].set(key, cid)
+    if (!this.#isSending) void this.#sendAll()
+  }
+
+  /** Never rejects. */
+  async #sendAll(): Promise<void> {
+    this.#isSending = true
+    await nextTurn()
+    const queues = Object.entries(this.#unsent) as [Request, Map<string, CID>][]
+    try {
+      while (queues.some(([, cids]) => cids.size > 0)) {
+        const stream = this.#stream?.writeStatus === 'writable' ? this.#stream : await this.#open()
+        const frames = queues.flatMap(([request, cids]) =>
+          cids.size > 0 ? encodeWants([...cids.values()], request) : []
+        )
+        for (const [, cids] of queues) cids.clear()
+        if (!stream.send(Buffer.concat(frames))) await stream.onDrain({ signal: AbortSignal.timeout(SEND_TIMEOUT_MS) })
+      }
+      this.#idle ??= setTimeout(() => this.#closeIfIdle(), IDLE_MS).unref()
+      this.#idle.refresh()
+    } catch (error) {
+      this.#stream?.abort(asError(error))
+      this.#stream = undefined
+      for (const [, cids] of queues) cids.clear()
+      this.#components.onFailed()
+    }
+    this.#isSending = false
+  }
+
+  async #open(): Promise<Stream> {
+    const connection = this.#components.connection()
+    if (connection === undefined) throw new Error('the node is not connected')
+    const signal = AbortSignal.timeout(SEND_TIMEOUT_MS)
+    this.#stream = await connection.newStream(BITSWAP_PROTOCOL, { signal })
+    // Bitswap answers on streams of its own.
+    await this.#stream.closeRead({ signal })
+    return this.#stream
+  }
+
+  #closeIfIdle(): void {
+    if (this.#isSending || this.#components.owesBlocks()) {
+      this.#idle?.refresh()
+      return
+    }
+    const stream = this.#stream
+    this.#stream = undefined
+    stream?.close({ signal: AbortSignal.timeout(SEND_TIMEOUT_MS) }).catch((error) => stream.abort(asError(error)))
+  }
+}
