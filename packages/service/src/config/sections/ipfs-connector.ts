@@ -3,7 +3,7 @@
  * `ipfshttp` for a Kubo daemon, as in IPFS Cluster, or `embedded` for the IPFS node inside the peer. Read by `schema.ts`.
  */
 
-import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, DELEGATED_ROUTING_URL } from '@quorate/ipfs'
+import { AUTH_SECRET_FORMS, authorizationOf, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from '@quorate/ipfs'
 import * as z from 'zod'
 import { peerIdOf } from '../addresses/peer-address.ts'
 import type { Values } from '../field.ts'
@@ -65,7 +65,7 @@ export const embeddedShape = {
   ),
   routers: {
     ...texts(
-      [DELEGATED_ROUTING_URL],
+      [...ROUTER_URLS],
       'The HTTP routers (`/routing/v1`) that a `public` node asks for providers and IPNS records, beside the DHT. `[]`: none.',
       { omit: true }
     ),
