@@ -44,6 +44,9 @@ export const skipWithoutFirewall = (): Promise<string | false> =>
 export const skipWithoutSlowLinks = (): Promise<string | false> =>
   skipUnlessWorks('vde_switch --version && command -v wirefilter && ip tuntap add dev probe mode tap')
 
+/** The same for a test whose own program carries the packets. */
+export const skipWithoutTun = (): Promise<string | false> => skipUnlessWorks('ip tuntap add dev probe mode tun')
+
 /** The addresses of a host, with prefix lengths, by the name of their network. Each network is one switch, and one interface: `eth0`, `eth1`, and so on. */
 export type Interfaces = Readonly<Record<string, string | readonly string[]>>
 

@@ -16,9 +16,8 @@ export const withoutKubo: string | false = program.skip
 
 const ANY_PORT = '/ip4/127.0.0.1/tcp/0'
 
-/** Keys that replace those of the profile `test`, so that the isolation does not depend on the version of Kubo. */
-const ISOLATION = {
-  Addresses: { Swarm: [ANY_PORT], API: ANY_PORT, Gateway: ANY_PORT },
+/** Sections of the configuration that turn off every default address of Kubo. */
+export const NO_OUTSIDE_SERVICES = {
   Bootstrap: [],
   Routing: { Type: 'none', DelegatedRouters: [] },
   Ipns: { DelegatedPublishers: [] },
@@ -28,6 +27,11 @@ const ISOLATION = {
   AutoTLS: { Enabled: false },
   HTTPRetrieval: { Enabled: false }
 }
+
+export const NO_TELEMETRY = { IPFS_TELEMETRY: 'off', DO_NOT_TRACK: '1' }
+
+/** Keys that replace those of the profile `test`, so that the isolation does not depend on the version of Kubo. */
+const ISOLATION = { ...NO_OUTSIDE_SERVICES, Addresses: { Swarm: [ANY_PORT], API: ANY_PORT, Gateway: ANY_PORT } }
 
 export class Kubo {
   /** The repository, `IPFS_PATH`. */
@@ -62,7 +66,7 @@ export class Kubo {
 
   /** The environment for the program `ipfs` on this repository. */
   get env(): NodeJS.ProcessEnv {
-    return { IPFS_PATH: this.folder, IPFS_TELEMETRY: 'off', DO_NOT_TRACK: '1' }
+    return { IPFS_PATH: this.folder, ...NO_TELEMETRY }
   }
 
   /** Runs `ipfs`, which must succeed. @returns its output as trimmed text */
