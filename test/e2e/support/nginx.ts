@@ -13,14 +13,14 @@ const [nginx, openssl] = [outsideProgram('nginx'), outsideProgram('openssl')]
 export const withoutNginx: string | false = nginx.skip || openssl.skip
 
 /**
- * Writes `cert.pem` and `key.pem` for `localhost` into the folder, and starts nginx there. It does not wait for it.
+ * Writes `nginx.conf`, and `cert.pem` and `key.pem` for the host, into the folder.
  *
  * @param servers - the `server` blocks
- * @returns the function that ends it
+ * @returns the command that runs nginx there
  */
-export async function startNginx(folder: string, servers: string): Promise<() => Promise<void>> {
+export async function prepareNginx(folder: string, servers: string, host = 'localhost'): Promise<string[]> {
   const file = (name: string): string => join(folder, name)
-  const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1']
+  const names = ['-subj', `/CN=${host}`, '-addext', `subjectAltName=DNS:${host},IP:127.0.0.1`]
   const files = ['-keyout', file('key.pem'), '-out', file('cert.pem')]
   await run(openssl.command, ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...files, ...names])
   const folders = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${name};`)
@@ -28,8 +28,13 @@ export async function startNginx(folder: string, servers: string): Promise<() =>
     file('nginx.conf'),
     `daemon off; master_process off; pid nginx.pid; events {} http { access_log off; ${folders.join(' ')} ${servers} }`
   )
-  const words = ['-p', folder, '-c', file('nginx.conf'), '-e', file('nginx.log')]
-  const proxy = spawn(nginx.command[0]!, words, { stdio: ['ignore', 'ignore', 'inherit'] })
+  return [...nginx.command, '-p', folder, '-c', file('nginx.conf'), '-e', file('nginx.log')]
+}
+
+/** Starts the nginx of `prepareNginx`, and does not wait for it. @returns the function that ends it */
+export async function startNginx(folder: string, servers: string): Promise<() => Promise<void>> {
+  const [program, ...words] = await prepareNginx(folder, servers)
+  const proxy = spawn(program!, words, { stdio: ['ignore', 'ignore', 'inherit'] })
   return async () => {
     if (proxy.kill('SIGKILL')) await once(proxy, 'exit')
   }

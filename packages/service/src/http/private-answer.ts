@@ -11,8 +11,7 @@ const FOR_SHARED_CACHES = /^(?:public|private|s-maxage)\b/i
 /** The same `Cache-Control`, but only for the cache of the client. */
 function privately(value = ''): string {
   const directives = value.match(/[^\s,](?:"[^"]*"|[^,"])*/g) ?? []
-  const kept = directives.filter((directive) => !FOR_SHARED_CACHES.test(directive))
-  return kept.includes('no-store') ? 'no-store' : ['private', ...kept].join(', ')
+  return ['private', ...directives.filter((directive) => !FOR_SHARED_CACHES.test(directive))].join(', ')
 }
 
 /** Every answer passes `writeHead`, also one that bypasses fastify, comes from a cache, or is passed on from Kubo. So no route can forget the rule. */

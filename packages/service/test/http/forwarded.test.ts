@@ -75,3 +75,25 @@ for (const isTrusted of [true, false])
     }
     assert.equal((await readFile(httpLogFile, 'utf8')).split(' ')[0], isTrusted ? '203.0.113.1' : '127.0.0.1')
   })
+
+it('reports the first few proxies that are not trusted, each once', () => {
+  const reported: string[] = []
+  const trusted = new TrustedProxies(['10.0.0.1'], (address) => reported.push(address))
+  const headers = { 'x-forwarded-for': '203.0.113.1' }
+  from('10.0.0.1', headers, trusted)
+  from('10.0.0.2', {}, trusted)
+  for (let at = 0; at < 100; at++) from(`10.0.1.${at >> 1}`, headers, trusted)
+  assert.deepEqual(
+    reported,
+    Array.from({ length: 8 }, (_, at) => `10.0.1.${at}`)
+  )
+})
+
+it('names a proxy that is not trusted when it refuses a host or an origin', async () => {
+  await using server = await ApiServer.start()
+  for (const more of [{ Host: 'peer.example.org' }, { Origin: 'https://example.org' }]) {
+    const { status, body } = await server.ask('GET', '/id', { headers: { 'X-Forwarded-Host': 'example.org', ...more } })
+    assert.equal(status, 403)
+    assert.match(body, /the address of the proxy is not in api.restapi.trusted_proxies/)
+  }
+})

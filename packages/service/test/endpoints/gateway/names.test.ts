@@ -64,6 +64,14 @@ describe('names in the gateway', () => {
     assert.deepEqual(resolved, hosts)
   })
 
+  it('says why a host has no site', async () => {
+    assert.match(await text('/', 'wiki.internal'), /"wiki.internal" is not a site.* not in api.gateway.allowed_hosts/)
+    assert.match(await text('/', 'example.net'), /it is in api.gateway.subdomain_hosts/)
+    assert.match(await text('/ipfs/'), /the path names nothing/)
+    for (const host of ['127.0.0.1:8080', '[::1]:8080', 'localhost', 'backend'])
+      assert.match(await text('/', host), /must pass on the Host header/)
+  })
+
   it('gives each CID and name a host under subdomain_hosts', async () => {
     names.set('my-blog.example.com', version('v1'))
     const proxy = { 'X-Forwarded-Host': 'example.net', 'X-Forwarded-Proto': 'https' }

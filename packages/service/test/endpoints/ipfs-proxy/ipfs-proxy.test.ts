@@ -341,6 +341,20 @@ describe('the IPFS proxy in front of Kubo', () => {
     assert.equal((await call('repo/stat')).lines()[0].RepoSize, 10)
   })
 
+  it('keeps what Kubo answers to a caller with a token out of shared caches', async () => {
+    const kubo = createServer((_request, response) =>
+      response.writeHead(200, { 'Cache-Control': 'public, max-age=9' }).end()
+    )
+    await once(kubo.listen(0, '127.0.0.1'), 'listening')
+    after(() => kubo.close())
+    const tokens = tokensInMemory()
+    const settings = { node_multiaddress: `/ip4/127.0.0.1/tcp/${(kubo.address() as AddressInfo).port}` }
+    const call = await serve(fakePeer({}), {} as IpfsConnector, true, settings, tokens)
+    const { token } = await tokens.create({ name: '', role: 'admin', expireAtMs: undefined })
+    const { headers } = await call('cat', { method: 'GET', headers: { Authorization: `Bearer ${token}` } })
+    assert.equal(headers.get('cache-control'), 'private, max-age=9')
+  })
+
   it('ends an answer without an end when the access token is revoked', async () => {
     const revoked = Promise.withResolvers<void>()
     const kubo = createServer((_request, response) => {
