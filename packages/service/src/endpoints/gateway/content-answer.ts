@@ -67,7 +67,7 @@ export class ContentAnswer extends Responder {
   }
 
   /** @param isStored - see `isStored` in `held-content.ts` */
-  async send(isStored: () => Promise<boolean> = async () => true): Promise<FastifyReply> {
+  async send(isStored: () => Promise<boolean>): Promise<FastifyReply> {
     const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
     if (known !== undefined) return this.#sendAtOnce(200, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
