@@ -1,11 +1,16 @@
 /** Decides whether the gateway may serve a root. It runs for each request, before any cache of content is used. Called by `gateway.ts`. */
 
+import { once } from 'node:events'
+import { Deadline } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import type { Pins } from '../../ports.ts'
 import type { NearBlocks } from './near-blocks.ts'
+
+/** Content inside its CID needs no server, so it waits only this long to learn whether it is pinned. */
+const PINSET_TIMEOUT_MS = 2000
 
 export interface HeldContentComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
@@ -54,14 +59,15 @@ export async function isStored(parts: HeldContentComponents, root: CID, signal: 
   if (bytes === undefined) return true
   // Health checks ask for the empty CID, and must not wait for a leader.
   if (bytes.length === 0) return false
-  try {
+  using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
+  const ask = async (): Promise<boolean> => {
     if (await isPinned(parts, root)) return true
-    await parts.pins.refresh('default', { signal })
+    await parts.pins.refresh('default', { signal: deadline.signal })
     return await isPinned(parts, root)
-  } catch {
-    signal.throwIfAborted()
-    return false
   }
+  const answer = await Promise.race([ask().catch(() => false), once(deadline.signal, 'abort')])
+  signal.throwIfAborted()
+  return answer === true
 }
 
 /** Looks at the pinset only when this node lacks a block. @param first - the block of the root, if it was read already */

@@ -6,6 +6,7 @@ import { encode } from '@ipld/dag-pb'
 import { blockKey, DAG_JSON, DAG_PB } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
+import { type HeldContentComponents, isStored } from '../../../src/endpoints/gateway/held-content.ts'
 import { serveFiles } from './gateway-server.ts'
 import { inline, inlineFile, inlineFolder, inlineJoin } from './inline-cids.ts'
 
@@ -90,6 +91,15 @@ describe('content inside a CID', () => {
     committed.clear()
     pinned.delete(String(cid))
     await assertInert(`/ipfs/${cid}`)
+  })
+
+  it('counts as not pinned if the servers fail or do not answer', async (t) => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    for (const get of [() => Promise.reject(new Error('no server')), () => new Promise<never>(() => undefined)]) {
+      const answer = isStored({ pins: { get } } as unknown as HeldContentComponents, html, t.signal)
+      t.mock.timers.tick(2000)
+      assert.equal(await answer, false)
+    }
   })
 
   it('has its own type inside a stored folder', async () => {
