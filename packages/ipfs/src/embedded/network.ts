@@ -27,6 +27,7 @@ import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { hostOptions } from './network-config.ts'
+import { AutoNat } from './reach/autonat.ts'
 import { PublicAddresses } from './reach/public-addresses.ts'
 import { DhtClient } from './routing/dht-client.ts'
 import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
@@ -177,7 +178,7 @@ export class Network {
         guard: addresses,
         isSource: (peer) => this.isSource(peer),
         explore: async (signal) => routing.dhtPeerCount > 0 && (await this.dht.closestPeers(randomBytes(32), signal)),
-        arrivals: () => this.#limits.arrivals,
+        autoNat: new AutoNat(this.#libp2p, () => this.#limits.arrivals),
         onChange: () => this.#tellAddressChange(),
         logger: this.#components.logger
       },

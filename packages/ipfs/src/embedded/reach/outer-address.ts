@@ -11,12 +11,12 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { hostOf } from '@quorate/wire/hosts'
 import { isPublicIp } from '../transport/address-guard.ts'
 import { networkOf } from '../transport/ip-network.ts'
-import { AUTONAT_V1, AUTONAT_V2, AutoNat, type DialResult } from './autonat.ts'
+import { AUTONAT_V1, AUTONAT_V2, type AutoNat, type DialResult } from './autonat.ts'
 import { Observations } from './observations.ts'
 
-/** The pause between checks doubles from the first to the longest. It is the longest while the address is open. */
+/** The pause between checks doubles from the first to the longest, which is three minutes. It is the longest while the address is open. */
 const FIRST_PAUSE_MS = 2000
-const LONGEST_PAUSE_MS = 3 * 60_000
+const LONGEST_PAUSE_FACTOR = 90
 /** A check waits this long for the lookup that connects the node to further servers. */
 const EXPLORE_MS = 5000
 const SERVERS_PER_CHECK = 4
@@ -27,11 +27,12 @@ export interface OuterAddressComponents {
   readonly libp2p: Libp2p
   /** Connects to some nodes of the DHT. */
   readonly explore: (signal: AbortSignal) => Promise<unknown>
-  /** Counts the connections that strangers have begun to open. */
-  readonly arrivals: () => number
+  readonly autoNat: Pick<AutoNat, 'start' | 'ask'>
   /** The address with this IP address at which the node should be reachable. */
   readonly addressAt: (ip: string) => Multiaddr | undefined
   readonly onChange: () => void
+  /** @default 2000 */
+  readonly firstPauseMs?: number
 }
 
 export interface OuterFinding {
@@ -41,7 +42,6 @@ export interface OuterFinding {
 
 export class OuterAddress {
   readonly #components: OuterAddressComponents
-  readonly #autoNat: AutoNat
   readonly #observations = new Observations()
   /** The connected servers with their protocols. The one that was asked last is at the end. */
   readonly #servers = new Map<Connection, string>()
@@ -52,8 +52,7 @@ export class OuterAddress {
 
   constructor(components: OuterAddressComponents) {
     this.#components = components
-    const { libp2p, arrivals } = components
-    this.#autoNat = new AutoNat(libp2p, arrivals)
+    const { libp2p } = components
     libp2p.addEventListener('peer:identify', ({ detail }) => this.#onIdentified(detail))
     libp2p.addEventListener('connection:close', ({ detail }) => this.#servers.delete(detail))
   }
@@ -64,7 +63,7 @@ export class OuterAddress {
   }
 
   async start(): Promise<void> {
-    await this.#autoNat.start()
+    await this.#components.autoNat.start()
     this.#running = this.#run()
   }
 
@@ -96,7 +95,9 @@ export class OuterAddress {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopped
-    let pauseMs = FIRST_PAUSE_MS
+    const { firstPauseMs = FIRST_PAUSE_MS } = this.#components
+    const longestPauseMs = LONGEST_PAUSE_FACTOR * firstPauseMs
+    let pauseMs = firstPauseMs
     while (!signal.aborted) {
       await delay(pauseMs, undefined, { signal: AbortSignal.any([signal, this.#woken.signal]) }).catch(() => undefined)
       const wasWoken = this.#woken.signal.aborted
@@ -107,10 +108,10 @@ export class OuterAddress {
       const explored = this.#components.explore(exploring).catch(() => undefined)
       await Promise.all([this.#check(signal), explored])
       if (this.#finding?.result === 'unknown') await this.#check(signal)
-      if (this.#finding?.result === 'open') pauseMs = LONGEST_PAUSE_MS
-      else pauseMs = wasWoken ? FIRST_PAUSE_MS : Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+      if (this.#finding?.result === 'open') pauseMs = longestPauseMs
+      else pauseMs = wasWoken ? firstPauseMs : Math.min(2 * pauseMs, longestPauseMs)
       // Reports that keep changing must not keep the node busy.
-      await delay(FIRST_PAUSE_MS, undefined, { signal }).catch(() => undefined)
+      await delay(firstPauseMs, undefined, { signal }).catch(() => undefined)
     }
   }
 
@@ -127,7 +128,7 @@ export class OuterAddress {
         const [server, protocol] = servers[0]!
         this.#servers.delete(server)
         this.#servers.set(server, protocol)
-        const result = await this.#autoNat.ask(server, protocol, address, signal)
+        const result = await this.#components.autoNat.ask(server, protocol, address, signal)
         if (result === 'open' && this.#observations.agreed === agreed) this.#set({ address, result })
         return result
       })

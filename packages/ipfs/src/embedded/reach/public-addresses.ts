@@ -1,28 +1,22 @@
 /** Decides which addresses a public node announces to the DHT, and knows whether strangers reach it there. Created by `network.ts`. */
 
 import { isIP } from 'node:net'
-import type { Libp2p } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
 import { hostOf, isLoopbackAddress, withoutPeerId } from '@quorate/wire/hosts'
 import type { PublicReachState, PublicStatus } from '../../connector.ts'
 import { type AddressGuard, isPublicIp } from '../transport/address-guard.ts'
 import { isLocalName, type Resolve, resolveName, type Scope, scopeOfName } from './host-names.ts'
-import { OuterAddress } from './outer-address.ts'
+import { OuterAddress, type OuterAddressComponents } from './outer-address.ts'
 
 /** How long a connection from the internet counts as proof that this node can be reached. */
 const REACHED_MS = 24 * 3_600_000
 /** How often names are resolved, and the addresses of the machine are read. */
 const REFRESH_MS = 15_000
 
-export interface PublicAddressesComponents {
-  readonly libp2p: Libp2p
+export interface PublicAddressesComponents extends Omit<OuterAddressComponents, 'addressAt'> {
   readonly guard: AddressGuard
   readonly isSource: (peer: string) => boolean
-  /** Connects to some nodes of the DHT. */
-  readonly explore: (signal: AbortSignal) => Promise<unknown>
-  /** Counts the connections that strangers have begun to open. */
-  readonly arrivals: () => number
   /** Called when `announced` has another result. */
   readonly onChange: () => void
   readonly logger: Logger

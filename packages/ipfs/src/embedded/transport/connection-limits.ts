@@ -45,8 +45,8 @@ const CHECKS_PER_IDLE_TIME = 10
 const REFUSAL_MS = 5 * 60_000
 /** Requests, and answers without a block, are smaller. */
 const TRANSFER_BYTES = 1024
-/** Streams that say nothing about the use of a connection by being open. */
-const STANDING = /^\/ipfs\/(?:ping|bitswap)/
+/** Every connection has these requests, whether it is used or not. */
+const ROUTINE = /^\/ipfs\/(?:ping|id)\//
 
 export interface ConnectionLimitsComponents {
   /** True for the peers that no limit applies to. */
@@ -232,8 +232,8 @@ export class ConnectionLimits {
       // A node that reads slowly may have nothing to say for a long time.
       const unsentBytes = streams.reduce((sum, stream) => sum + stream.writeBufferLength, 0)
       if (unsentBytes !== use.unsentBytes) Object.assign(use, { unsentBytes, usedAtMs: nowMs, transferAtMs: nowMs })
-      if (connection.direction === 'inbound') continue
       if (streams.some((stream) => isRequest(stream, idleMs))) use.usedAtMs = nowMs
+      if (connection.direction === 'inbound') continue
       if (isNeeded(connection) || (use.isDhtServer && keptCount++ < dhtServers)) kept.add(connection)
     }
     const dialled = this.#ofStrangers('outbound')
@@ -264,7 +264,7 @@ export class ConnectionLimits {
 
 /** Whether this node waits for an answer on the stream. The other side cannot make that last by leaving its end open. */
 function isRequest({ direction, protocol, writeStatus, timeline }: Stream, idleMs: number): boolean {
-  if (direction === 'inbound' || !protocol || STANDING.test(protocol)) return false
+  if (direction === 'inbound' || !protocol || ROUTINE.test(protocol)) return false
   return writeStatus === 'writable' || Date.now() - timeline.open < idleMs
 }
 
