@@ -14,12 +14,14 @@ import type { CID } from 'multiformats/cid'
 import type { PublicReachState, PublicStatus, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
+import { BitswapClient } from './exchange/bitswap-client.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
 import { BlockPusher } from './exchange/block-pusher.ts'
 import { relayBlocks } from './exchange/block-relay.ts'
 import { serveBlocks } from './exchange/block-server.ts'
 import { type AskStrangers, Exchange, type LocalBlocks } from './exchange/exchange.ts'
 import { PrivateHost } from './exchange/private-host.ts'
+import { publicHost } from './exchange/public-host.ts'
 import { type BlockKeeper, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
@@ -77,6 +79,7 @@ export interface PinSupply extends Disposable {
 }
 
 export interface PinSupplyInit {
+  readonly root?: CID
   readonly origins: readonly string[]
   /** A private node then does not reveal the CIDs to strangers that are not origins. */
   readonly isStoredBefore: boolean
@@ -94,6 +97,8 @@ export class Network {
   readonly #privateHost: PrivateHost | undefined
   readonly #rpc: RpcEndpoint
   readonly #client: BlockClient
+  /** Undefined on a private node. */
+  readonly #bitswap: BitswapClient | undefined
   readonly #pushed: PushedBlocks
   readonly #reader: RemoteReader
   readonly #heldForPeers = { bytes: 0 }
@@ -156,12 +161,20 @@ export class Network {
           isSource,
           onRefused: (stream, peer) => suppliers.accept(stream, peer)
         })
+    this.#bitswap = isPublic
+      ? new BitswapClient({
+          libp2p,
+          isSource,
+          isAskedOtherwise: (peer) => this.#client.answers(peer),
+          onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
+        })
+      : undefined
     this.exchange = new Exchange({
-      libp2p: this.#privateHost?.libp2p ?? libp2p,
+      libp2p: this.#privateHost?.libp2p ?? publicHost(libp2p, this.#bitswap!),
       blocks,
       askSources: (cid, signal) => this.#client.ask(cid, signal),
       answersDirectly: (peer) => this.#client.answers(peer.toString()),
-      hasOtherPeers: () => this.#client.hasOthers()
+      hasOtherPeers: isPublic ? undefined : () => this.#client.hasOthers()
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
       if (!isSource(detail.toString())) return
@@ -321,7 +334,7 @@ export class Network {
 
   /** See `BlockClient.usefulWants`. */
   get usefulWants(): number {
-    return this.#client.usefulWants
+    return Math.max(this.#client.usefulWants, this.#bitswap?.usefulWants ?? 0)
   }
 
   /** Whether a source says that it has the block. */
@@ -342,7 +355,7 @@ export class Network {
   }
 
   /** Also connects in the background to the origins. */
-  supplyOf({ origins: texts, isStoredBefore, onReport }: PinSupplyInit, signal: AbortSignal): PinSupply {
+  supplyOf({ root, origins: texts, isStoredBefore, onReport }: PinSupplyInit, signal: AbortSignal): PinSupply {
     const all = parseAll(texts)
     const origins = all.slice(0, MAX_ORIGINS)
     if (this.#public === undefined) {
@@ -355,6 +368,8 @@ export class Network {
     }
     const trusted = this.#public.dials.trustOrigins(origins)
     const search = this.#public.routing.search({
+      bitswap: this.#bitswap!,
+      root,
       origins,
       onReport,
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
@@ -367,7 +382,9 @@ export class Network {
   get supplyOfReads(): AskStrangers | undefined {
     const routing = this.#public?.routing
     const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
-    return routing && ((cid, signal) => routing.search({ origins: [], onBlock }).ask(cid, signal))
+    return (
+      routing && ((cid, signal) => routing.search({ bitswap: this.#bitswap!, origins: [], onBlock }).ask(cid, signal))
+    )
   }
 }
 
