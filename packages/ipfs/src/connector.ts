@@ -262,7 +262,7 @@ export interface EmbeddedFeatures {
   /** As of a few seconds ago. Undefined if the node announces nothing. */
   announceStatus(): AnnounceStatus | undefined
   /** Undefined for a private node. */
-  publicReach?(options?: AbortOptions): Promise<PublicReachState | undefined>
+  publicStatus?(options?: AbortOptions): Promise<PublicStatus | undefined>
   /** The background work of the node. If the node does not answer, the states are `unknown`. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }

@@ -15,6 +15,7 @@ import {
   type NodeCheck,
   type PeerInfo,
   type PeerMetric,
+  publicDetailsMetric,
   publicReachMetric,
   type RaftPeer,
   type WorkerStatus
@@ -53,6 +54,7 @@ export interface Facts {
   /** Of this peer. Undefined if it does not tell. */
   readonly workers?: readonly WorkerStatus[] | undefined
   readonly publicReach?: readonly PeerMetric[]
+  readonly publicDetails?: readonly PeerMetric[]
   /** What the nodes have found out about each other. Missing if the peer has no cluster yet, or runs an earlier release. */
   readonly checks?: readonly NodeCheck[]
   /** Without `checks`: addresses of servers that cannot be reached from here, with the reason. */
@@ -97,30 +99,45 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
   let members = await collect(client.members({ signal }))
-  let [peers, wideArea, raft, alerts, free, used, backups, publicReach, [count], failedPins, names, [workers], closed] =
-    await Promise.all([
-      ask('peers', (options) => collect(client.peers(options))),
-      ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
-      ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
-      ask('alerts', (options) => client.healthAlerts(options)),
-      ask('disks', (options) => client.metrics('freespace', options)),
-      ask('disks', (options) => client.metrics('reposize', options)),
-      ask('backups', (options) => client.metrics(backupsMetric, options)),
-      ask(undefined, (options) => client.metrics(publicReachMetric, options)),
-      ask('copies', async (options) => [await client.statusCount(options)]),
-      // The count tells whether there are any.
-      ask(undefined, (options) =>
-        collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
-      ),
-      ask('names', (options) => client.names.list(options)),
-      ask(undefined, async (options) => [await collect(client.workers(options))]),
-      // A client may be behind a router.
-      Promise.all(
-        members
-          .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
-          .map((member) => dial(member, signal))
-      )
-    ])
+  let [
+    peers,
+    wideArea,
+    raft,
+    alerts,
+    free,
+    used,
+    backups,
+    publicReach,
+    publicDetails,
+    [count],
+    failedPins,
+    names,
+    [workers],
+    closed
+  ] = await Promise.all([
+    ask('peers', (options) => collect(client.peers(options))),
+    ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
+    ask('raft', (options) => collect(withArrival(client.peersRaft(options)))),
+    ask('alerts', (options) => client.healthAlerts(options)),
+    ask('disks', (options) => client.metrics('freespace', options)),
+    ask('disks', (options) => client.metrics('reposize', options)),
+    ask('backups', (options) => client.metrics(backupsMetric, options)),
+    ask(undefined, (options) => client.metrics(publicReachMetric, options)),
+    ask(undefined, (options) => client.metrics(publicDetailsMetric, options)),
+    ask('copies', async (options) => [await client.statusCount(options)]),
+    // The count tells whether there are any.
+    ask(undefined, (options) =>
+      collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
+    ),
+    ask('names', (options) => client.names.list(options)),
+    ask(undefined, async (options) => [await collect(client.workers(options))]),
+    // A client may be behind a router.
+    Promise.all(
+      members
+        .filter(({ status, role }) => checks.length === 0 && role === 'server' && status !== 'left')
+        .map((member) => dial(member, signal))
+    )
+  ])
   const differs = Object.values(disagreement({ members, peers })).some((nodes) => nodes.length > 0)
   if (differs && agent.clusterId !== '' && peers.length > 0 && performance.now() - beganMs < SETTLE_MS) {
     await delay(beganMs + SETTLE_MS - performance.now(), undefined, { signal })
@@ -139,6 +156,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     used,
     backups,
     publicReach,
+    publicDetails,
     count,
     failedPins,
     names,

@@ -1,16 +1,18 @@
 /** Says whether the public IPFS network can find the content. The cluster works without that, so the worst finding is a warning. */
 
-import { publicReachIn } from '@quorate/client'
+import { publicDetailsIn, publicReachIn } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames } from './finding.ts'
 
 /** No finding for private nodes, or for Kubo. */
 export function publicNetwork(facts: Facts): Finding[] {
-  return publicReachIn(facts.publicReach ?? []).map(({ peers, text, advice }) => ({
+  const found = [...publicReachIn(facts.publicReach ?? []), ...publicDetailsIn(facts.publicDetails ?? [])]
+  return found.map(({ peers, text, advice, isUnknown }) => ({
     ...fine(
       'public',
       `${peers.length > 1 ? 'each of ' : ''}${listNames(peers.map((id) => nameOf(facts, id)))} ${text}`
     ),
+    ...(isUnknown && { unknown: true }),
     ...(advice !== '' && { warning: true, advice })
   }))
 }

@@ -11,7 +11,7 @@ import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
-import type { PublicReachState, PublicStatus, SwarmRoles } from '../connector.ts'
+import type { PublicStatus, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
@@ -317,10 +317,6 @@ export class Network {
       silentBootstrapNodes: this.#swarm.silentBootstrapNodes(),
       silentRouters: []
     }
-  }
-
-  publicReach(): PublicReachState | undefined {
-    return this.publicStatus()?.state
   }
 
   /** Access to the DHT of the public network. */

@@ -21,7 +21,7 @@ import type {
   IpfsBlock,
   PinCheck,
   PinProgress,
-  PublicReachState,
+  PublicStatus,
   RepoStat,
   SwarmRoles
 } from '../connector.ts'
@@ -260,9 +260,9 @@ export class EmbeddedNode {
   }
 
   /** Undefined for a private node. */
-  publicReach(): PublicReachState | undefined {
-    const state = this.#net.publicReach()
-    return state !== undefined && this.#announcer === undefined ? 'silent' : state
+  publicStatus(): PublicStatus | undefined {
+    const status = this.#net.publicStatus()
+    return status !== undefined && this.#announcer === undefined ? { ...status, state: 'silent' } : status
   }
 
   get hasLostIndex(): boolean {

@@ -21,7 +21,7 @@ import type {
   PinOwner,
   PinProgress,
   PinSizes,
-  PublicReachState,
+  PublicStatus,
   PutBlocksOptions,
   RepoGcOptions,
   RepoStat,
@@ -110,7 +110,7 @@ const functions: { readonly [Name in keyof WorkerFunctions]: Name } = {
   workers: 'workers',
   getNameRecords: 'getNameRecords',
   putNameRecord: 'putNameRecord',
-  publicReach: 'publicReach',
+  publicStatus: 'publicStatus',
   swarmPeers: 'swarmPeers',
   connectSwarm: 'connectSwarm'
 }
@@ -511,8 +511,8 @@ class EmbeddedConnector implements IpfsConnector, EmbeddedFeatures {
     await this.#ask(functions.putNameRecord, [name, record], options)
   }
 
-  async publicReach(options?: AbortOptions): Promise<PublicReachState | undefined> {
-    return (await this.#ask(functions.publicReach, [], options)) as PublicReachState | undefined
+  async publicStatus(options?: AbortOptions): Promise<PublicStatus | undefined> {
+    return (await this.#ask(functions.publicStatus, [], options)) as PublicStatus | undefined
   }
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {

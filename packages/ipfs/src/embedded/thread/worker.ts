@@ -126,7 +126,7 @@ const handlers = {
   workers: async () => node.workers(),
   getNameRecords: ([name], call) => node.getNameRecords(name as string, call.signal),
   putNameRecord: ([name, record], call) => node.putNameRecord(name as string, record as Uint8Array, call.signal),
-  publicReach: async () => node.publicReach(),
+  publicStatus: async () => node.publicStatus(),
   swarmPeers: async () => node.swarmPeers(),
   connectSwarm: ([addresses, roles], call) =>
     node.connectSwarm(addresses as readonly MultiaddrString[], call.signal, roles as SwarmRoles | undefined)

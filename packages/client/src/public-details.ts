@@ -1,0 +1,60 @@
+/** What else public nodes have observed of the public IPFS network, for `doctor` and the web page. */
+
+import type { PublicReach } from './public-reach.ts'
+
+/** The value of this metric is {@link PublicDetails} as JSON. Releases before 0.9.0 do not report it. */
+export const publicDetailsMetric = 'public_details'
+
+/** Each list is left out if it is empty. */
+export interface PublicDetails {
+  /** Outer addresses to which other nodes have failed to connect. */
+  readonly closed?: readonly string[]
+  /** Configured DNS names that the node does not announce. */
+  readonly names?: readonly string[]
+  /** The bootstrap nodes that do not answer. */
+  readonly bootstrap?: readonly string[]
+  /** The routers that do not answer. */
+  readonly routers?: readonly string[]
+}
+
+const KEY = 'ipfs_connector.embedded'
+
+const kinds: Readonly<Record<keyof PublicDetails, { readonly text: string; readonly advice: string }>> = {
+  closed: {
+    text: 'was dialled in vain by nodes of the internet at',
+    advice: 'open that port in the firewall, or forward it to the peer'
+  },
+  names: {
+    text: 'uses a name only between members, because it does not resolve to a public address:',
+    advice: `add a public name or address to ${KEY}.announce_multiaddress, if the peer has one`
+  },
+  bootstrap: {
+    text: 'gets no answer from these bootstrap nodes:',
+    advice: `if that lasts, set ${KEY}.bootstrap_multiaddress to nodes that answer`
+  },
+  routers: {
+    text: 'gets no answer from these routers:',
+    advice: `if that lasts, set ${KEY}.routers to routers that answer, or to []`
+  }
+}
+
+/** @param metrics - the values of {@link publicDetailsMetric}. @returns one entry for the peers that have observed the same. Malformed values are left out */
+export function publicDetailsIn(metrics: readonly { readonly peer: string; readonly value: string }[]): PublicReach[] {
+  return Object.entries(kinds).flatMap(([kind, { text, advice }]) => {
+    const peersByList = new Map<string, string[]>()
+    for (const { peer, value } of metrics) {
+      const list = listIn(value, kind).join(', ')
+      if (list !== '') peersByList.set(list, [...(peersByList.get(list) ?? []), peer])
+    }
+    return [...peersByList].map(([list, peers]) => ({ peers, text: `${text} ${list}`, advice }))
+  })
+}
+
+function listIn(json: string, key: string): string[] {
+  try {
+    const list: unknown = (JSON.parse(json) as Record<string, unknown>)[key]
+    return Array.isArray(list) ? list.filter((item) => typeof item === 'string') : []
+  } catch {
+    return []
+  }
+}
