@@ -64,6 +64,8 @@ export interface AnnounceStatus {
   readonly sweepProgress: number
   /** How long the last complete sweep took; 0 before. */
   readonly lastSweepMs: number
+  /** The part of its own records that the node found in the DHT at its last check, 0 to 1. Missing before the first. */
+  readonly foundRatio?: number
 }
 
 /**
@@ -100,7 +102,7 @@ export interface PublicStatus {
   readonly privateNames: readonly string[]
   /** An address of each bootstrap node whose last dial has failed. */
   readonly silentBootstrapNodes: readonly MultiaddrString[]
-  /** The hosts of the routers whose last request got no answer. */
+  /** The routers whose last request got no answer, each with the reason. */
   readonly silentRouters: readonly string[]
   /** Undefined if the node announces nothing. */
   readonly announcing?: AnnounceHealth

@@ -42,6 +42,8 @@ import { DialGuard } from './transport/dial-guard.ts'
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
+/** How often a node without a DHT server dials those that it remembers. */
+const REJOIN_MS = 30_000
 
 /** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
@@ -105,7 +107,7 @@ export class Network {
   readonly #components: NetworkComponents
   readonly #limits: ConnectionLimits
   readonly #own: PublicAddresses | undefined
-  readonly #addressListeners: (() => void)[] = []
+  #rejoining: NodeJS.Timeout | undefined
 
   private constructor(
     libp2p: Libp2p,
@@ -192,7 +194,6 @@ export class Network {
         isSource: (peer) => this.isSource(peer),
         explore: async (signal) => routing.dhtPeerCount > 0 && (await this.dht.closestPeers(randomBytes(32), signal)),
         autoNat: new AutoNat(this.#libp2p, () => this.#limits.arrivals),
-        onChange: () => this.#tellAddressChange(),
         logger: this.#components.logger
       },
       announceMultiaddrs
@@ -201,9 +202,7 @@ export class Network {
     const compare = (): void => {
       const wasInDht = isInDht
       isInDht = routing.dhtPeerCount > 0
-      if (wasInDht || !isInDht) return
-      own.checkSoon()
-      this.#tellAddressChange()
+      if (isInDht && !wasInDht) own.checkSoon()
     }
     this.#libp2p.addEventListener('peer:identify', compare)
     this.#libp2p.addEventListener('peer:disconnect', compare)
@@ -245,12 +244,15 @@ export class Network {
     if (isPublic) void network.connectSwarm([], new AbortController().signal)
     await routing?.start()
     await network.#own?.start()
+    if (routing !== undefined)
+      network.#rejoining = setInterval(() => routing.dhtPeerCount === 0 && routing.redial(), REJOIN_MS)
     return network
   }
 
   async stop(): Promise<void> {
     this.#swarm.stop()
     this.#limits.stop()
+    clearInterval(this.#rejoining)
     await this.#own?.stop()
     await this.#public?.routing.stop()
     this.#client.stop()
@@ -297,15 +299,6 @@ export class Network {
     return this.#own?.announced() ?? []
   }
 
-  /** Calls the listener when the announced addresses have changed, and when the node is back in the DHT. */
-  onAddressChange(listener: () => void): void {
-    this.#addressListeners.push(listener)
-  }
-
-  #tellAddressChange(): void {
-    for (const listener of this.#addressListeners) listener()
-  }
-
   /** Undefined on a private node. */
   publicStatus(): PublicStatus | undefined {
     if (this.#public === undefined || this.#own === undefined) return undefined
@@ -315,7 +308,7 @@ export class Network {
       ...status,
       state: this.#public.routing.dhtPeerCount === 0 ? 'no-dht' : isRefusing ? 'refusing' : status.state,
       silentBootstrapNodes: this.#swarm.silentBootstrapNodes(),
-      silentRouters: []
+      silentRouters: this.#public.routing.silentRouters
     }
   }
 

@@ -11,14 +11,12 @@ import { OuterAddress, type OuterAddressComponents } from './outer-address.ts'
 
 /** How long a connection from the internet counts as proof that this node can be reached. */
 const REACHED_MS = 24 * 3_600_000
-/** How often names are resolved, and the addresses of the machine are read. */
+/** How often the configured names are resolved. */
 const REFRESH_MS = 15_000
 
-export interface PublicAddressesComponents extends Omit<OuterAddressComponents, 'addressAt'> {
+export interface PublicAddressesComponents extends Omit<OuterAddressComponents, 'addressAt' | 'onChange'> {
   readonly guard: AddressGuard
   readonly isSource: (peer: string) => boolean
-  /** Called when `announced` has another result. */
-  readonly onChange: () => void
   readonly logger: Logger
   readonly resolve?: Resolve
 }
@@ -30,7 +28,6 @@ export class PublicAddresses {
   /** A name keeps its scope while it cannot be resolved. */
   readonly #names = new Map<string, Scope>()
   readonly #resolving = new Set<string>()
-  #lastAnnounced = ''
   #reachedAtMs = Number.NEGATIVE_INFINITY
   #closedAtMs = Number.NEGATIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
@@ -132,7 +129,6 @@ export class PublicAddresses {
       const text = `nodes of the internet ${result === 'open' ? 'can' : 'cannot'} connect to the IPFS node`
       this.#components.logger.info({ address: address.toString() }, text)
     }
-    this.#tellChange()
   }
 
   #refresh(): void {
@@ -143,16 +139,7 @@ export class PublicAddresses {
       void scopeOfName(name, guard, resolve).then((scope) => {
         this.#resolving.delete(name)
         if (scope !== undefined) this.#names.set(name, scope)
-        this.#tellChange()
       })
     }
-    this.#tellChange()
-  }
-
-  #tellChange(): void {
-    const announced = this.announced().join(' ')
-    if (announced === this.#lastAnnounced) return
-    this.#lastAnnounced = announced
-    this.#components.onChange()
   }
 }

@@ -14,7 +14,7 @@ const OUTER = '/ip4/44.0.0.1/tcp/4001'
 
 async function node(t: TestContext, configured: readonly string[] = [], names: Record<string, string[]> = {}) {
   const events = new EventTarget()
-  const world = { answer: (_server: string): DialResult => 'open', asked: [] as string[], rounds: 0, changes: 0 }
+  const world = { answer: (_server: string): DialResult => 'open', asked: [] as string[], rounds: 0 }
   const getMultiaddrs = () =>
     ['/ip4/10.0.0.5/tcp/4001', ...configured, ...(own.confirmed ? [own.confirmed] : [])].map((one) => multiaddr(one))
   const own: PublicAddresses = new PublicAddresses(
@@ -30,7 +30,6 @@ async function node(t: TestContext, configured: readonly string[] = [], names: R
           return world.answer(remoteAddr.toString())
         }
       },
-      onChange: () => world.changes++,
       resolve: async (name) => names[name] ?? [],
       firstPauseMs: 1,
       logger: quiet
@@ -59,11 +58,10 @@ const networks = (count: number, first = 0): string[] =>
 
 describe('the outer address', { timeout: 60_000 }, () => {
   it('is announced with the listen port once it is confirmed, and replaced when it changes', async (t) => {
-    const { world, report, afterChecks } = await node(t)
+    const { report, afterChecks } = await node(t)
     assert.equal((await afterChecks()).state, 'no-address')
     report(networks(9), '44.0.0.1')
     assert.deepEqual(await afterChecks(), { state: 'reached', addresses: [OUTER], privateNames: [] })
-    assert.equal(world.changes, 1)
     report(networks(5, 20), '44.0.0.2')
     assert.deepEqual((await afterChecks()).addresses, ['/ip4/44.0.0.2/tcp/4001'])
   })
