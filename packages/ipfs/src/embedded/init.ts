@@ -10,8 +10,8 @@ import type { CertificateFiles } from './transport/web-socket-listener.ts'
  */
 export type EmbeddedNetwork = 'public' | 'private'
 
-/** The content that the node announces to the public DHT: the pinned CIDs, every block, or nothing. */
-export type AnnounceStrategy = 'roots' | 'all' | 'none'
+/** The content that the node announces to the public DHT: the pinned CIDs, these and each file and folder in them, every block, or nothing. */
+export type AnnounceStrategy = 'roots' | 'entities' | 'all' | 'none'
 
 export interface EmbeddedNodeInit {
   /** The folder with the identity, blocks and pins. Only one node can use it at a time. */

@@ -19,7 +19,7 @@ import { DialOrder, offered } from '@quorate/wire/hosts'
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { EmbeddedNetwork } from './init.ts'
-import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
+import { dhtService } from './routing/dht-service.ts'
 import type { ConnectionLimits } from './transport/connection-limits.ts'
 import type { DialGuard } from './transport/dial-guard.ts'
 import type { CertificateFiles } from './transport/web-socket-listener.ts'
@@ -94,18 +94,4 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
     // Each service declares the libp2p components that it needs, which the type of the map cannot express.
     services: (isPublic ? { ...basic, dht: await dhtService(guard) } : basic) as NonNullable<Libp2pOptions['services']>
   }
-}
-
-async function dhtService(guard: DialGuard) {
-  const { kadDHT } = await import('@libp2p/kad-dht')
-  const { ipnsSelector } = await import('ipns/selector')
-  const { ipnsValidator } = await import('ipns/validator')
-  return kadDHT({
-    protocol: AMINO_DHT_PROTOCOL,
-    // A DHT client sends queries but does not answer them. A node behind a NAT would only slow others down.
-    clientMode: true,
-    peerInfoMapper: (peer) => ({ ...peer, multiaddrs: peer.multiaddrs.filter((address) => guard.mayAllow(address)) }),
-    validators: { ipns: ipnsValidator },
-    selectors: { ipns: ipnsSelector }
-  })
 }

@@ -36,6 +36,7 @@ import { ServedBlocks } from './exchange/served-blocks.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network.ts'
 import { PinFetcher } from './pin-fetcher.ts'
+import { AnnouncedContent } from './routing/announced-content.ts'
 import { Announcer } from './routing/announcer.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
@@ -240,18 +241,17 @@ export class EmbeddedNode {
   #startAnnouncing(): void {
     const { network, announce = 'none' } = this.#init
     if (network === 'private' || announce === 'none') return
-    this.#announcer = new Announcer({
-      dht: this.#net.dht,
-      content: () => (announce === 'all' ? this.#blocks.multihashes() : this.#pinnedMultihashes()),
-      loadProgress: () => loadSweep(this.#database),
-      saveProgress: (progress) => saveSweep(this.#blocks, progress),
-      logger: this.#logger
-    })
+    this.#announcer = new Announcer(
+      {
+        dht: this.#net.dht,
+        content: new AnnouncedContent({ strategy: announce, blocks: this.#blocks, pins: this.#pins }),
+        loadState: () => loadSweep(this.#database),
+        saveState: (state) => saveSweep(this.#blocks, state),
+        logger: this.#logger
+      },
+      { spoolFile: join(this.#init.folder, 'sweep.tmp') }
+    )
     this.#announcer.start()
-  }
-
-  async *#pinnedMultihashes(): AsyncGenerator<Uint8Array> {
-    for await (const { cid } of this.#pins.list()) if (inlineBytes(cid) === undefined) yield cid.multihash.bytes
   }
 
   /** Undefined if this node does not announce content. */
@@ -262,7 +262,8 @@ export class EmbeddedNode {
   /** Undefined for a private node. */
   publicStatus(): PublicStatus | undefined {
     const status = this.#net.publicStatus()
-    return status !== undefined && this.#announcer === undefined ? { ...status, state: 'silent' } : status
+    if (status === undefined) return undefined
+    return this.#announcer ? { ...status, announcing: this.#announcer.health } : { ...status, state: 'silent' }
   }
 
   get hasLostIndex(): boolean {
@@ -353,6 +354,7 @@ export class EmbeddedNode {
       )
       const bytes = await this.#fetcher.fetchAll(pin, fetch, signal, report)
       signal.throwIfAborted()
+      this.#announcer?.add(pin)
       await this.#pins.put(cid, options.mode, since, bytes)
     })
     // The search that follows a loss has not seen this pin.
@@ -360,7 +362,6 @@ export class EmbeddedNode {
       await this.#pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
     }
-    if (inlineBytes(cid) === undefined) this.#announcer?.add(cid.multihash.bytes)
   }
 
   async unpin(cid: CidString): Promise<void> {

@@ -33,6 +33,7 @@ export async function newDocument(folder: string, env: Environment, chosen?: Ipf
   const space = spaceOf(folder)
   if (embedded !== undefined && space !== undefined) embedded.storage_max = sizeText(CONTENT_SHARE * space.totalBytes)
   if (embedded !== undefined) embedded.listen_ipv6 = true
+  if (embedded !== undefined) embedded.announce = 'entities'
   return document
 }
 

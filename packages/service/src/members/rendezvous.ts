@@ -83,9 +83,9 @@ export async function visitRendezvous(init: RendezvousInit): Promise<readonly st
       throw new Error(`no node of the DHT can be reached: ${[...new Set(reasons)].join('; ')}`)
     }
     const dht = new DhtClient({ libp2p, protocol: AMINO_DHT_PROTOCOL, addresses: () => addresses })
-    const peers = await dht.closestPeers(key.multihash.bytes, signal)
+    const { servers } = await dht.closestPeers(key.multihash.bytes, signal)
     const announced = await Promise.allSettled(
-      peers.map((peer) => dht.addProvider(peer, [key.multihash.bytes], signal))
+      servers.map((server) => dht.addProvider(server, [key.multihash.bytes], signal))
     )
     const count = announced.filter(({ status }) => status === 'fulfilled').length
     logger.debug({ count }, 'announced this node in the DHT')

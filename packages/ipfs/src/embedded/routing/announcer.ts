@@ -1,335 +1,374 @@
 /**
- * Announces to the DHT of the public network which blocks this node has, so that other nodes find them. `node.ts` creates it unless the
- * strategy is `none`.
+ * Announces to the DHT which blocks this node has, so that other nodes find them. `node.ts` creates it unless the strategy is `none`.
  *
- * The 20 peers whose keys are closest to the key of a block store its record, for 48 hours. A lookup of these peers takes seconds, which is
- * too long to repeat for each block. The announcer therefore processes the key space region by region: it finds all peers of a region once,
- * then sends each peer all its records over one stream. Kubo calls this a provide sweep.
+ * Servers keep a record for 48 hours, so a sweep announces everything again every 22 hours. A restarted node continues its sweep. New pins
+ * have a queue of their own, the newest first.
  *
- * A sweep starts every 22 hours. New pins are announced individually, and again if that fails. If too many wait, the next sweep starts as
- * soon as possible. A restarted node continues the interrupted sweep.
+ * A node cannot tell a small DHT from a small part of a large one, and servers lose records. The announcer therefore keeps looking up a
+ * sample of its own records. It sweeps again if they are missing, if it finds more servers than it has sent them to, or if it has a new address.
  */
 
+import { randomInt } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { PeerId } from '@libp2p/interface'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, retry, Semaphore } from '@quorate/base'
-import type { AnnounceStatus } from '../../connector.ts'
-import { closestTo, commonPrefixBits, isWithin, keyOfMultihash, multihashNear, withBitFlipped } from './key-space.ts'
+import { Activity, errorMessage } from '@quorate/base'
+import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
+import { inlineBytes } from '../../dag/cids.ts'
+import type { StoredPin } from '../store/pin-store.ts'
+import type { AnnouncedContent } from './announced-content.ts'
+import type { DhtClient } from './dht-client.ts'
+import { REPLICATION } from './dht-lookup.ts'
+import { POSITIONS } from './key-space.ts'
+import { KeySpool } from './key-spool.ts'
+import { type Outcome, RecordQueue } from './record-queue.ts'
+import type { SweepState } from './sweep-store.ts'
 
-/** https://github.com/libp2p/specs/blob/master/kad-dht/README.md#content-provider-advertisement-and-discovery */
-const REPLICATION = 20
 const SWEEP_INTERVAL_MS = 22 * 60 * 60 * 1000
 const FIRST_RETRY_MS = 5000
-const LONGEST_RETRY_MS = 10 * 60 * 1000
-/** About 30 MB. If there are more keys, the announcer processes the key space in slices and lists all pins once for each slice. */
-const KEYS_IN_MEMORY = 100_000
-const CONCURRENT_PEERS = 16
-const CONCURRENT_PINS = 4
-/** If more new pins wait, they are left to the next sweep. */
-const MAX_WAITING_PINS = 1000
+/** Between sweeps that do not help. */
+const LONGEST_SWEEP_PAUSE_MS = 60 * 60 * 1000
+const LONGEST_CHECK_PAUSE_MS = 3 * 60 * 1000
+/** While records are missing, or the DHT is small or does not answer. */
+const SHORT_CHECK_PAUSE_MS = 30_000
+/** About 15 MB in each queue. A sweep takes more keys in slices. What new pins have beyond it is left to a sweep. */
+const KEYS_IN_MEMORY = 50_000
+/** Of those whose content is not listed yet. */
+const MAX_UNLISTED_PINS = 10_000
+const NEW_PIN_REGIONS = 16
+const SWEEP_REGIONS = 4
+const SAMPLE_KEYS = 32
+const CHECKED_KEYS = 4
 const NO_ADDRESS =
   'this node has no public address; if others can reach it, set ipfs_connector.embedded.announce_multiaddress'
 
-export interface AnnouncerDht {
-  readonly isReachable: boolean
-  closestPeers(multihash: Uint8Array, signal: AbortSignal): Promise<PeerId[]>
-  addProvider(peer: PeerId, multihashes: readonly Uint8Array[], signal: AbortSignal): Promise<void>
-}
-
-/** The progress of the last sweep. It is stored on disk. */
-export interface SweepProgress {
-  readonly startedAtMs: number
-  /** All keys before this one were announced. Undefined after a complete sweep. */
-  readonly nextKey: Uint8Array | undefined
-}
+export type AnnouncerDht = Pick<DhtClient, 'addresses' | 'closestPeers' | 'addProvider' | 'check'>
 
 export interface AnnouncerComponents {
   readonly dht: AnnouncerDht
-  /** The multihashes of all blocks to announce. */
-  readonly content: () => AsyncIterable<Uint8Array>
-  readonly loadProgress: () => SweepProgress | undefined
-  readonly saveProgress: (progress: SweepProgress) => Promise<void>
+  readonly content: Pick<AnnouncedContent, 'strategy' | 'listAll' | 'mayHaveInside' | 'listInside'>
+  readonly loadState: () => SweepState | undefined
+  /** Writes take effect in the order of the calls. */
+  readonly saveState: (state: SweepState) => Promise<void>
   readonly logger: Logger
 }
 
 export interface AnnouncerInit {
-  /** @default 20 */
-  readonly replication?: number
-  /** @default 22 hours */
-  readonly sweepIntervalMs?: number
-  /** The pause after the first failure. It doubles with each further one. @default 5 seconds */
+  /** The path for a temporary file. */
+  readonly spoolFile: string
+  /** The pause after the first failure, and before the second check. It doubles with each further one. @default 5 seconds */
   readonly firstRetryMs?: number
+  /** How many regions a sweep works on at a time. @default 4 */
+  readonly sweepRegions?: number
+  /** @default 50,000 */
+  readonly keysInMemory?: number
 }
 
-interface Content {
-  readonly key: Uint8Array
-  readonly multihash: Uint8Array
-}
-
-interface Peer {
-  readonly id: PeerId
-  readonly key: Uint8Array
+const NEVER_SWEPT: SweepState = {
+  startedAtMs: 0,
+  position: POSITIONS,
+  isOwed: true,
+  hasWaitingPins: false,
+  fewestServers: REPLICATION,
+  basis: [],
+  sample: []
 }
 
 export class Announcer implements BackgroundWorker {
   readonly #components: AnnouncerComponents
-  readonly #replication: number
-  readonly #sweepIntervalMs: number
-  readonly #firstRetryMs: number
+  readonly #init: Required<AnnouncerInit>
   readonly #stopped = new AbortController()
   readonly #activity = new Activity('announcing')
-  readonly #slots = new Semaphore(CONCURRENT_PINS)
-  #waitingPins = 0
-  /** Whether the last attempt to announce a new pin has failed. */
-  #isAddFailing = false
-  /** Aborted if a new pin was left out since the last sweep began. The next sweep then follows without a pause. */
-  #sweepNow = new AbortController()
-  /**
-   * True once a lookup has found `replication` peers. Later lookups that find fewer have failed; before that, the network may simply be
-   * small.
-   */
-  #isLargeNetwork = false
-  #running: Promise<void> | undefined
-  #counts: AnnounceStatus = { announced: 0, failed: 0, sweepProgress: 0, lastSweepMs: 0 }
+  readonly #newKeys: RecordQueue
+  readonly #sweptKeys: RecordQueue
+  readonly #unlisted: { readonly pin: StoredPin; readonly rank: number }[] = []
+  #listing: Promise<void> | undefined
+  #running: Promise<unknown> | undefined
+  #state = NEVER_SWEPT
+  #counts: AnnounceStatus & { readonly foundRatio?: number } = {
+    announced: 0,
+    failed: 0,
+    sweepProgress: 0,
+    lastSweepMs: 0
+  }
+  #pinCount = 0
+  /** How many keys the sample was drawn from. */
+  #sampledCount = 0
+  /** Of the running sweep, or else of the last one. */
+  #refusedCount = 0
+  /** False while a sweep runs that only renews records. */
+  #isCatchingUp = false
+  #sweepPauseMs = 0
+  #checkPauseMs = 0
+  #checkAtMs = 0
+  /** What the last check has found wrong. Empty if nothing, and undefined if there was none since the last sweep began. */
+  #fault: string | undefined
+  #loggedFailure = ''
 
-  constructor(components: AnnouncerComponents, init: AnnouncerInit = {}) {
+  constructor(components: AnnouncerComponents, init: AnnouncerInit) {
     this.#components = components
-    this.#replication = init.replication ?? REPLICATION
-    this.#sweepIntervalMs = init.sweepIntervalMs ?? SWEEP_INTERVAL_MS
-    this.#firstRetryMs = init.firstRetryMs ?? FIRST_RETRY_MS
+    this.#init = { firstRetryMs: FIRST_RETRY_MS, sweepRegions: SWEEP_REGIONS, keysInMemory: KEYS_IN_MEMORY, ...init }
+    setMaxListeners(0, this.#stopped.signal)
+    const shared = { dht: components.dht, firstRetryMs: this.#init.firstRetryMs, signal: this.#stopped.signal }
+    this.#newKeys = new RecordQueue({
+      ...shared,
+      regions: () => NEW_PIN_REGIONS,
+      onOutcome: (outcome) => this.#note(outcome)
+    })
+    this.#sweptKeys = new RecordQueue({
+      ...shared,
+      // The sweep never stops for new pins, because they may keep coming until the old records expire.
+      regions: () => (this.#hasWaitingPins ? 1 : this.#init.sweepRegions),
+      onOutcome: (outcome) => {
+        this.#activity.advance(outcome.announced.length)
+        this.#note(outcome)
+      }
+    })
   }
 
-  get counts(): AnnounceStatus {
+  get counts(): AnnounceStatus & { readonly foundRatio?: number } {
     return this.#counts
   }
 
+  get health(): AnnounceHealth {
+    const failure = this.#failure
+    if (failure !== '') return { state: 'failing', detail: failure }
+    const pending = (detail: string): AnnounceHealth => ({ state: 'pending', detail })
+    const { isOwed, sample, fewestServers } = this.#state
+    if (!this.#hasAddress) return pending('it has no address')
+    if (isOwed || this.#isCatchingUp) return pending('it is announcing all content')
+    const isUnchecked = sample.length > 0 ? this.#fault === undefined : this.#hasWaitingPins
+    if (isUnchecked) return pending('it has not looked up its records yet')
+    return { state: 'confirmed', detail: fewestServers < REPLICATION ? smallDht(fewestServers) : '' }
+  }
+
   start(): void {
-    this.#running = this.#run()
+    const saved = this.#components.loadState() ?? NEVER_SWEPT
+    this.#state = { ...saved, isOwed: saved.isOwed || saved.hasWaitingPins }
+    this.#sampledCount = saved.sample.length
+    this.#running = Promise.all([this.#keepSweeping(), this.#keepChecking()])
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort()
-    await this.#running
+    await Promise.all([this.#running, this.#listing, this.#newKeys.ended(), this.#sweptKeys.ended()])
+    if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
   }
 
   /** The progress is that of the sweep. */
   status(): WorkerStatus {
     // Most nodes are behind a router, and work well there.
-    if (!this.#components.dht.isReachable) return { name: 'announcing', state: 'idle', detail: NO_ADDRESS }
+    if (!this.#hasAddress) return { name: 'announcing', state: 'idle', detail: NO_ADDRESS }
     const status = this.#activity.status()
-    if (this.#waitingPins === 0) return status
-    const state = this.#isAddFailing ? 'failing' : status.state === 'idle' ? 'working' : status.state
-    return { ...status, state, detail: `new pins that wait: ${this.#waitingPins}` }
+    const { state, detail } = this.health
+    if (state === 'failing') return { ...status, state, detail }
+    if (this.#hasWaitingPins)
+      return { ...status, state: 'working', detail: `blocks of new pins that wait: ${this.#newKeys.size}` }
+    const isFound = state === 'confirmed' && this.#state.sample.length > 0
+    return { ...status, detail: isFound ? `its records are found in the DHT${detail && `; ${detail}`}` : detail }
   }
 
-  /** Announces a new pin in the background. */
-  add(multihash: Uint8Array): void {
-    if (this.#waitingPins >= MAX_WAITING_PINS) {
-      this.#sweepNow.abort()
-      return
+  /**
+   * Announces a new pin in the background. Call it before the pin is written: the note that pins wait is then on disk first, and a start
+   * after a crash sweeps.
+   */
+  add(pin: StoredPin): void {
+    if (this.#stopped.signal.aborted) return
+    if (!this.#state.hasWaitingPins) void this.#save({ hasWaitingPins: true })
+    const rank = 2 * ++this.#pinCount
+    // The content of one large pin leaves room for the roots of others.
+    if (this.#newKeys.size >= 2 * this.#init.keysInMemory) this.#owe()
+    else if (inlineBytes(pin.cid) === undefined) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
+    if (!this.#components.content.mayHaveInside(pin)) return
+    if (this.#unlisted.push({ pin, rank }) > MAX_UNLISTED_PINS) {
+      this.#unlisted.shift()
+      this.#owe()
     }
-    this.#waitingPins++
-    const { signal } = this.#stopped
-    retry(() => this.#addOne(multihash), { firstPauseMs: this.#firstRetryMs, longestPauseMs: LONGEST_RETRY_MS, signal })
-      // It fails only when the announcer stops.
-      .catch(() => undefined)
-      .finally(() => this.#waitingPins--)
+    this.#listing ??= this.#listNewPins()
   }
 
-  async #addOne(multihash: Uint8Array): Promise<void> {
-    const release = await this.#slots.acquire()
-    const { signal } = this.#stopped
-    try {
-      signal.throwIfAborted()
-      this.#assertReachable()
-      const peers = await this.#closestPeers(multihash, signal)
-      const announced = await this.#announce([{ key: keyOfMultihash(multihash), multihash }], peers)
-      if (announced === 0) throw new Error(`none of the ${peers.length} closest peers accepted the record`)
-      this.#isAddFailing = false
-    } catch (error) {
-      this.#isAddFailing = true
-      this.#activity.noteError(error)
-      if (!signal.aborted)
-        this.#components.logger.debug({ error: (error as Error).message }, 'cannot announce a new pin yet')
-      throw error
-    } finally {
-      release()
-    }
+  get #hasAddress(): boolean {
+    return this.#components.dht.addresses().length > 0
+  }
+
+  get #hasWaitingPins(): boolean {
+    return this.#newKeys.size > 0 || this.#listing !== undefined
+  }
+
+  /** Why strangers may not find the content. Empty if no reason is known. */
+  get #failure(): string {
+    const error = this.#newKeys.failure ?? this.#sweptKeys.failure
+    if (error !== undefined) return errorMessage(error)
+    if (this.#refusedCount > 0) return `too few servers of the DHT accepted ${this.#refusedCount} of its records`
+    const { state, lastError } = this.#activity.status()
+    return this.#fault || (state === 'failing' ? (lastError?.message ?? '') : '')
   }
 
   /** Never rejects. */
-  async #run(): Promise<void> {
+  async #listNewPins(): Promise<void> {
+    for (let next = this.#unlisted.pop(); next !== undefined; next = this.#unlisted.pop()) {
+      const { pin, rank } = next
+      const enqueue = (multihash: Uint8Array): void => {
+        if (this.#newKeys.size >= this.#init.keysInMemory) throw new Error('too many blocks wait')
+        this.#newKeys.add(multihash, rank)
+      }
+      await this.#components.content.listInside(pin, enqueue, this.#stopped.signal).catch(() => this.#owe())
+    }
+    this.#listing = undefined
+  }
+
+  #note({ announced, refused, named }: Outcome): void {
+    const sample = [...this.#state.sample]
+    for (const multihash of announced) {
+      const at = sample.length < SAMPLE_KEYS ? sample.length : randomInt(this.#sampledCount + 1)
+      if (at < SAMPLE_KEYS) sample[at] = multihash
+      this.#sampledCount++
+    }
+    const fewestServers = Math.min(this.#state.fewestServers, named)
+    // Records in a small part of the DHT are of little use, so the check must not wait for long.
+    if (named < REPLICATION) this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + SHORT_CHECK_PAUSE_MS)
+    this.#state = { ...this.#state, sample, fewestServers }
+    const counts = this.#counts
+    this.#counts = { ...counts, announced: counts.announced + announced.length, failed: counts.failed + refused }
+    this.#refusedCount += refused
+    if (refused > 0) this.#owe()
+    this.#logFailure()
+  }
+
+  #logFailure(): void {
+    const error = this.#failure
+    if (error !== '') this.#activity.noteError(error)
+    if (error !== '' && this.#loggedFailure === '')
+      this.#components.logger.warn({ error }, 'other nodes may not find the content of this one in the DHT')
+    this.#loggedFailure = error
+  }
+
+  #owe(): void {
+    if (!this.#state.isOwed) void this.#save({ isOwed: true })
+  }
+
+  /** Never rejects, because a node with a full disk can still announce. */
+  async #save(change: Partial<SweepState>): Promise<void> {
+    this.#state = { ...this.#state, ...change }
+    await this.#components.saveState(this.#state).catch((error: unknown) => {
+      this.#components.logger.debug({ error: errorMessage(error) }, 'cannot save the progress of announcing')
+    })
+  }
+
+  /** Resolves to false when the announcer stops. */
+  async #tick(): Promise<boolean> {
     const { signal } = this.#stopped
-    let retryMs = this.#firstRetryMs
-    while (!signal.aborted) {
+    await delay(Math.min(1000, this.#init.firstRetryMs), undefined, { signal }).catch(() => undefined)
+    if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
+    return !signal.aborted
+  }
+
+  #basis(): string[] {
+    return [this.#components.content.strategy, ...this.#components.dht.addresses()]
+  }
+
+  /** Never rejects. */
+  async #keepSweeping(): Promise<void> {
+    let endedAtMs = Number.NEGATIVE_INFINITY
+    do {
+      if (!this.#hasAddress) continue
+      if (this.#basis().some((part) => !this.#state.basis.includes(part))) this.#owe()
+      const { position, isOwed, startedAtMs } = this.#state
+      // The clock may have been set back.
+      const isDue = position < POSITIONS || isOwed || Math.abs(Date.now() - startedAtMs) >= SWEEP_INTERVAL_MS
+      if (!isDue || performance.now() < endedAtMs + this.#sweepPauseMs) continue
       try {
-        const last = this.#components.loadProgress()
-        const isDone = last !== undefined && last.nextKey === undefined
-        const waitMs = isDone ? last.startedAtMs + this.#sweepIntervalMs - Date.now() : 0
-        if (waitMs > 0) await this.#pause(waitMs)
-        if (signal.aborted) return
-        await this.#sweep(last === undefined || isDone ? { startedAtMs: Date.now(), nextKey: Buffer.alloc(32) } : last)
-        retryMs = this.#firstRetryMs
+        await this.#sweep()
       } catch (error) {
-        if (signal.aborted) return
+        if (this.#stopped.signal.aborted) return
         this.#activity.fail(error)
-        // Logged at `info` for the first failure only.
-        const level = retryMs === this.#firstRetryMs ? 'info' : 'debug'
-        this.#components.logger[level]({ error: (error as Error).message }, 'cannot announce content to the DHT yet')
-        await delay(retryMs, undefined, { signal }).catch(() => undefined)
-        retryMs = Math.min(2 * retryMs, LONGEST_RETRY_MS)
+        this.#logFailure()
       }
-    }
+      endedAtMs = performance.now()
+      this.#sweepPauseMs = Math.min(LONGEST_SWEEP_PAUSE_MS, 2 * this.#sweepPauseMs || this.#init.firstRetryMs)
+    } while (await this.#tick())
   }
 
-  #assertReachable(): void {
-    if (!this.#components.dht.isReachable) throw new Error(NO_ADDRESS)
-  }
-
-  async #pause(ms: number): Promise<void> {
-    // `setTimeout` fires at once if the delay is longer than 24 days.
-    await delay(Math.min(ms, this.#sweepIntervalMs), undefined, {
-      signal: AbortSignal.any([this.#stopped.signal, this.#sweepNow.signal])
-    }).catch(() => undefined)
-  }
-
-  async #sweep({ startedAtMs, nextKey }: SweepProgress): Promise<void> {
-    const { content, saveProgress, logger } = this.#components
-    this.#assertReachable()
-    let next: Buffer = Buffer.from(nextKey ?? Buffer.alloc(32))
-    // A sweep from the first key on includes the pins that were left out so far. It is saved first, so that a failure does not cancel it.
-    if (partOf(next) === 0) {
-      await saveProgress({ startedAtMs, nextKey: next })
-      this.#sweepNow = new AbortController()
-    }
-    let count = 0
-    for await (const _multihash of content()) count++
-    // It is not known how many blocks an interrupted sweep has left.
-    this.#activity.begin('blocks announced', partOf(next) === 0 ? count : undefined)
-    let refused = 0
-    const slices = Math.max(1, Math.ceil(count / KEYS_IN_MEMORY))
-    for (let slice = Math.floor(partOf(next) * slices); slice < slices; slice++) {
-      const keys = await this.#slice(next, (slice + 1) / slices)
-      for (let at = 0; at < keys.length; ) {
-        this.#stopped.signal.throwIfAborted()
-        const first = keys[at] as Content
-        const region = await this.#region(first.multihash)
-        let end = at + 1
-        while (end < keys.length && isWithin((keys[end] as Content).key, first.key, region.bits)) end++
-        const announced = await this.#announce(keys.slice(at, end), region.peers)
-        this.#activity.advance(announced)
-        refused += end - at - announced
-        at = end
-        next = Buffer.from(keys[at]?.key ?? next)
-        this.#counts = { ...this.#counts, sweepProgress: partOf(next) }
-        if (at < keys.length) await saveProgress({ startedAtMs, nextKey: next })
-      }
-      next = startOf((slice + 1) / slices)
-    }
-    await saveProgress({ startedAtMs, nextKey: undefined })
-    if (refused === 0) this.#activity.finish()
-    else this.#activity.fail(`no peer of the DHT accepted ${refused} of the records`)
-    const lastSweepMs = Date.now() - startedAtMs
-    this.#counts = { ...this.#counts, sweepProgress: 1, lastSweepMs }
-    if (count > 0)
-      logger.info({ blocks: count, seconds: Math.round(lastSweepMs / 1000) }, 'announced content to the DHT')
-  }
-
-  /** Returns the content between a key and a position in the key space, sorted by key. */
-  async #slice(from: Buffer, untilPart: number): Promise<Content[]> {
-    const keys: Content[] = []
-    for await (const multihash of this.#components.content()) {
-      const key = keyOfMultihash(multihash)
-      if (from.compare(key) <= 0 && (untilPart >= 1 || partOf(key) < untilPart)) keys.push({ key, multihash })
-    }
-    return keys.sort((a, b) => Buffer.compare(a.key, b.key))
-  }
-
-  /**
-   * Returns all peers of a region of the key space. For every key that begins with the first `bits` bits of the given one, the closest
-   * peers are among them.
-   */
-  async #region(multihash: Uint8Array): Promise<{ bits: number; peers: readonly Peer[] }> {
-    const peers = new Map<string, Peer>()
-    const bits = await this.#explore(multihash, undefined, peers)
-    return { bits, peers: [...peers.values()] }
-  }
-
-  /**
-   * Adds all peers whose keys share the first `bits` bits with the key of `multihash`. If `bits` is undefined, chooses it so that enough
-   * peers are found.
-   *
-   * A lookup finds the closest peers. If the farthest of them shares its first c bits with the key, the lookup found all peers that share
-   * more than c bits. The remaining peers that share exactly c bits are found by a lookup in the middle of their half, and so on down to
-   * `bits`.
-   */
-  async #explore(multihash: Uint8Array, bits: number | undefined, peers: Map<string, Peer>): Promise<number> {
-    const found = await this.#closestPeers(multihash, this.#stopped.signal)
-    for (const peer of found) peers.set(peer.id.toString(), peer)
-    if (!this.#isLargeNetwork) return 0
-    const key = keyOfMultihash(multihash)
-    const common = Math.min(...found.map((peer) => commonPrefixBits(key, peer.key)))
-    const from = bits ?? common
-    for (let bit = common; bit >= from; bit--) {
-      await this.#explore(multihashNear(withBitFlipped(key, bit), bit + 1), bit + 1, peers)
-    }
-    return from
-  }
-
-  async #closestPeers(multihash: Uint8Array, signal: AbortSignal): Promise<Peer[]> {
-    const ids = await this.#components.dht.closestPeers(multihash, signal)
-    if (ids.length >= this.#replication) this.#isLargeNetwork = true
-    else if (ids.length === 0 || (this.#isLargeNetwork && ids.length < this.#replication / 2)) {
-      throw new Error(`a lookup found ${ids.length} of the ${this.#replication} closest peers`)
-    }
-    return ids.map((id) => ({ id, key: keyOfMultihash(id.toMultihash().bytes) }))
-  }
-
-  /** Sends each peer the records for which it is one of the closest peers. Returns the number of records that at least one has accepted. */
-  async #announce(contents: readonly Content[], peers: readonly Peer[]): Promise<number> {
+  async #sweep(): Promise<void> {
+    const { content, logger } = this.#components
     const { signal } = this.#stopped
-    const byPeer = new Map<Peer, number[]>()
-    for (const [i, { key }] of contents.entries()) {
-      for (const peer of closestTo(key, peers, this.#replication)) {
-        const known = byPeer.get(peer)
-        if (known === undefined) byPeer.set(peer, [i])
-        else known.push(i)
+    const isNew = this.#state.position === POSITIONS
+    this.#isCatchingUp = this.#state.isOwed || !isNew
+    // The old sample stays if nothing is wrong, so that the checks go on. New keys replace it, unless too few are left.
+    const oldSample = isNew ? this.#state.sample : []
+    if (isNew) {
+      const sample = this.#state.isOwed ? [] : oldSample
+      this.#sampledCount = 0
+      this.#refusedCount = 0
+      const start = { startedAtMs: Date.now(), position: 0, isOwed: false, fewestServers: REPLICATION, sample }
+      await this.#save({ ...start, basis: this.#basis() })
+    }
+    this.#activity.begin('blocks announced')
+    await using spool = new KeySpool(this.#init.spoolFile)
+    await content.listAll((multihash) => spool.add(multihash), signal)
+    if (isNew) this.#activity.begin('blocks announced', spool.count)
+    const slice = Math.ceil(POSITIONS / Math.max(1, Math.ceil(spool.count / this.#init.keysInMemory)))
+    while (this.#state.position < POSITIONS) {
+      const until = Math.min(POSITIONS, this.#state.position + slice)
+      await spool.read(this.#state.position, until, (multihash, position) => this.#sweptKeys.add(multihash, -position))
+      while (this.#state.position < until) {
+        signal.throwIfAborted()
+        if (this.#sweptKeys.size > 0) await this.#tick()
+        const position = Math.min(until, this.#sweptKeys.firstPosition)
+        this.#counts = { ...this.#counts, sweepProgress: position / POSITIONS }
+        if (position > this.#state.position) await this.#save({ position })
       }
-      if (i % 1000 === 999) await new Promise((resolve) => setImmediate(resolve))
     }
-    const isTaken = new Uint8Array(contents.length)
-    const waiting = [...byPeer]
-    const send = async (): Promise<void> => {
-      for (let next = waiting.pop(); next !== undefined && !signal.aborted; next = waiting.pop()) {
-        const [peer, indexes] = next
-        const multihashes = indexes.map((i) => (contents[i] as Content).multihash)
-        try {
-          await this.#components.dht.addProvider(peer.id, multihashes, signal)
-          for (const i of indexes) isTaken[i] = 1
-        } catch {
-          // Peers leave the network all the time. The other closest peers have the same records.
-        }
-      }
+    // Their pins may be gone, and their records would then expire.
+    await this.#save({ sample: this.#state.sample.filter((multihash) => !oldSample.includes(multihash)) })
+    if (this.#isCatchingUp || this.#state.sample.length === 0) this.#fault = undefined
+    this.#isCatchingUp = false
+    this.#checkAtMs = 0
+    this.#checkPauseMs = 0
+    this.#activity.finish()
+    const lastSweepMs = Date.now() - this.#state.startedAtMs
+    this.#counts = { ...this.#counts, lastSweepMs }
+    const facts = { blocks: spool.count, refused: this.#refusedCount, seconds: Math.round(lastSweepMs / 1000) }
+    if (spool.count > 0) logger.info(facts, 'sent all records to the DHT')
+  }
+
+  /** Never rejects. */
+  async #keepChecking(): Promise<void> {
+    while (await this.#tick()) {
+      if (this.#state.sample.length === 0 || !this.#hasAddress || performance.now() < this.#checkAtMs) continue
+      const { startedAtMs } = this.#state
+      const before = this.#fault
+      this.#checkAtMs = Number.POSITIVE_INFINITY
+      const fault = await this.#check(() => this.#state.startedAtMs === startedAtMs).catch(errorMessage)
+      if (this.#stopped.signal.aborted) return
+      this.#fault = fault
+      const { fewestServers, isOwed } = this.#state
+      const isWell = fault === '' && !isOwed
+      if (isWell && this.#refusedCount === 0) this.#sweepPauseMs = this.#init.firstRetryMs
+      const longestMs = isWell && fewestServers === REPLICATION ? LONGEST_CHECK_PAUSE_MS : SHORT_CHECK_PAUSE_MS
+      this.#checkPauseMs = Math.min(longestMs, 2 * this.#checkPauseMs || this.#init.firstRetryMs)
+      this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + this.#checkPauseMs)
+      const note = fewestServers < REPLICATION ? { note: smallDht(fewestServers) } : {}
+      if (fault === '' && before !== '') this.#components.logger.info(note, 'found its own records in the DHT')
+      this.#logFailure()
     }
-    await Promise.all(Array.from({ length: CONCURRENT_PEERS }, send))
-    signal.throwIfAborted()
-    const announced = isTaken.reduce((sum, taken) => sum + taken, 0)
-    const { counts } = this
-    this.#counts = {
-      ...counts,
-      announced: counts.announced + announced,
-      failed: counts.failed + contents.length - announced
-    }
-    return announced
+  }
+
+  /** Looks up some of the records, and demands a sweep if they need one. Returns what is wrong, or an empty text. */
+  async #check(isSameSweep: () => boolean): Promise<string> {
+    const { dht } = this.#components
+    const { sample, fewestServers } = this.#state
+    const first = randomInt(sample.length)
+    const keys = [...sample.slice(first), ...sample.slice(0, first)].slice(0, CHECKED_KEYS)
+    const checks = await Promise.all(keys.map((multihash) => dht.check(multihash, this.#stopped.signal)))
+    const missing = checks.filter(({ copies }) => copies === 0).length
+    const weak = checks.filter(({ copies, answers }) => copies < answers / 2).length
+    const hasGrown = checks.every(({ named }) => named > fewestServers)
+    if ((hasGrown || weak >= checks.length / 2) && isSameSweep()) this.#owe()
+    this.#counts = { ...this.#counts, foundRatio: 1 - missing / checks.length }
+    if (missing > 0) this.#checkPauseMs = 0
+    return missing === 0 ? '' : `the DHT lacks ${missing} of the ${checks.length} records that it has looked up`
   }
 }
 
-/** The position of a key in the key space, from 0 to 1. */
-const partOf = (key: Uint8Array): number => Buffer.from(key).readUIntBE(0, 6) / 2 ** 48
-
-function startOf(part: number): Buffer {
-  const key = Buffer.alloc(32)
-  if (part < 1) key.writeUIntBE(Math.ceil(part * 2 ** 48), 0, 6)
-  return key
-}
+const smallDht = (servers: number): string => `it has found only ${servers} of the 20 servers that store a record`

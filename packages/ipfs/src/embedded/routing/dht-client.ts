@@ -1,24 +1,18 @@
 /**
- * The DHT functions of the announcer: find the peers closest to a key, and send many provider records to one peer. Lookups use
- * `@libp2p/kad-dht`. Its `provide` is not used, because it makes a lookup and opens 20 streams for each block. Created by `network.ts`.
+ * The DHT functions of the announcer: find the servers closest to a key, send many provider records to one server, and ask whether the
+ * servers have a record. `provide` of `@libp2p/kad-dht` is not used, because it makes a lookup and opens 20 streams for each block. Created
+ * by `network.ts`.
  */
 
-import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
+import { randomInt } from 'node:crypto'
+import type { Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { ByteWriter } from '@quorate/base'
+import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
+import { addProvider, type DhtAnswer, encodePeer, getProviders } from './dht-messages.ts'
+import { DhtServers } from './dht-servers.ts'
 
-const LOOKUP_TIMEOUT_MS = 60_000
-const DIAL_TIMEOUT_MS = 10_000
-/** The time limit for one group of records. */
-const GROUP_TIMEOUT_MS = 30_000
-/** The number of records in one write. */
+/** The number of records that one answer confirms. */
 const GROUP_RECORDS = 200
-
-/** Message types and field numbers: https://github.com/libp2p/specs/blob/master/kad-dht/README.md#rpc-messages */
-const ADD_PROVIDER = 2
-const PING = 5
-const field = { type: 1, key: 2, providers: 9, peerId: 1, peerAddresses: 2 } as const
 
 export interface DhtClientInit {
   readonly libp2p: Libp2p
@@ -27,79 +21,61 @@ export interface DhtClientInit {
   readonly addresses: () => readonly Multiaddr[]
 }
 
+/** What the closest servers say about a record of this node. */
+export interface RecordCheck {
+  /** How many servers the lookup has heard of, up to 20. */
+  readonly named: number
+  /** How many of those have answered. */
+  readonly answers: number
+  /** How many of those have the record. */
+  readonly copies: number
+}
+
 export class DhtClient {
   readonly #init: DhtClientInit
+  readonly #servers: DhtServers
+  readonly #id: Buffer
 
   constructor(init: DhtClientInit) {
     this.#init = init
+    this.#servers = DhtServers.of(init.libp2p, init.protocol)
+    this.#id = Buffer.from(init.libp2p.peerId.toMultihash().bytes)
   }
 
-  /** False if other nodes cannot connect to this one. Announcing content would then be useless. */
-  get isReachable(): boolean {
-    return this.#init.addresses().length > 0
+  /** Those in the records. Without any, announcing content would be useless. */
+  addresses(): string[] {
+    return this.#init.addresses().map(String)
   }
 
-  /** Returns the closest peers to the key of `multihash` that answer. */
-  async closestPeers(multihash: Uint8Array, signal: AbortSignal): Promise<PeerId[]> {
-    const peers: PeerId[] = []
-    const either = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)])
-    for await (const { id } of this.#init.libp2p.peerRouting.getClosestPeers(multihash, { signal: either }))
-      peers.push(id)
-    return peers
+  /** @throws if too few servers answer */
+  closestPeers(multihash: Uint8Array, signal: AbortSignal): Promise<Neighbourhood> {
+    return this.#servers.closest(multihash, signal)
   }
 
-  /** Tells a peer that this node has these blocks. Resolves when the peer has processed all records. */
-  async addProvider(peer: PeerId, multihashes: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
-    const { libp2p, protocol, addresses } = this.#init
-    const dialSignal = AbortSignal.any([signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
-    const known = libp2p.getConnections(peer).length > 0
-    const stream = await libp2p.dialProtocol(peer, protocol, { signal: dialSignal })
-    try {
-      const messages = lpStream(stream)
-      const provider = bytesField(
-        field.providers,
-        Buffer.concat([
-          bytesField(field.peerId, libp2p.peerId.toMultihash().bytes),
-          ...addresses().map(({ bytes }) => bytesField(field.peerAddresses, bytes))
-        ])
-      )
-      for (let at = 0; at < multihashes.length; at += GROUP_RECORDS) {
-        const records = multihashes
-          .slice(at, at + GROUP_RECORDS)
-          .map((multihash) =>
-            Buffer.concat([numberField(field.type, ADD_PROVIDER), bytesField(field.key, multihash), provider])
-          )
-        const groupSignal = AbortSignal.any([signal, AbortSignal.timeout(GROUP_TIMEOUT_MS)])
-        // The protocol does not acknowledge records, but handles messages in order. The response to a final ping confirms that all records
-        // were processed.
-        await messages.writeV([...records, numberField(field.type, PING)], { signal: groupSignal })
-        await messages.read({ signal: groupSignal })
-      }
-      await stream.close({ signal: dialSignal })
-    } catch (error) {
-      stream.abort(error as Error)
-      throw error
-    } finally {
-      if (!known) for (const connection of libp2p.getConnections(peer)) closeIdle(connection)
+  /** Tells a server that this node has these blocks. Resolves when the server has shown that it stores the records. */
+  async addProvider(server: Server, multihashes: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    const provider = encodePeer({ id: this.#id, addresses: this.#init.addresses().map(({ bytes }) => bytes) })
+    for (let at = 0; at < multihashes.length; at += GROUP_RECORDS) {
+      const group = multihashes.slice(at, at + GROUP_RECORDS)
+      // The protocol does not acknowledge records, but a server handles messages in order.
+      const question = getProviders(group[randomInt(group.length)] as Uint8Array)
+      const records = group.map((multihash) => addProvider(multihash, provider))
+      if (!this.#isIn(await this.#servers.request(server, [...records, question], signal)))
+        throw new Error('the server does not store the records')
     }
   }
-}
 
-/** Closes a connection that was opened for one announcement, because a sweep opens thousands of them. */
-function closeIdle(connection: Connection): void {
-  if (connection.streams.every(({ status }) => status !== 'open')) connection.close().catch(() => undefined)
-}
+  /** Looks for a record of this node as a stranger would. @throws if too few servers answer */
+  async check(multihash: Uint8Array, signal: AbortSignal): Promise<RecordCheck> {
+    const has = new Map<string, boolean>()
+    const onAnswer = ({ name }: Server, answer: DhtAnswer): void => void has.set(name, this.#isIn(answer))
+    const { named } = await this.#servers.askForProviders(multihash, onAnswer, signal)
+    const answers = named.flatMap(({ name }) => has.get(name) ?? [])
+    return { named: named.length, answers: answers.length, copies: answers.filter(Boolean).length }
+  }
 
-function bytesField(number: number, bytes: Uint8Array): Uint8Array {
-  return new ByteWriter(16 + bytes.length)
-    .varint((number << 3) | 2)
-    .bytes(bytes)
-    .finish()
-}
-
-function numberField(number: number, value: number): Uint8Array {
-  return new ByteWriter(16)
-    .varint(number << 3)
-    .varint(value)
-    .finish()
+  /** A server may name only some of the providers of a popular block. */
+  #isIn({ providers }: DhtAnswer): boolean {
+    return providers.length >= REPLICATION || providers.some(({ id }) => id.equals(this.#id))
+  }
 }

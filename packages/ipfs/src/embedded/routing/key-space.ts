@@ -1,5 +1,5 @@
 /**
- * The key space of a Kademlia DHT: 256-bit keys and the distance between them. Pure functions for `announcer.ts`.
+ * The key space of a Kademlia DHT: 256-bit keys and the distance between them. Pure functions.
  *
  * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md
  */
@@ -58,6 +58,8 @@ export function multihashNear(key: Uint8Array, bits: number): Uint8Array {
   }
 }
 
-/** True if `key` begins with the first `bits` bits of `prefix`. */
-export const isWithin = (key: Uint8Array, prefix: Uint8Array, bits: number): boolean =>
-  commonPrefixBits(key, prefix) >= bits
+/** The number of positions in the key space. */
+export const POSITIONS = 2 ** 32
+
+/** The first 32 bits of a key. */
+export const positionOf = (key: Buffer): number => key.readUInt32BE(0)

@@ -82,9 +82,10 @@ export const embeddedShape = {
     allowed: 'a list of IP addresses, and ranges such as "10.0.0.0/8"'
   },
   announce: choice(
-    ['roots', 'all', 'none'],
+    ['roots', 'entities', 'all', 'none'],
     'roots',
-    'The content that a `public` node announces to the DHT, so that other IPFS nodes can find it. `roots`: the CIDs that are pinned; `all`: every block; `none`: nothing.'
+    'The content that a `public` node announces to the DHT, so that other IPFS nodes can find it. `roots`: the CIDs that are pinned; `entities`: these, and each file and folder in them; `all`: every block; `none`: nothing.',
+    { fallbackText: '`"roots"`; `init` writes `"entities"`' }
   ),
   storageMaxBytes: size(
     '10GB',

@@ -17,7 +17,8 @@ const CHECK_INTERVAL_MS = 1_000
 const ANNOUNCE_INTERVAL_MS = 4 * 3_600_000
 const ANNOUNCE_TIMEOUT_MS = 120_000
 const RETRY_FIRST_MS = 2_000
-const RETRY_LONGEST_MS = 300_000
+/** Short, so that a name is found soon after the network has returned. */
+const RETRY_LONGEST_MS = 60_000
 const MAX_RUNNING = 16
 
 export interface RepublisherComponents {

@@ -1,0 +1,223 @@
+/**
+ * What one libp2p host knows about the servers of the DHT, and its requests to them. It remembers which servers have answered, so that a
+ * lookup begins near its key, and which are dead, so that each costs time only once. It keeps no connection open and sends nothing by itself.
+ */
+
+import type { Connection, Libp2p, PeerId, PeerInfo } from '@libp2p/interface'
+import { peerIdFromMultihash } from '@libp2p/peer-id'
+import { lpStream } from '@libp2p/utils'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { ByteWriter, Deadline } from '@quorate/base'
+import * as Digest from 'multiformats/hashes/digest'
+import { lookUp, type Neighbourhood, REPLICATION, type Server, serverOf } from './dht-lookup.ts'
+import { type DhtAnswer, decodeAnswer, findNode, getProviders, type NamedPeer } from './dht-messages.ts'
+import { closestTo } from './key-space.ts'
+
+const LOOKUP_TIMEOUT_MS = 30_000
+const DIAL_TIMEOUT_MS = 5000
+const ANSWER_TIMEOUT_MS = 10_000
+/** The further time for each message that a server must process before it answers. */
+const MESSAGE_MS = 50
+const MAX_ANSWER_BYTES = 1024 * 1024
+const CONCURRENT_DIALS = 64
+const MAX_WAITING_DIALS = 2000
+const MAX_DIALLED_ADDRESSES = 12
+/** Of the servers that have answered, and of the dead ones. */
+const MAX_REMEMBERED = 2000
+const DEAD_MS = 5 * 60_000
+
+const instances = new WeakMap<Libp2p, DhtServers>()
+
+export class DhtServers {
+  readonly #libp2p: Libp2p
+  readonly #protocol: string
+  /** By name. The last one has answered last. */
+  readonly #known = new Map<string, Server>()
+  readonly #deadUntilMs = new Map<string, number>()
+  readonly #dials = new Map<string, Promise<Connection>>()
+  readonly #waitingDials: (() => void)[] = []
+  #runningDials = 0
+
+  private constructor(libp2p: Libp2p, protocol: string) {
+    this.#libp2p = libp2p
+    this.#protocol = protocol
+  }
+
+  /** All users of a host share one instance, and with it the limit of dials. A host is in only one DHT. */
+  static of(libp2p: Libp2p, protocol: string): DhtServers {
+    const servers = instances.get(libp2p) ?? new DhtServers(libp2p, protocol)
+    instances.set(libp2p, servers)
+    return servers
+  }
+
+  /** @param key - as it is sent, not hashed. @throws if too few servers answer */
+  closest(key: Uint8Array, signal: AbortSignal): Promise<Neighbourhood> {
+    return this.#lookUp(key, undefined, signal)
+  }
+
+  /** Asks each of the closest servers, and those on the way, for the providers of a block. */
+  askForProviders(
+    multihash: Uint8Array,
+    onAnswer: (server: Server, answer: DhtAnswer) => void,
+    signal: AbortSignal
+  ): Promise<Neighbourhood> {
+    return this.#lookUp(multihash, onAnswer, signal)
+  }
+
+  /** Reports a provider again for each server that names it. */
+  async findProviders(multihash: Uint8Array, onProvider: (peer: PeerInfo) => void, signal: AbortSignal): Promise<void> {
+    const report = (peer: NamedPeer): void => {
+      for (const id of valid(() => idOf(peer))) onProvider({ id, multiaddrs: addressesOf(peer) })
+    }
+    await this.#lookUp(multihash, (_server, { providers }) => providers.forEach(report), signal)
+  }
+
+  /**
+   * Sends messages over one stream, and returns the answer. Only the last message may be one that has an answer.
+   *
+   * @param isUrgent - its dial goes before those that wait
+   */
+  async request(
+    server: Server,
+    messages: readonly Uint8Array[],
+    signal: AbortSignal | undefined,
+    isUrgent = false
+  ): Promise<DhtAnswer> {
+    signal?.throwIfAborted()
+    const connection = await untilAborted(this.#connect(server, isUrgent), signal)
+    using deadline = new Deadline(ANSWER_TIMEOUT_MS + MESSAGE_MS * messages.length, signal)
+    const options = { signal: deadline.signal }
+    const stream = await connection.newStream(this.#protocol, options).catch((error: unknown) => {
+      // A connection that was closed as idle at this moment says nothing about the server.
+      if (signal?.aborted !== true && connection.status === 'open') this.#noteDead(server)
+      throw error
+    })
+    try {
+      const writer = new ByteWriter()
+      for (const message of messages) writer.bytes(message)
+      const answers = lpStream(stream, { maxDataLength: MAX_ANSWER_BYTES })
+      stream.send(writer.finish())
+      const { closer, providers } = decodeAnswer((await answers.read(options)).subarray())
+      await stream.close(options).catch((error: Error) => stream.abort(error))
+      this.#deadUntilMs.delete(server.name)
+      const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
+      remember(this.#known, server.name, { ...server, addresses })
+      return { closer: closer.filter(({ id }) => !id.equals(this.#libp2p.peerId.toMultihash().bytes)), providers }
+    } catch (error) {
+      stream.abort(error as Error)
+      if (deadline.signal.aborted && signal?.aborted !== true) this.#noteDead(server)
+      throw error
+    }
+  }
+
+  async #lookUp(
+    key: Uint8Array,
+    onProviders: ((server: Server, answer: DhtAnswer) => void) | undefined,
+    signal: AbortSignal
+  ): Promise<Neighbourhood> {
+    const timeout = (): Error => new Error(`a lookup in the DHT did not end within ${LOOKUP_TIMEOUT_MS / 1000} s`)
+    using deadline = new Deadline(LOOKUP_TIMEOUT_MS, signal, timeout)
+    const target = serverOf({ id: Buffer.from(key), addresses: [] }).key
+    const isDead = ({ name }: Server): boolean => (this.#deadUntilMs.get(name) ?? 0) > performance.now()
+    const known = [...this.#known.values()].filter((server) => !isDead(server))
+    const connected = this.#libp2p
+      .getConnections()
+      .filter(({ direction }) => direction === 'outbound')
+      .map(({ remotePeer, remoteAddr }) =>
+        serverOf({ id: Buffer.from(remotePeer.toMultihash().bytes), addresses: [remoteAddr.bytes] })
+      )
+    let isOver = false
+    try {
+      const found = await lookUp({
+        key: target,
+        seeds: [...closestTo(target, known, REPLICATION), ...connected],
+        // The request outlasts the lookup, so that the next one knows whether the server is dead.
+        ask: async (server) => {
+          const answer = await this.request(server, [(onProviders ? getProviders : findNode)(key)], undefined, true)
+          if (!isOver) onProviders?.(server, answer)
+          return answer
+        },
+        isDead,
+        asksAll: onProviders !== undefined,
+        signal: deadline.signal
+      })
+      // In a small DHT each server matters, and trying it again costs little.
+      if (found.isDoubtful || found.horizonBits < 0) for (const { name } of found.named) this.#deadUntilMs.delete(name)
+      return found
+    } catch (error) {
+      // Without a network every server seems dead.
+      if (!signal.aborted) this.#deadUntilMs.clear()
+      throw error
+    } finally {
+      isOver = true
+    }
+  }
+
+  async #connect(server: Server, isUrgent: boolean): Promise<Connection> {
+    const id = idOf(server)
+    const open = this.#libp2p.getConnections(id).find(({ status }) => status === 'open')
+    if (open !== undefined) return open
+    const dial = this.#dials.get(server.name) ?? this.#dial(server, id, isUrgent)
+    this.#dials.set(server.name, dial)
+    return await dial.finally(() => this.#dials.delete(server.name))
+  }
+
+  async #dial(server: Server, id: PeerId, isUrgent: boolean): Promise<Connection> {
+    if (this.#waitingDials.length >= MAX_WAITING_DIALS) throw new Error('too many dials to the DHT wait')
+    if (this.#runningDials < CONCURRENT_DIALS) this.#runningDials++
+    else await new Promise<void>((resolve) => this.#waitingDials[isUrgent ? 'unshift' : 'push'](resolve))
+    try {
+      if (this.#libp2p.status !== 'started') throw new Error('the node has stopped')
+      const addresses = addressesOf(server)
+        .filter((address) => address.getComponents()[1]?.name === 'tcp' || String(address).startsWith('/dnsaddr/'))
+        .filter((address) => !String(address).includes('/p2p-circuit'))
+        .slice(0, MAX_DIALLED_ADDRESSES)
+        .map((address) => multiaddr(`${String(address).replace(/\/p2p\/.*/, '')}/p2p/${id}`))
+      if (addresses.length === 0) throw new Error(`${id} has no address for TCP`)
+      using deadline = new Deadline(DIAL_TIMEOUT_MS, undefined)
+      const connection = await this.#libp2p.dial(addresses, { signal: deadline.signal })
+      // libp2p joins dials to the same address.
+      if (!connection.remotePeer.equals(id)) throw new Error(`another peer has the address of ${id}`)
+      return connection
+    } catch (error) {
+      this.#noteDead(server)
+      throw error
+    } finally {
+      const next = this.#waitingDials.shift()
+      if (next === undefined) this.#runningDials--
+      else next()
+    }
+  }
+
+  #noteDead({ name }: Server): void {
+    remember(this.#deadUntilMs, name, performance.now() + DEAD_MS)
+  }
+}
+
+function remember<T>(map: Map<string, T>, name: string, value: T): void {
+  map.delete(name)
+  map.set(name, value)
+  if (map.size > MAX_REMEMBERED) map.delete(map.keys().next().value as string)
+}
+
+/** Stops waiting for work that others share. */
+async function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  const aborted = Promise.withResolvers<never>()
+  const onAbort = (): void => aborted.reject(signal?.reason)
+  signal?.addEventListener('abort', onAbort)
+  return await Promise.race([work, aborted.promise]).finally(() => signal?.removeEventListener('abort', onAbort))
+}
+
+const idOf = ({ id }: NamedPeer): PeerId => peerIdFromMultihash(Digest.decode(id))
+
+const addressesOf = ({ addresses }: NamedPeer): Multiaddr[] =>
+  addresses.flatMap((bytes) => valid(() => multiaddr(bytes)))
+
+/** Empty if what a server has sent cannot be parsed. */
+function valid<T>(parse: () => T): T[] {
+  try {
+    return [parse()]
+  } catch {
+    return []
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Puts the records of names into the DHT, for `name-records.ts`. The owner of a name announces it again only after hours, if a router or
+ * any server has taken it. A record that has reached few servers is therefore sent again as soon as a lookup finds more.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises'
+import { REPLICATION } from './dht-lookup.ts'
+import { putValue } from './dht-messages.ts'
+import type { DhtServers } from './dht-servers.ts'
+
+const RETRY_MS = 20_000
+/** By then the owner has announced the name again, unless it is gone. */
+const KEEP_MS = 5 * 3_600_000
+/** Servers also refuse a record because they have a newer one. Attempts without a DHT do not count. */
+const MAX_ATTEMPTS = 10
+/** A record has at most 10 KiB. */
+const MAX_KEPT = 1000
+
+interface Kept {
+  readonly key: Uint8Array
+  readonly record: Uint8Array
+  readonly untilMs: number
+  /** How many servers the lookup had heard of. 0 if too few have taken the record. */
+  servers: number
+  attempts: number
+}
+
+export class NameSender {
+  readonly #servers: Pick<DhtServers, 'closest' | 'request'>
+  readonly #stopped: AbortSignal
+  readonly #retryMs: number
+  readonly #kept = new Map<string, Kept>()
+  #isRetrying = false
+
+  constructor(servers: Pick<DhtServers, 'closest' | 'request'>, stopped: AbortSignal, retryMs = RETRY_MS) {
+    this.#servers = servers
+    this.#stopped = stopped
+    this.#retryMs = retryMs
+  }
+
+  /** @throws if no server has taken the record */
+  async put(key: Uint8Array, record: Uint8Array, signal: AbortSignal): Promise<void> {
+    const name = Buffer.from(key).toString('latin1')
+    const kept = { key, record, untilMs: performance.now() + KEEP_MS, servers: 0, attempts: 0 }
+    this.#kept.delete(name)
+    try {
+      await this.#send(kept, signal)
+    } finally {
+      if (kept.servers < REPLICATION && this.#kept.size < MAX_KEPT && !this.#kept.has(name)) this.#kept.set(name, kept)
+      if (!this.#isRetrying) void this.#retry()
+    }
+  }
+
+  async #send(kept: Kept, signal: AbortSignal): Promise<void> {
+    const { servers, named, isDoubtful } = await this.#servers.closest(kept.key, signal)
+    kept.attempts++
+    const messages = [putValue(kept.key, kept.record)]
+    const results = await Promise.allSettled(
+      servers.map((server) => this.#servers.request(server, messages, signal, true))
+    )
+    const copies = results.filter(({ status }) => status === 'fulfilled').length
+    if (copies === 0) throw new Error('no peer of the DHT took it')
+    kept.servers = isDoubtful || copies < servers.length / 4 ? 0 : named.length
+  }
+
+  /** Never rejects. */
+  async #retry(): Promise<void> {
+    const signal = this.#stopped
+    this.#isRetrying = true
+    while (this.#kept.size > 0 && (await delay(this.#retryMs, true, { signal }).catch(() => false))) {
+      const [first] = this.#kept.values()
+      const found = first && (await this.#servers.closest(first.key, signal).catch(() => undefined))
+      for (const [name, kept] of this.#kept) {
+        if (kept.servers < (found?.named.length ?? 0)) await this.#send(kept, signal).catch(() => undefined)
+        const isOver = kept.servers === REPLICATION || kept.attempts >= MAX_ATTEMPTS || performance.now() > kept.untilMs
+        if (isOver && this.#kept.get(name) === kept) this.#kept.delete(name)
+      }
+    }
+    this.#isRetrying = false
+  }
+}

@@ -1,0 +1,66 @@
+/** Which blocks of a pin each strategy announces. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { encode, prepare } from '@ipld/dag-pb'
+import { UnixFS, type UnixFSOptions } from 'ipfs-unixfs'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
+import { sha256 } from 'multiformats/hashes/sha2'
+import { AnnouncedContent, type AnnouncedContentInit } from '../../../src/embedded/routing/announced-content.ts'
+import type { StoredPin } from '../../../src/embedded/store/pin-store.ts'
+import { textOf } from './simulated-dht.ts'
+
+const stored = new Map<string, { name: string; bytes: Uint8Array }>()
+
+async function store(name: string, bytes: Uint8Array = Buffer.from(name), codec = 0x55): Promise<CID> {
+  const cid = CID.createV1(codec, await sha256.digest(bytes))
+  stored.set(textOf(cid.multihash.bytes), { name, bytes })
+  return cid
+}
+
+function node(name: string, options: UnixFSOptions, links: readonly CID[]): Promise<CID> {
+  const Links = links.map((Hash, at) => ({ Hash, Name: options.type === 'file' ? '' : `0${at}` }))
+  return store(name, encode(prepare({ Data: new UnixFS(options).marshal(), Links })), 0x70)
+}
+
+const sharded = { type: 'hamt-sharded-directory', fanout: 256n, hashType: 0x22n } as const
+const large = await node('large', { type: 'file', blockSizes: [5n] }, [await store('chunk')])
+const shard = await node('shard', sharded, [await store('small'), large])
+const lost = CID.createV1(0x70, await sha256.digest(Buffer.from('lost')))
+const inline = CID.createV1(0x55, identity.digest(Buffer.from('inline')))
+const root = await node('root', { type: 'directory' }, [lost, inline, await node('sharded', sharded, [shard])])
+const malformed = await store('malformed', Uint8Array.of(0xff), 0x70)
+
+async function listed(strategy: AnnouncedContentInit['strategy'], pins: readonly StoredPin[], inside?: StoredPin) {
+  const content = new AnnouncedContent({
+    strategy,
+    blocks: { read: async (cid) => stored.get(textOf(cid.multihash.bytes))?.bytes, multihashes: () => assert.fail() },
+    pins: {
+      async *list() {
+        yield* pins
+      }
+    }
+  })
+  const names: (string | undefined)[] = []
+  const onBlock = (multihash: Uint8Array): void => void names.push(stored.get(textOf(multihash))?.name)
+  const { signal } = new AbortController()
+  await (inside === undefined ? content.listAll(onBlock, signal) : content.listInside(inside, onBlock, signal))
+  return names
+}
+
+const recursive = (cid: CID): StoredPin => ({ cid, mode: 'recursive' })
+
+it('lists each file and folder, also in shards, but no chunk and no block that is lost or inline', async () => {
+  const names = await listed('entities', [recursive(malformed), recursive(root)])
+  assert.deepEqual(names, ['malformed', 'root', 'sharded', 'shard', 'small', 'large'])
+})
+
+it('lists only the root of a direct pin, of a file, and for the strategy roots', async () => {
+  assert.deepEqual(await listed('entities', [{ cid: root, mode: 'direct' }, recursive(large)]), ['root', 'large'])
+  assert.deepEqual(await listed('roots', [recursive(root), recursive(inline)]), ['root'])
+})
+
+it('lists the chunks of a new pin for the strategy all', async () => {
+  assert.deepEqual(await listed('all', [], recursive(shard)), ['small', 'large', 'chunk'])
+})
