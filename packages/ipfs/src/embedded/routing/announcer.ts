@@ -85,7 +85,7 @@ export class Announcer implements BackgroundWorker {
   #listing: Promise<void> | undefined
   #running: Promise<unknown> | undefined
   #state = NEVER_SWEPT
-  #counts: AnnounceStatus & { readonly foundRatio?: number } = {
+  #counts: AnnounceStatus = {
     announced: 0,
     failed: 0,
     sweepProgress: 0,
@@ -126,7 +126,7 @@ export class Announcer implements BackgroundWorker {
     })
   }
 
-  get counts(): AnnounceStatus & { readonly foundRatio?: number } {
+  get counts(): AnnounceStatus {
     return this.#counts
   }
 

@@ -157,13 +157,18 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   counter(
     'quorate_dht_announce_errors_total',
-    'Blocks whose announcement no DHT node accepted.',
+    'Blocks whose announcement too few DHT nodes accepted.',
     ({ ipfs }) => ipfs.announced?.failed ?? 0
   ),
   gauge(
     'quorate_dht_sweep_ratio',
     'Progress of the current round of announcements, from 0 to 1. A round starts every 22 hours.',
     ({ ipfs }) => ipfs.announced?.sweepProgress
+  ),
+  gauge(
+    'quorate_dht_found_ratio',
+    'The part of a sample of its own records that the embedded IPFS node found in the DHT at its last check, from 0 to 1.',
+    ({ ipfs }) => ipfs.announced?.foundRatio
   ),
   gauge(
     'quorate_dht_last_sweep_seconds',
