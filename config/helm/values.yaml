@@ -6,7 +6,7 @@ imagePullSecrets: []
 # A secret of your own with the keys cluster-secret (64 hexadecimal digits) and api-credentials (user:password). Empty: the chart creates one.
 existingSecret: ""
 
-# public: the IPFS nodes announce what they pin, and give it to anyone. private: content stays in the cluster.
+# public: the IPFS nodes fetch from the public network, and give what they pin to anyone who reaches them. private: content stays in the cluster.
 network: public
 
 # The number of copies of a pin. -1: on all peers.

@@ -12,6 +12,7 @@ export { returnMemoryWhenIdle } from './idle-memory.ts'
 export {
   isContainerBridge,
   isLinkLocalIp,
+  isLocalName,
   isLoopbackIp,
   isPrivateIpv4,
   type MachineAddress,

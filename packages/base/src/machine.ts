@@ -50,3 +50,9 @@ export const isLinkLocalIp = (ip: string): boolean => /^(?:169\.254\.|fe[89ab].:
 /** RFC 1918, and RFC 6598 for carrier-grade NAT. */
 export const isPrivateIpv4 = (ip: string): boolean =>
   /^(?:10\.\d+|172\.(?:1[6-9]|2\d|3[01])|192\.168|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.\d+\.\d+$/.test(ip)
+
+/** One label, or an ending that is reserved for local use, or common in local networks without being in the DNS of the internet. */
+const LOCAL_NAME = /^[^.:]*$|\.(?:local|localhost|localdomain|internal|intranet|private|corp|home|lan|arpa|svc|consul)$/
+
+/** Whether a host is a name that the internet cannot resolve, by its form alone. False for an IP address. */
+export const isLocalName = (host: string): boolean => LOCAL_NAME.test(host.toLowerCase().replace(/\.$/, ''))

@@ -1,11 +1,8 @@
 /** Decides whether strangers can use a DNS name of this node. Used by `public-addresses.ts`. */
 
 import { lookup, Resolver } from 'node:dns/promises'
+import { isLocalName } from '@quorate/base'
 import { type AddressGuard, isPublicIp } from '../transport/address-guard.ts'
-
-/** Reserved for local use or for examples, or common in local networks without being in the DNS of the internet. */
-const LOCAL_NAME =
-  /^[^.]*$|\.(?:local|localhost|localdomain|internal|intranet|private|corp|home|lan|arpa|svc|consul|test|invalid|example|alt|onion)$/
 
 const DNS_TIMEOUT_MS = 2000
 
@@ -14,8 +11,6 @@ export type Scope = 'public' | 'listed' | 'private'
 
 /** Returns the IP addresses of a name, or none. */
 export type Resolve = (name: string) => Promise<readonly string[]>
-
-export const isLocalName = (name: string): boolean => LOCAL_NAME.test(name.toLowerCase().replace(/\.$/, ''))
 
 /** Undefined if the name cannot be resolved at present. */
 export async function scopeOfName(name: string, guard: AddressGuard, resolve: Resolve): Promise<Scope | undefined> {

@@ -2,11 +2,11 @@
 
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@quorate/base'
+import { isLocalName, type Logger } from '@quorate/base'
 import { hostOf, isLoopbackAddress, withoutPeerId } from '@quorate/wire/hosts'
 import type { PublicReachState, PublicStatus } from '../../connector.ts'
 import { type AddressGuard, isPublicIp } from '../transport/address-guard.ts'
-import { isLocalName, type Resolve, resolveName, type Scope, scopeOfName } from './host-names.ts'
+import { type Resolve, resolveName, type Scope, scopeOfName } from './host-names.ts'
 import { OuterAddress, type OuterAddressComponents } from './outer-address.ts'
 
 /** How long a connection from the internet counts as proof that this node can be reached. */

@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { isPrivateIp } from '@libp2p/utils'
-import { isLoopbackIp } from '@quorate/base'
+import { isLocalName, isLoopbackIp } from '@quorate/base'
 import { type MultiaddrString, parseMultiaddr } from '@quorate/client/api'
 import { hostOf, isLoopbackAddress, withoutPeerId } from '@quorate/wire/hosts'
 import { base58btc } from 'multiformats/bases/base58'
@@ -29,7 +29,7 @@ export function nodeRecord({ id, addresses }: PublicNode, request: IncomingMessa
   const isUsable = (address: string): boolean =>
     isLoopbackAddress(address)
       ? isNear && isLoopbackIp(clientOf(request).address)
-      : isNear || isPrivateIp(hostOf(address)) !== true
+      : isNear || (isPrivateIp(hostOf(address)) !== true && !isLocalName(hostOf(address)))
   const Addrs = addresses.map(withoutPeerId).flatMap(valid).filter(isUsable)
   return { Schema: 'peer', ID: id, Addrs, Protocols: ['transport-bitswap'] }
 }

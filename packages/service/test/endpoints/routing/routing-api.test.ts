@@ -4,6 +4,7 @@ import { publicNodes } from '../../../src/agent/shared/public-nodes.ts'
 import type { HttpApiSection } from '../../../src/config/sections/api.ts'
 import { createGateway } from '../../../src/endpoints/gateway/gateway.ts'
 import type { PeerRecord } from '../../../src/endpoints/routing/peer-records.ts'
+import { nodeRecord } from '../../../src/endpoints/routing/peer-records.ts'
 import { NameResolver } from '../../../src/names/resolve/name-resolver.ts'
 import { silent } from '../../consensus/fakes.ts'
 import { newName } from '../../names/fixtures.ts'
@@ -91,6 +92,13 @@ describe('/routing/v1', () => {
     const answer = await ask(`ipns/${name}`, { headers: { accept: RECORD } })
     assert.deepEqual(await answer.bytes(), new Uint8Array(record))
     assert.match(answer.headers.get('cache-control')!, /^public, max-age=30,/)
+  })
+
+  it('tells a caller behind a proxy of no name that only a local network knows', () => {
+    const local = ['/dns/a-0.a.default.svc.cluster.local/tcp/4001', '/dns/peer0/tcp/4001']
+    const node = { member: 'a', isOwn: false, id: holder, addresses: [...local, ...addresses, '/ip6/2a00::1/tcp/4001'] }
+    const request = { headers: { 'x-forwarded-for': '44.0.0.1' }, socket: { remoteAddress: '10.0.0.9' } }
+    assert.deepEqual(nodeRecord(node, request as never).Addrs, [addresses[0], '/ip6/2a00::1/tcp/4001'])
   })
 
   it('tells of no node that is private, down, or only stores', () => {
