@@ -5,6 +5,7 @@
  * @see docs/decisions/0064-being-reached.md
  */
 
+import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, IdentifyResult, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -14,9 +15,10 @@ import { networkOf } from '../transport/ip-network.ts'
 import { AUTONAT_V1, AUTONAT_V2, type AutoNat, type DialResult } from './autonat.ts'
 import { Observations } from './observations.ts'
 
-/** The pause between checks doubles from the first to the longest, which is three minutes. It is the longest while the address is open. */
+/** The pause between checks doubles from the first to the longest, which is three minutes. It is the longest for an open address, and at least 30 seconds for a closed one. */
 const FIRST_PAUSE_MS = 2000
 const LONGEST_PAUSE_FACTOR = 90
+const CLOSED_PAUSE_FACTOR = 15
 /** A check waits this long for the lookup that connects the node to further servers. */
 const EXPLORE_MS = 5000
 const SERVERS_PER_CHECK = 4
@@ -103,16 +105,24 @@ export class OuterAddress {
       const wasWoken = this.#woken.signal.aborted
       this.#woken = new AbortController()
       if (signal.aborted) return
-      // New connections bring current reports. Old ones may outlive a change of the address.
-      const exploring = AbortSignal.any([signal, AbortSignal.timeout(EXPLORE_MS)])
-      const explored = this.#components.explore(exploring).catch(() => undefined)
-      await Promise.all([this.#check(signal), explored])
-      if (this.#finding?.result === 'unknown') await this.#check(signal)
-      if (this.#finding?.result === 'open') pauseMs = longestPauseMs
-      else pauseMs = wasWoken ? firstPauseMs : Math.min(2 * pauseMs, longestPauseMs)
+      // New connections bring current reports, because old ones may outlive a change of the address.
+      if (!wasWoken || this.#observations.agreed === undefined) await this.#explore(signal)
+      await this.#check(signal)
+      const result = this.#finding?.result
+      if (result === 'open') pauseMs = longestPauseMs
+      else if (result === 'closed') pauseMs = Math.max(2 * pauseMs, CLOSED_PAUSE_FACTOR * firstPauseMs)
+      else pauseMs = wasWoken ? firstPauseMs : 2 * pauseMs
+      pauseMs = Math.min(pauseMs, longestPauseMs)
       // Reports that keep changing must not keep the node busy.
       await delay(firstPauseMs, undefined, { signal }).catch(() => undefined)
     }
+  }
+
+  /** Ends early if the reports change, or the first server appears. */
+  async #explore(stopped: AbortSignal): Promise<void> {
+    const signal = AbortSignal.any([stopped, AbortSignal.timeout(EXPLORE_MS)])
+    const woken = once(this.#woken.signal, 'abort', { signal })
+    await Promise.race([this.#components.explore(signal), woken]).catch(() => undefined)
   }
 
   async #check(signal: AbortSignal): Promise<void> {
