@@ -10,6 +10,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { labNames, runLabBench } from '../lab/bench/run.ts'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
@@ -113,18 +114,20 @@ const init = {
   pins: numberOf('pins'),
   packs: numberOf('packs')
 }
-const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...measureNames]
+const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...labNames, ...measureNames]
 const groups = new Map<string, readonly string[]>([
   ['cold', coldNames],
-  ['store', storeNames]
+  ['store', storeNames],
+  ['lab', labNames]
 ])
 const names = values.only?.split(',').flatMap((name) => groups.get(name) ?? name) ?? known
 const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, store, ${known.join(', ')}`)
+if (unknown !== undefined) refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${known.join(', ')}`)
 buildPrograms()
 await runColdBench(names, init)
 for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)
 await runStoreBench(names, init)
+await runLabBench(names, init)
 // These share their peers.
 const measured = measureNames.filter((name) => names.includes(name))
 if (measured.length > 0) await runClusterBench(measured, init)

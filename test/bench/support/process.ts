@@ -7,7 +7,11 @@ const TICKS_PER_SECOND = 100
 
 /** The processor time that a process has used, all threads together. */
 export async function cpuSeconds(pid: number): Promise<number> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')
+  return cpuSecondsIn(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''))
+}
+
+/** The same from the text of `/proc/PID/stat`. */
+export function cpuSecondsIn(stat: string): number {
   // The name of the program comes before, in brackets, and may have spaces.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
