@@ -20,16 +20,16 @@ export class Turns {
 
   /** Await this before each piece of work. Calls resolve in their order. If no other call waits and little was done in this turn, they resolve at once. */
   async next(): Promise<void> {
+    if (!this.tryNext()) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+  }
+
+  /** Whether a piece of work may begin at once. If not, the caller must await `next`. */
+  tryNext(): boolean {
     this.#turnBeganMs ??= this.#begin()
-    if (
-      this.#waiting.length === 0 &&
-      this.#begun < this.#maxPieces &&
-      performance.now() - this.#turnBeganMs < TURN_MS
-    ) {
-      this.#begun++
-      return
-    }
-    await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    if (this.#waiting.length > 0 || this.#begun >= this.#maxPieces) return false
+    if (performance.now() - this.#turnBeganMs >= TURN_MS) return false
+    this.#begun++
+    return true
   }
 
   /** Gets and passes on items, each when it is its turn. @param size - of a piece of work, in items */

@@ -63,6 +63,7 @@ import type {
   TrashSelection
 } from '@quorate/client/api'
 import type { AddEntry, RepoStat } from '@quorate/ipfs'
+import type { Allowance } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { OwnNames } from './name-ports.ts'
 import type { Follows, VersionsApi } from './version-ports.ts'
@@ -675,7 +676,7 @@ export interface ContentApi {
   /** The sizes of all repositories together. Peers that do not answer do not count. */
   repoStat(call?: AbortOptions): Promise<RepoStat>
   /** The bytes of a UnixFS file, from this peer's IPFS node. */
-  cat(path: string, call?: AbortOptions): AsyncIterable<Uint8Array>
+  cat(path: string, call?: AbortOptions & { readonly allowance?: Allowance }): AsyncIterable<Uint8Array>
 }
 
 /** A line of a bulk request: what to pin, or why it cannot be read. */

@@ -179,7 +179,7 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     status: 429,
     retryable: true,
     meaning:
-      'The caller has sent more requests than `rate_limit` allows. Nothing was changed. The header `Retry-After` says how long to wait.',
+      'The caller has sent more requests than `rate_limit` allows, or the request needs more memory or work than the peer has left for readers. Nothing was changed. The header `Retry-After` says how long to wait.',
     message: 'too many requests'
   },
   'invalid-pin': {

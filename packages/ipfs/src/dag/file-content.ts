@@ -20,8 +20,6 @@ export interface ContentRange {
   /** The default is the rest of the file. */
   readonly length?: number
   readonly signal?: AbortSignal
-  /** Reads one block after the other, in the order of the file. */
-  readonly inOrder?: boolean
 }
 
 /** A range that is being read. */
@@ -50,7 +48,7 @@ export const isSymlink = (file: OpenFile): file is UnixFSFile =>
  */
 export async function* contentOf(
   file: OpenFile,
-  { offset = 0, length = Number(file.size) - offset, signal, inOrder = false }: ContentRange = {}
+  { offset = 0, length = Number(file.size) - offset, signal }: ContentRange = {}
 ): AsyncGenerator<Uint8Array> {
   if (isSymlink(file)) {
     // The library reads only files.
@@ -64,7 +62,7 @@ export async function* contentOf(
       offset: start,
       length: end - start,
       ...(signal === undefined ? {} : { signal }),
-      blockReadConcurrency: inOrder ? 1 : 8
+      blockReadConcurrency: 8
     })
     const first = pieces.next()
     // It may fail before it is awaited.
@@ -78,7 +76,7 @@ export async function* contentOf(
       if (ahead.length > 0) allAheadCount--
       const { pieces, first } = ahead.shift() ?? begin()
       // The limit grows, because many readers leave early. Ranges begin together, so that their blocks share messages.
-      const limit = inOrder || ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
+      const limit = ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
       while (ahead.length < limit && allAheadCount < MAX_ALL_AHEAD && start < offset + length) {
         ahead.push(begin())
         allAheadCount++

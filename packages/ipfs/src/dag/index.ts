@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export * from './allowance.ts'
 export { markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
 export * from './cid-text.ts'
@@ -11,7 +12,9 @@ export * from './cids.ts'
 export * from './dag-walk.ts'
 export * from './file-content.ts'
 export * from './ipld-path.ts'
+export * from './link-stack.ts'
 export * from './links.ts'
 export * from './multihash-set.ts'
 export { decodeNamed } from './pb-links.ts'
 export * from './readable-blocks.ts'
+export { readFile, resolvePath } from './unixfs.ts'

@@ -1,6 +1,7 @@
 /** Finds the links in DAG-PB, also if its fields are in another order, or bytes follow the CID of a link. @see https://ipld.io/specs/codecs/dag-pb/spec/ */
 
 import { decode, type PBNode } from '@ipld/dag-pb'
+import { readWhole } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { CID } from 'multiformats/cid'
 
@@ -68,4 +69,20 @@ export function isOnlyData(bytes: Uint8Array): boolean {
     if (bytes[at]! < 0x80) return at + 1 + length === bytes.length
   }
   return false
+}
+
+/** The tags of Protocol Buffers: the data of DAG-PB, and the type, data and size of UnixFS. */
+const [PB_DATA, TYPE, DATA, SIZE] = [0x0a, 0x08, 0x12, 0x18]
+const FILE_TYPE = 2
+
+/** The content of a leaf that has nothing but its bytes and their number, as nearly all have. The libraries take several times as long. */
+export function plainLeafData(block: Uint8Array): Uint8Array | undefined {
+  if (block[0] !== PB_DATA) return undefined
+  return readWhole(block, (reader) => {
+    reader.skip(1)
+    if (reader.varint() !== reader.remaining) return undefined
+    if (reader.u8() !== TYPE || reader.u8() !== FILE_TYPE || reader.u8() !== DATA) return undefined
+    const data = reader.bytes()
+    return reader.u8() === SIZE && reader.varint() === data.length ? data : undefined
+  })
 }

@@ -1,11 +1,15 @@
 /** Lets `ipfs-unixfs-exporter` read the blocks of an IPFS node. Used by the gateway and the IPFS proxy. */
 
-import { threadTurns } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../connector.ts'
+import { type Allowance, BLOCK_WORK, unlimited } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
-import { inlineBytes } from './cids.ts'
+import { DAG_PB, inlineBytes, RAW } from './cids.ts'
+import { plainLeafData } from './pb-links.ts'
 import type { UnixFsNode } from './unixfs-node.ts'
+
+/** The work of decoding a byte of a block that may have links. */
+const DECODING_WORK = 4
 
 /** Decoded directories and indexes of files. */
 export type NodeCache = ByteCache<UnixFsNode>
@@ -15,12 +19,14 @@ export interface ReadableBlocks {
   /** As the library wants it. */
   get(cid: CID): AsyncGenerator<Uint8Array>
   readonly cache?: NodeCache | undefined
+  readonly allowance?: Allowance | undefined
 }
 
 export function readableBlocks(
   connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
   signal: AbortSignal,
-  cache?: NodeCache
+  cache?: NodeCache,
+  allowance = unlimited
 ): ReadableBlocks {
   const read = async (cid: CID): Promise<Uint8Array> => {
     const bytes =
@@ -28,12 +34,14 @@ export function readableBlocks(
       (await connector.embedded?.readStored(cid, { signal })) ??
       (await connector.getBlock(cid.toString(), { signal }))
     // Decoding a large directory takes 10 ms, and the blocks for many clients can arrive together.
-    await threadTurns.next()
+    const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
+    await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
     return bytes
   }
   return {
     read,
     cache,
+    allowance,
     async *get(cid) {
       yield await read(cid)
     }

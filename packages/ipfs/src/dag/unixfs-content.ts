@@ -3,25 +3,35 @@
  * below the second level cannot be read or is malformed. That would end the process.
  */
 
-import { threadTurns } from '@quorate/base'
 import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
+import { BLOCK_WORK, unlimited } from './allowance.ts'
 import { markOnlyUse } from './block-buffers.ts'
-import { RAW, unpackCid } from './cids.ts'
-import { type BlockSource, type FileNode, readNode, type UnixFsNode } from './unixfs-node.ts'
+import { MAX_BLOCK_BYTES, RAW, unpackCid } from './cids.ts'
+import { type BlockSource, type FileNode, memoryOf, readNode, type UnixFsNode } from './unixfs-node.ts'
 
 /** A node from the cache comes without waiting for a turn. So a turn is taken before this many links are opened, where a node counts as `NODE_LINKS`. */
 const LINKS_PER_TURN = 2048
 const NODE_LINKS = 32
+/** The memory of a `Part` without the characters of its link. */
+const PART_BYTES = 160
 
 /** A block of the file that was not yielded yet. */
-interface Part {
-  readonly cid: CID
+export interface Part {
+  /** As `packCid` makes it. */
+  readonly link: string
   /** The place of its first byte in the file, and the number of bytes in it and below it. */
   readonly start: number
   readonly size: number
-  reading?: Promise<UnixFsNode | Uint8Array>
+  reading?: Promise<Block>
+}
+
+interface Block {
+  readonly cid: CID
+  readonly node: UnixFsNode | Uint8Array
+  /** Its memory. */
+  readonly bytes: number
 }
 
 /**
@@ -42,22 +52,24 @@ export async function* readContent(
   const within = (bytes: Uint8Array, start: number): Uint8Array =>
     bytes.subarray(Math.max(0, from - start), Math.max(0, to - start))
 
+  const { allowance = unlimited } = blocks
+  const read = async ({ link }: Part): Promise<Block> => {
+    const cid = unpackCid(link)
+    const node = await readNode(blocks, cid)
+    const bytes = node instanceof Uint8Array ? node.length : memoryWithData(node)
+    allowance.hold(bytes)
+    return { cid, node, bytes }
+  }
+
   /** The next one is the last. */
   const waiting: Part[] = []
   let readingCount = 0
   /** @returns the bytes in the block itself */
-  const open = (cid: CID, { data, links, ends }: FileNode, start: number): Uint8Array => {
-    if (links.length !== ends.length) throw corrupt(cid)
-    const parts: Part[] = []
-    for (let index = firstAbove(ends, from - start); index < ends.length; index++) {
-      const at = ends[index - 1] ?? data.length
-      if (start + at >= to) break
-      const size = ends[index]! - at
-      // Empty blocks are left out, because a few of them can be a tree without end.
-      if (size > 0) parts.push({ cid: unpackCid(links[index]!), start: start + at, size })
-    }
+  const open = (cid: CID, node: FileNode, start: number): Uint8Array => {
+    const parts = partsOf(cid, node, start, from, to)
     for (const part of parts.reverse()) waiting.push(part)
-    return within(data, start)
+    allowance.hold(parts.reduce((sum, part) => sum + memoryOfPart(part), 0))
+    return within(node.data, start)
   }
 
   let linkCount = 0
@@ -68,22 +80,26 @@ export async function* readContent(
     return true
   }
 
-  if (needsTurn(file)) await threadTurns.next()
+  // A reader that stops early gives nothing back, because its request ends.
+  const rootBytes = memoryWithData(file)
+  allowance.hold(rootBytes)
+  if (needsTurn(file)) await allowance.turn(BLOCK_WORK + 4 * file.links.length)
   const first = open(root, file, 0)
   if (first.length > 0) yield first
   for (;;) {
-    for (let at = waiting.length - 1; at >= 0 && readingCount < blockReadConcurrency; at--) {
+    const maxReading = allowance.isShort ? 0 : blockReadConcurrency
+    for (let at = waiting.length - 1; at >= 0 && readingCount < maxReading; at--) {
       const part = waiting[at]!
       if (part.reading !== undefined) continue
-      part.reading = readNode(blocks, part.cid)
+      part.reading = read(part)
       // It may fail before it is awaited, or never be awaited.
       part.reading.catch(() => undefined)
       readingCount++
     }
     const part = waiting.pop()
-    if (part === undefined) return
-    const { cid, start, size, reading } = part
-    const node = await (reading ?? readNode(blocks, cid))
+    if (part === undefined) return allowance.hold(-rootBytes)
+    const { start, size, reading } = part
+    const { cid, node, bytes } = await (reading ?? read(part))
     if (reading !== undefined) readingCount--
     let piece: Uint8Array
     if (node instanceof Uint8Array) {
@@ -93,13 +109,34 @@ export async function* readContent(
       piece = within(node, start)
     } else {
       if (node.type !== 'file' || node.size !== size) throw corrupt(cid)
-      if (needsTurn(node)) await threadTurns.next()
+      if (needsTurn(node)) await allowance.turn(8 * BLOCK_WORK + 4 * node.links.length)
       piece = open(cid, node, start)
     }
     markOnlyUse(piece)
     if (piece.length > 0) yield piece
+    allowance.hold(-bytes - memoryOfPart(part))
   }
 }
+
+/** The children of a node that have bytes of the file between `from` and `to`. @param start - the place of the node in the file */
+export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number, from: number, to: number): Part[] {
+  if (links.length !== ends.length) throw corrupt(cid)
+  const parts: Part[] = []
+  for (let index = firstAbove(ends, from - start); index < ends.length; index++) {
+    const at = ends[index - 1] ?? data.length
+    if (start + at >= to) break
+    const size = ends[index]! - at
+    // Empty blocks are left out, because a few of them can be a tree without end.
+    if (size > 0) parts.push({ link: links[index]!, start: start + at, size })
+  }
+  return parts
+}
+
+export const memoryOfPart = ({ link }: Part): number => PART_BYTES + link.length
+
+/** The bytes of a file keep their whole block in memory. */
+const memoryWithData = (node: UnixFsNode): number =>
+  memoryOf(node) + (node.type === 'file' ? Math.min(node.data.buffer.byteLength, MAX_BLOCK_BYTES) : 0)
 
 /** The position of the first of the ascending numbers that is greater than the value. */
 function firstAbove(numbers: Float64Array, value: number): number {
@@ -112,7 +149,7 @@ function firstAbove(numbers: Float64Array, value: number): number {
   return low
 }
 
-const corrupt = (cid: CID): IpfsRequestError =>
+export const corrupt = (cid: CID): IpfsRequestError =>
   new IpfsRequestError(`block ${cid} is not the part of a file that the block above it describes`, 'corrupt')
 
 /** A store with one block. */

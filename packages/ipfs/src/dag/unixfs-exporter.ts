@@ -23,53 +23,90 @@ import {
 } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
-import { DAG_PB, RAW, unpackCid } from './cids.ts'
+import { TooCostlyError, unlimited } from './allowance.ts'
+import { DAG_PB, packCid, RAW, unpackCid } from './cids.ts'
 import type { OpenFile } from './file-content.ts'
+import { hasIpldPaths } from './ipld-path.ts'
+import { LinkStack } from './link-stack.ts'
 import { decodeNamed } from './pb-links.ts'
 import { only, readContent } from './unixfs-content.ts'
 import { type BlockSource, fileNode, type NamedLinks, namedLinks, readBlock, readNode } from './unixfs-node.ts'
 
 export { walkPath } from 'ipfs-unixfs-exporter'
+export { blocksOfRange } from './range-blocks.ts'
 
-/** The file or directory at a path. */
+/** The memory of a link of a directory without its characters. */
+const LINK_BYTES = 256
+
+/** The file or directory at a path. Its `node` has no links and a document is not decoded, because that takes many times the memory of the block. */
 export async function exporter(
   path: string | CID,
   blocks: BlockSource,
   options: WalkPathOptions = {}
 ): Promise<UnixFSEntry> {
+  if (typeof path !== 'string' && hasIpldPaths(path)) {
+    const node = await readBlock(blocks, path)
+    const name = path.toString()
+    return { type: 'object', cid: path, name, path: name, object: undefined, node, size: BigInt(node.length) }
+  }
   const entry = await exportEntry(path, blocks, options)
   if (entry.type === 'directory') {
     const { type, fanout = 0n } = entry.unixfs
     const digits = type === 'hamt-sharded-directory' ? (fanout - 1n).toString(16).length : 0
-    return {
-      ...entry,
-      async *entries({ offset = 0, length = Number.POSITIVE_INFINITY, signal } = {}) {
-        let at = 0
-        for await (const found of entriesOf(entry.cid, digits, blocks, signal)) {
-          if (at++ >= offset) yield { ...found, path: `${entry.path}/${found.name}` }
-          if (at >= offset + length) return
-        }
+    const { cid, path: base } = entry
+    entry.node = { Links: [] }
+    entry.entries = async function* ({ offset = 0, length = Number.POSITIVE_INFINITY, signal } = {}) {
+      let at = 0
+      for await (const found of entriesOf(cid, digits, blocks, signal)) {
+        if (at++ >= offset) yield { ...found, path: `${base}/${found.name}` }
+        if (at >= offset + length) return
       }
     }
+  } else if (entry.type === 'file') {
+    const node = fileNode(entry.node.Links, entry.unixfs)
+    entry.node = { Links: [] }
+    entry.unixfs.blockSizes = []
+    entry.content = (range = {}) => readContent(entry.cid, node, blocks, range)
   }
-  if (entry.type !== 'file') return entry
-  const node = fileNode(entry.node.Links, entry.unixfs)
-  return { ...entry, content: (range = {}) => readContent(entry.cid, node, blocks, range) }
+  return entry
 }
 
 /** The entries of a directory, with their exact names. @param digits - the length of the number before each name in a shard; 0 if there are no shards */
 async function* entriesOf(
-  cid: CID,
+  root: CID,
   digits: number,
   blocks: BlockSource,
-  signal: AbortSignal | undefined,
-  depth = 0
+  signal: AbortSignal | undefined
 ): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
-  signal?.throwIfAborted()
-  if (depth > HASH_BITS) throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
-  for (const { Hash, Name = '', Tsize = 0 } of decodeNamed(await readBlock(blocks, cid)).Links) {
-    if (digits > 0 && Name.length <= digits) yield* entriesOf(Hash, digits, blocks, signal, depth + 1)
-    else yield { cid: Hash, name: Name.slice(digits), size: BigInt(Tsize) }
+  const { allowance = unlimited } = blocks
+  const shards = new LinkStack(allowance)
+  /** The next one is the last. */
+  const waiting: { link: string; name: string; size: number; depth: number }[] = []
+  const memoryOf = ({ link, name }: (typeof waiting)[number]): number => LINK_BYTES + link.length + 2 * name.length
+  const open = async (cid: CID, depth: number): Promise<void> => {
+    signal?.throwIfAborted()
+    if (depth > HASH_BITS) throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
+    const { Links } = decodeNamed(await readBlock(blocks, cid))
+    // The hash of a name leads to one place. With shards that repeat, a few blocks are a directory without end.
+    if (depth > 0 && Links.length > 0 && !shards.see(cid))
+      throw new TooCostlyError(`the directory ${root} is not listed, because it has the shard ${cid} more than once`)
+    let bytes = 0
+    for (const { Hash, Name = '', Tsize = 0 } of Links.reverse()) {
+      waiting.push({ link: packCid(Hash), name: Name, size: Tsize, depth })
+      bytes += memoryOf(waiting.at(-1)!)
+    }
+    allowance.hold(bytes)
+  }
+  try {
+    await open(root, 0)
+    for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
+      allowance.hold(-memoryOf(next))
+      const { link, name, size, depth } = next
+      if (digits > 0 && name.length <= digits) await open(unpackCid(link), depth + 1)
+      else yield { cid: unpackCid(link), name: name.slice(digits), size: BigInt(size) }
+    }
+  } finally {
+    allowance.hold(-waiting.reduce((sum, link) => sum + memoryOf(link), 0))
   }
 }
 

@@ -4,13 +4,13 @@
  */
 
 import type { PBLink } from '@ipld/dag-pb'
-import { readWhole } from '@quorate/base'
 import { UnixFS } from 'ipfs-unixfs'
 import type { ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
+import type { Allowance } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { blockKey, DAG_PB, IDENTITY, packCid } from './cids.ts'
-import { decodeNamed } from './pb-links.ts'
+import { decodeNamed, plainLeafData } from './pb-links.ts'
 
 /** Upper bounds for the memory of a node without its links, and of a link and a name without their characters. */
 const NODE_BYTES = 1024
@@ -49,6 +49,7 @@ export interface BlockSource extends ReadableStorage {
   read?(cid: CID): Promise<Uint8Array>
   /** Blocks that are found here are not read. It never has bytes of a file. */
   readonly cache?: ByteCache<UnixFsNode> | undefined
+  readonly allowance?: Allowance | undefined
 }
 
 export async function readBlock(blocks: BlockSource, cid: CID): Promise<Uint8Array> {
@@ -78,22 +79,6 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
 
 const NO_BYTES = new Uint8Array()
 const NO_ENDS = new Float64Array()
-
-/** The tags of Protocol Buffers: the data of DAG-PB, and the type, data and size of UnixFS. */
-const [PB_DATA, TYPE, DATA, SIZE] = [0x0a, 0x08, 0x12, 0x18]
-const FILE_TYPE = 2
-
-/** The content of a leaf that has nothing but its bytes and their number, as nearly all have. The libraries take several times as long. */
-function plainLeafData(block: Uint8Array): Uint8Array | undefined {
-  if (block[0] !== PB_DATA) return undefined
-  return readWhole(block, (reader) => {
-    reader.skip(1)
-    if (reader.varint() !== reader.remaining) return undefined
-    if (reader.u8() !== TYPE || reader.u8() !== FILE_TYPE || reader.u8() !== DATA) return undefined
-    const data = reader.bytes()
-    return reader.u8() === SIZE && reader.varint() === data.length ? data : undefined
-  })
-}
 
 function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
   try {
@@ -132,7 +117,8 @@ export function namedLinks(links: readonly PBLink[]): NamedLinks {
   return { names, links: links.map(({ Hash }) => packCid(Hash)) }
 }
 
-function memoryOf(node: UnixFsNode): number {
+/** Without the bytes of a file. */
+export function memoryOf(node: UnixFsNode): number {
   let bytes = NODE_BYTES
   for (const link of node.links) bytes += LINK_BYTES + link.length
   if (node.type === 'file') return bytes + node.ends.byteLength

@@ -1,10 +1,11 @@
 /**
- * Reading files and paths from blocks, with `ipfs-unixfs-exporter`. Used by the embedded node for `cat` and `resolve`.
+ * Reading files and paths from blocks, with `ipfs-unixfs-exporter`. Used by the embedded node and the APIs for `cat` and `resolve`.
  */
 
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
+import type { Allowance } from './allowance.ts'
 import { parseCid } from './cids.ts'
 import { contentOf } from './file-content.ts'
 import { followIpldPath, hasIpldPaths } from './ipld-path.ts'
@@ -12,18 +13,24 @@ import { followIpldPath, hasIpldPaths } from './ipld-path.ts'
 export type ReadBlock = (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
 
 /** The block store interface that the exporter needs. */
-function storage(read: ReadBlock, signal: AbortSignal) {
+function storage(read: ReadBlock, signal: AbortSignal, allowance?: Allowance) {
   return {
+    allowance,
     async *get(cid: CID): AsyncGenerator<Uint8Array> {
       yield await read(cid, signal)
     }
   }
 }
 
-async function entryAt(path: string | CID, read: ReadBlock, signal: AbortSignal): Promise<UnixFSEntry> {
+async function entryAt(
+  path: string | CID,
+  read: ReadBlock,
+  signal: AbortSignal,
+  allowance?: Allowance
+): Promise<UnixFSEntry> {
   const { exporter } = await import('./unixfs-exporter.ts')
   try {
-    return await exporter(path, storage(read, signal), { signal })
+    return await exporter(path, storage(read, signal, allowance), { signal })
   } catch (error) {
     signal.throwIfAborted()
     if (error instanceof IpfsRequestError) throw error
@@ -34,8 +41,13 @@ async function entryAt(path: string | CID, read: ReadBlock, signal: AbortSignal)
 }
 
 /** @throws {IpfsRequestError} if the CID is not a file */
-export async function* readFile(cid: CID, read: ReadBlock, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const entry = await entryAt(cid, read, signal)
+export async function* readFile(
+  cid: CID,
+  read: ReadBlock,
+  signal: AbortSignal,
+  allowance?: Allowance
+): AsyncGenerator<Uint8Array> {
+  const entry = await entryAt(cid, read, signal, allowance)
   if (entry.type !== 'file' && entry.type !== 'raw' && entry.type !== 'identity') {
     throw new IpfsRequestError(`cannot read ${cid}: it is a ${entry.type}, not a file`, 'bad-request')
   }

@@ -33,7 +33,7 @@ describe('a file', () => {
     { offset: 1_048_575, length: 2 },
     { offset: 3_000_000 },
     { offset: 1_048_576, length: 4_194_304 },
-    { length: 5_000_001, inOrder: true },
+    { length: 5_000_001 },
     { offset: BYTES },
     { length: 0 }
   ]

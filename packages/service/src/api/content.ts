@@ -12,6 +12,7 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { type Allowance, readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
 import { addFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
@@ -195,8 +196,14 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     return shortfall
   }
 
-  async *cat(path: string, call: AbortOptions = {}): AsyncIterable<Uint8Array> {
-    yield* this.#parts.connector.cat(await resolvePath(this.#parts.connector, path, call), call)
+  async *cat(path: string, call: AbortOptions & { readonly allowance?: Allowance } = {}): AsyncIterable<Uint8Array> {
+    const { connector } = this.#parts
+    const { allowance, signal } = call
+    // Kubo reads the DAG in its own process.
+    if (connector.embedded === undefined || allowance === undefined || signal === undefined)
+      return yield* connector.cat(await resolvePath(connector, path, call), call)
+    const { read } = readableBlocks(connector, signal, undefined, allowance)
+    yield* readFile(await resolveInBlocks(path, read, signal), read, signal, allowance)
   }
 
   /** An upload is a write, so it waits for an election as other writes do. */

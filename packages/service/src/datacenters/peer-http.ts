@@ -11,6 +11,7 @@ import { asError } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { StreamSocket } from '@quorate/wire'
 import { errorResponse } from '../http/error-response.ts'
+import { limitPipelining } from '../http/pipelining.ts'
 import type { ClusterHost } from '../network/host.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { DatacenterRequest } from './http-datacenters.ts'
@@ -58,6 +59,7 @@ export class PeerHttp {
       },
       (request, response) => answer((request.socket as unknown as StreamSocket).remoteAddress, request, response)
     )
+    limitPipelining(server)
     server.on('clientError', (_error, socket: Duplex) => socket.destroy())
     // Without it, Node does not check its timeouts, because this server listens on no port.
     server.emit('listening')

@@ -9,6 +9,8 @@ import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } 
 import type { Socket } from 'node:net'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { ErrorResponse } from './error-response.ts'
+import { limitPipelining } from './pipelining.ts'
+import { breakOff } from './read-budget.ts'
 
 /** How often all connections are checked. More often if a timeout is short. */
 const SWEEP_INTERVAL_MS = 1_000
@@ -24,6 +26,8 @@ export interface ConnectionLimits {
   readonly idleTimeoutMs: number
   /** Longest time from the header of a request to the end of its answer; 0: no limit. */
   readonly writeTimeoutMs: number
+  /** Whether `idleTimeoutMs` also limits the time in which a client reads nothing of its answer. */
+  readonly closesStalled: boolean
 }
 
 interface Exchange {
@@ -34,7 +38,7 @@ interface Exchange {
 
 interface Connection {
   readonly socket: Socket
-  /** The latest request; undefined before the first, and once its answer has ended. */
+  /** The running request; undefined before the first, and once its answer has ended. */
   exchange: Exchange | undefined
   /** Number of bytes sent and received until the last sweep. */
   bytes: number
@@ -76,6 +80,7 @@ export class Connections {
     server.on('drop', this.#onRefused)
     server.on(isSecure ? 'secureConnection' : 'connection', (socket: Socket) => this.#add(socket))
     server.on('request', (request: IncomingMessage, response: ServerResponse) => this.#begin(request, response))
+    limitPipelining(server)
     this.#sweeper = setInterval(() => this.#sweep(performance.now()), this.sweepIntervalMs).unref()
     server.on('close', () => clearInterval(this.#sweeper))
   }
@@ -122,7 +127,7 @@ export class Connections {
   }
 
   #sweep(nowMs: number): void {
-    const { idleTimeoutMs, writeTimeoutMs, maxConnections } = this.#limits
+    const { idleTimeoutMs, writeTimeoutMs, maxConnections, closesStalled } = this.#limits
     const evictable: Connection[] = []
     for (const connection of this.#open.values()) {
       const { socket, exchange } = connection
@@ -136,6 +141,8 @@ export class Connections {
         this.#refuse(socket, new ApiError('response-timeout', errorCodes['response-timeout'].message))
       } else if (idleTimeoutMs > 0 && silentMs > idleTimeoutMs && awaitsBody(connection)) {
         this.#refuse(socket, new ApiError('request-timeout', errorCodes['request-timeout'].message))
+      } else if (closesStalled && idleTimeoutMs > 0 && silentMs > idleTimeoutMs && socket.writableLength > 0) {
+        breakOff(socket)
       } else if (silentMs > EVICTABLE_AFTER_MS && awaitsClient(connection)) evictable.push(connection)
     }
     // The order matters only if a connection may have to be closed.
@@ -156,7 +163,7 @@ export class Connections {
       'Content-Length': String(Buffer.byteLength(body)),
       Connection: 'close'
     }).map(([name, value]) => `${name}: ${value}\r\n`)
-    socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`, () => socket.destroy())
+    socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`, () => socket.destroy())
   }
 }
 

@@ -71,6 +71,8 @@ export interface HttpEndpoint {
   readonly tokenHeader?: string
   /** Whether a path may have escaped bytes that are not UTF-8. The routes must then read it from the URL. */
   readonly takesBytePaths?: boolean
+  /** Whether a client that reads nothing of its answer for `idle_timeout` is disconnected. Operators may leave a list in a pager. */
+  readonly closesStalled?: boolean
   /** The role that the sender of a request needs. `none`: the request needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
   /** Creates the answer for an error. */
@@ -225,7 +227,12 @@ export class HttpListener implements Startable {
     const endpoint = this.#endpoint
     const { sslCertFile, sslKeyFile, readTimeoutMs, readHeaderTimeoutMs, idleTimeoutMs, writeTimeoutMs } = config
     const connections = new Connections(
-      { maxConnections: this.#maxConnections, idleTimeoutMs, writeTimeoutMs },
+      {
+        maxConnections: this.#maxConnections,
+        idleTimeoutMs,
+        writeTimeoutMs,
+        closesStalled: endpoint.closesStalled === true
+      },
       [readTimeoutMs, readHeaderTimeoutMs],
       endpoint.errorResponse,
       () => this.#reportRefusal()

@@ -14,6 +14,7 @@ import type { AnswerRequest } from '../../datacenters/http-datacenters.ts'
 import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
 import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { createRestApi } from '../../endpoints/rest/rest-api.ts'
+import { readBudget } from '../../http/read-budget.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
@@ -40,6 +41,7 @@ export class Endpoints implements AsyncDisposable {
   constructor(init: EndpointsInit) {
     const { config, logger } = init
     this.#init = init
+    readBudget.maxBytes = config.cluster.readMemoryBytes
     const file = folderLayout(config.folder).services
     this.registry = new ServiceRegistry({
       configured: config,

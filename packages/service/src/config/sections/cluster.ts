@@ -16,6 +16,7 @@ import {
   peerIds,
   peerIdsOrAll,
   requiredPath,
+  size,
   text,
   texts
 } from '../field-types.ts'
@@ -191,6 +192,11 @@ export const clusterShape = {
   noAnnounceMultiaddress: addresses(
     [],
     'Addresses that this peer does not announce: exact addresses, or `/ipcidr/` masks.'
+  ),
+  readMemoryBytes: size(
+    '128MiB',
+    'The memory that all requests for content may use together, on the gateway, the REST API and the IPFS proxy. If it is in use, [the slowest readers are dropped](endpoints.md#limits).',
+    { key: 'read_memory', omit: true }
   ),
   enableRelayHop: boolean(true, 'Relays of circuits.', { inert: true }),
   connectionManager: group({

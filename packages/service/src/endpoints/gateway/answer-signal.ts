@@ -4,13 +4,12 @@ import type { ServerResponse } from 'node:http'
 
 const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 
-/**
- * Aborts when the answer closes before its end, or when one of the outer signals aborts.
- *
- * @param response - must have its socket. An answer that waits behind another one on its connection may never close
- */
-export function answerSignal(response: ServerResponse, outer: readonly AbortSignal[]): AbortSignal {
-  const controller = new AbortController()
+/** Aborts the controller when the answer closes before its end, or when one of the outer signals aborts. */
+export function answerSignal(
+  response: ServerResponse,
+  controller: AbortController,
+  outer: readonly AbortSignal[]
+): AbortSignal {
   const follow = (): void => controller.abort(outer.find(({ aborted }) => aborted)?.reason)
   for (const signal of outer) {
     if (signal.aborted) follow()

@@ -7,12 +7,15 @@
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { decode as decodePb } from '@ipld/dag-pb'
 import { ByteWriter } from '@quorate/base'
-import { contentOf, inlineBytes, linksOf, NodeSet } from '@quorate/ipfs/dag'
-import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
+import { BLOCK_WORK, inlineBytes, LinkStack, linksOf, NodeSet, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
+import { loadUnixfs } from './walk.ts'
 
-/** Links in memory, about 200 MB. Only a DAG that was made for an attack has so many in one branch. */
-const MAX_LINKS = 1_000_000
+/** Skipping so many links to blocks that were written takes about as long as reading a block. */
+const SKIPS_PER_BLOCK = 16
+const SKIPS_PER_TURN = 1024
+/** A larger block is not copied behind its CID. */
+const MAX_COPIED_BYTES = 32 * 1024
 
 export interface CarContent {
   readonly root: CID
@@ -28,35 +31,43 @@ export interface CarContent {
   readonly withInlined?: boolean
 }
 
-type Read = (cid: CID) => Promise<Uint8Array>
-
-export async function* carFile(content: CarContent, read: Read): AsyncGenerator<Uint8Array> {
+export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
   const { root, above, bytes: range, withInlined = false, hasDuplicates = false } = content
   // If the first block cannot be read, there is no answer that could break off.
-  await read(above[0] ?? root)
-  yield section(encodeCbor({ version: 1, roots: [root] }))
-  const written = new NodeSet()
+  await blocks.read(above[0] ?? root)
+  yield* section(new Uint8Array(), encodeCbor({ version: 1, roots: [root] }))
+  const onPath = new NodeSet()
   const isBlock = (cid: CID): boolean => withInlined || inlineBytes(cid) === undefined
   for (const cid of above)
-    if (isBlock(cid) && !cid.equals(root) && written.add(cid)) yield section(cid.bytes, await read(cid))
-  for await (const [cid, bytes] of range === undefined ? blocksBelow(content, read) : blocksOfRange(root, range, read))
-    if (isBlock(cid) && (hasDuplicates || written.add(cid))) yield section(cid.bytes, bytes)
+    if (isBlock(cid) && !cid.equals(root) && onPath.add(cid)) yield* section(cid.bytes, await blocks.read(cid))
+  const { blocksOfRange } = await loadUnixfs()
+  const below = range === undefined ? blocksBelow(content, blocks) : blocksOfRange(root, range, blocks, hasDuplicates)
+  for await (const [cid, bytes] of below)
+    if (isBlock(cid) && (hasDuplicates || onPath.size === 0 || !onPath.has(cid))) yield* section(cid.bytes, bytes)
 }
 
 /** Yields inlined nodes like all others, because they can link to blocks that are not inlined. */
 async function* blocksBelow(
   { root, links, hasDuplicates }: CarContent,
-  read: Read
+  { read, allowance = unlimited }: ReadableBlocks
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
-  const seen = new NodeSet()
-  const next = [root]
-  for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
-    if (!hasDuplicates && !seen.add(cid)) continue
+  const next = new LinkStack(allowance)
+  let skipCount = 0
+  for (let cid: CID | undefined = root; cid !== undefined; cid = next.pop()) {
+    if (!hasDuplicates && !next.see(cid)) {
+      if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn((SKIPS_PER_TURN / SKIPS_PER_BLOCK) * BLOCK_WORK)
+      continue
+    }
     const bytes = await read(cid)
+    // Decoding belongs to the turn of the read. A block that is malformed is still written.
+    let failure: { readonly error: unknown } | undefined
+    try {
+      if (links !== 'none') next.pushAll(links === 'all' ? linksOf(cid, bytes) : await shardsOf(bytes))
+    } catch (error) {
+      failure = { error }
+    }
     yield [cid, bytes]
-    if (links === 'none') return
-    for (const link of (links === 'all' ? linksOf(cid, bytes) : await shardsOf(bytes)).reverse()) next.push(link)
-    if (next.length > MAX_LINKS) throw new Error(`the DAG of ${root} has more than ${MAX_LINKS} links in one branch`)
+    if (failure !== undefined) throw failure.error
   }
 }
 
@@ -70,30 +81,8 @@ async function shardsOf(shard: Uint8Array): Promise<CID[]> {
   return Links.filter(({ Name }) => Name?.length === digits).map(({ Hash }) => Hash)
 }
 
-/** Reads a part of a file, and yields the blocks that this needed. */
-async function* blocksOfRange(
-  root: CID,
-  { start, length }: { start: number; length: number },
-  read: Read
-): AsyncGenerator<readonly [CID, Uint8Array]> {
-  const { exporter } = await import('@quorate/ipfs/unixfs')
-  const needed: [CID, Uint8Array][] = []
-  const entry: UnixFSEntry = await exporter(root, {
-    async *get(cid) {
-      const bytes = await read(cid)
-      needed.push([cid, bytes])
-      yield bytes
-    }
-  })
-  if (length > 0 && entry.type !== 'directory' && entry.type !== 'object') {
-    // One block after the other, so that their order is that of the file.
-    for await (const _ of contentOf(entry, { offset: start, length, inOrder: true })) yield* needed.splice(0)
-  }
-  yield* needed
-}
-
 /** One part of the file, after its length as a varint. */
-function section(...parts: readonly Uint8Array[]): Uint8Array {
-  const length = parts.reduce((sum, part) => sum + part.length, 0)
-  return Buffer.concat([new ByteWriter(8).varint(length).finish(), ...parts])
+function section(cid: Uint8Array, bytes: Uint8Array): Uint8Array[] {
+  const head = [new ByteWriter(8).varint(cid.length + bytes.length).finish(), cid]
+  return bytes.length > MAX_COPIED_BYTES ? [Buffer.concat(head), bytes] : [Buffer.concat([...head, bytes])]
 }

@@ -60,7 +60,7 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   return to.stream(
     200,
     headers,
-    carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, (cid) => to.blocks.read(cid))
+    carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, to.blocks)
   )
 }
 

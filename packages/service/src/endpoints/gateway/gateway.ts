@@ -11,7 +11,8 @@ import { ByteCache, readableBlocks } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { GatewaySection } from '../../config/sections/api.ts'
 import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
-import { holdDuringStart, requestSignal } from '../../http/start-gate.ts'
+import { readBudget } from '../../http/read-budget.ts'
+import { holdDuringStart } from '../../http/start-gate.ts'
 import type { AccessTokens, BackupApi, Names } from '../../ports.ts'
 import { type RoutingComponents, registerRouting } from '../routing/routing-api.ts'
 import { answerSignal } from './answer-signal.ts'
@@ -43,6 +44,7 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
     section: 'api.gateway',
     tokens: parts.tokens,
     takesBytePaths: true,
+    closesStalled: true,
     roleFor: () => 'read' as const,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, section)
@@ -86,10 +88,9 @@ function register(
     const address = readAddress(request.raw)
     const target = uriTarget(address)
     if (target !== undefined) return reply.redirect(target, 301)
-    const signal =
-      reply.raw.socket === null
-        ? requestSignal(reply, stopping, parts)
-        : answerSignal(reply.raw, parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()])
+    const share = readBudget.open(reply.raw)
+    const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
+    const signal = answerSignal(reply.raw, share.controller, outer)
     const located = locator.locate(request, hosts.read(request.headers.host), address, signal)
     const wanted = located instanceof Promise ? await located : located
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
@@ -101,7 +102,7 @@ function register(
     await turns.next()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
       return reply.code(412).send()
-    const blocks = readableBlocks(await heldBlocks(parts, near, wanted.root, signal), signal, caches.nodes)
+    const blocks = readableBlocks(await heldBlocks(parts, near, wanted.root, signal), signal, caches.nodes, share)
     return new ContentAnswer(caches, reply, wanted, blocks, signal).send(() => isStored(parts, wanted.root, signal))
   }
 

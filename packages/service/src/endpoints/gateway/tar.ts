@@ -6,15 +6,16 @@
 
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
-import type { ReadableBlocks } from '@quorate/ipfs/dag'
-import { contentOf } from '@quorate/ipfs/dag'
-import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
+import { contentOf, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
+import type { UnixFSDirectoryEntry, UnixFSEntry } from 'ipfs-unixfs-exporter'
 
 const BLOCK_BYTES = 512
-/** Directory entries in memory. Only a directory that was made for an attack has more on one branch. */
-const MAX_WAITING = 1_000_000
-/** Limit of the names of the entries of one directory together. */
-const MAX_NAME_CHARACTERS = 128_000_000
+/** No system unpacks a longer path. */
+const MAX_PATH_CHARACTERS = 4096
+/** So many names of the root are checked before the file begins, so that a fault in them gets an error and not a broken download. */
+const CHECKED_NAMES = 2048
+/** The memory of an open directory without its path and its links. */
+const DIRECTORY_BYTES = 4096
 
 /** @param name - the name of the root in the file */
 export async function* tarFile(
@@ -25,29 +26,36 @@ export async function* tarFile(
 ): AsyncGenerator<Uint8Array> {
   const { exporter } = await import('@quorate/ipfs/unixfs')
   const { tarHeader } = await import('./tar-header.ts')
-  const waiting: { path: string; load: () => Promise<UnixFSEntry> }[] = [{ path: name, load: async () => root }]
-  for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-    const entry = await next.load()
-    const { path } = next
+  const { allowance = unlimited } = blocks
+  /** The directories from the root to the current entry. */
+  const open: { readonly path: string; readonly entries: AsyncIterator<UnixFSDirectoryEntry> }[] = []
+  const nextEntry = async (): Promise<{ entry: UnixFSEntry; path: string } | undefined> => {
+    for (let directory = open.at(-1); directory !== undefined; directory = open.at(-1)) {
+      const step = await directory.entries.next()
+      if (step.done !== true) {
+        const path = pathOf(directory.path, step.value.name)
+        return { path, entry: await exporter(step.value.cid, blocks, { signal }) }
+      }
+      open.pop()
+      allowance.hold(-DIRECTORY_BYTES - 2 * directory.path.length)
+    }
+    return undefined
+  }
+  if (root.type === 'directory')
+    for await (const child of root.entries({ length: CHECKED_NAMES, signal })) pathOf(name, child.name)
+  for (
+    let next: Awaited<ReturnType<typeof nextEntry>> = { entry: root, path: name };
+    next !== undefined;
+    next = await nextEntry()
+  ) {
+    const { entry, path } = next
     const unixfs = 'unixfs' in entry ? entry.unixfs : undefined
     const common = { path, mode: unixfs?.mode, mtimeSeconds: Number(unixfs?.mtime?.secs ?? 0n) }
     if (entry.type === 'object') throw new BadRequestError(`${entry.cid} is neither a file nor a directory`)
     if (entry.type === 'directory') {
-      const children: typeof waiting = []
-      let characters = 0
-      for await (const { name: child, cid } of entry.entries({ signal })) {
-        if (!isSafe(child))
-          throw new BadRequestError(`a TAR file cannot have the name ${JSON.stringify(child.slice(0, 80))}`)
-        children.push({ path: `${path}/${child}`, load: () => exporter(cid, blocks, { signal }) })
-        if (waiting.length + children.length > MAX_WAITING)
-          throw new BadRequestError(`${entry.cid} has more than ${MAX_WAITING} entries on one branch`)
-        characters += child.length
-        if (characters > MAX_NAME_CHARACTERS)
-          throw new BadRequestError(`the names in ${entry.cid} have more than ${MAX_NAME_CHARACTERS} characters`)
-      }
-      // The names are checked first, so that a fault in the root gets an error and not a broken download.
       yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
-      for (const child of children.reverse()) waiting.push(child)
+      open.push({ path, entries: entry.entries({ signal }) })
+      allowance.hold(DIRECTORY_BYTES + 2 * path.length)
     } else if (unixfs?.type === 'symlink') {
       yield* tarHeader({ ...common, type: 'SymbolicLink', target: nameOfBytes(Buffer.from(unixfs.data ?? [])) })
     } else {
@@ -58,6 +66,15 @@ export async function* tarFile(
     }
   }
   yield new Uint8Array(2 * BLOCK_BYTES)
+}
+
+/** @throws {BadRequestError} if a TAR file cannot have the entry */
+function pathOf(directory: string, name: string): string {
+  const quoted = (): string => JSON.stringify(name.slice(0, 80))
+  if (directory.length + name.length >= MAX_PATH_CHARACTERS)
+    throw new BadRequestError(`the path of ${quoted()} has more than ${MAX_PATH_CHARACTERS} characters`)
+  if (!isSafe(name)) throw new BadRequestError(`a TAR file cannot have the name ${quoted()}`)
+  return `${directory}/${name}`
 }
 
 /**

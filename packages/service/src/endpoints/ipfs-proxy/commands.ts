@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { Allowance } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '../../ports.ts'
 
 export interface ProxyCall {
@@ -11,6 +12,8 @@ export interface ProxyCall {
   readonly request: IncomingMessage
   /** Aborts when the client disconnects or the peer stops. */
   readonly signal: AbortSignal
+  /** Counts what the command reads from DAGs. @default no limit */
+  readonly allowance?: Allowance
 }
 
 export interface CommandParts {

@@ -16,6 +16,7 @@ import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api
 import { senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
+import { readBudget } from '../../http/read-budget.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
 import type { OwnNames } from '../../name-ports.ts'
 import type { AccessTokens, Names } from '../../ports.ts'
@@ -163,7 +164,8 @@ function register(
   holdDuringStart(app, parts, (request) => (findCommand(request, commands) === undefined ? undefined : 'pinset'))
   app.all('/*', async (request, reply) => {
     stopping.throwIfAborted()
-    const signal = requestSignal(reply, stopping, parts)
+    const allowance = readBudget.open(reply.raw)
+    const signal = AbortSignal.any([requestSignal(reply, stopping, parts), allowance.controller.signal])
     try {
       const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
       if (found !== undefined) {
@@ -174,7 +176,7 @@ function register(
         if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
         if (extracted !== undefined) reply.headers(await extracted.read())
-        await send(reply, await found.run({ ...found, request: request.raw, signal }), signal)
+        await send(reply, await found.run({ ...found, request: request.raw, signal, allowance }), signal)
       } else if (forwarder !== undefined) {
         reply.hijack()
         await forwarder.forward(request.raw, reply.raw, signal)

@@ -9,25 +9,30 @@ import { createGzip } from 'node:zlib'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
 import {
+  type ContentRange,
   contentOf,
   DAG_CBOR,
   DAG_JSON,
   DAG_PB,
   decodeNamed,
   hashFunctionNamed,
+  LinkStack,
   linksOf,
   MAX_BLOCK_BYTES,
-  NodeSet,
-  parseCid,
+  type OpenFile,
   RAW,
-  readableBlocks
+  type ReadableBlocks,
+  readableBlocks,
+  resolvePath,
+  unlimited
 } from '@quorate/ipfs/dag'
-import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { carFile } from '../gateway/car.ts'
 import { tarFile } from '../gateway/tar.ts'
+import { loadUnixfs } from '../gateway/walk.ts'
 import { readUpload } from '../rest/upload.ts'
 import { ipfsPath, needed } from './cluster-commands.ts'
 import { type CommandParts, type Commands, jsonOfItems, type ProxyCall } from './commands.ts'
@@ -43,11 +48,17 @@ const CODECS: Readonly<Record<string, number>> = {
 }
 
 export function nodeCommands({ peer, connector }: CommandParts): Commands {
-  const resolve = async ({ args, signal }: ProxyCall, path = needed(args, 'ipfs-path')[0]!): Promise<CID> =>
-    parseCid(await connector.resolve(ipfsPath(path), { signal }))
+  const blocksOf = ({ signal, allowance }: ProxyCall): ReadableBlocks =>
+    readableBlocks(connector, signal, undefined, allowance)
+  const resolve = (call: ProxyCall, path = needed(call.args, 'ipfs-path')[0]!): Promise<CID> =>
+    resolvePath(ipfsPath(path), blocksOf(call).read, call.signal)
   const entryOf = async (call: ProxyCall, path?: string): Promise<UnixFSEntry> => {
-    const { exporter } = await import('@quorate/ipfs/unixfs')
-    return exporter(await resolve(call, path), readableBlocks(connector, call.signal), { signal: call.signal })
+    const { exporter } = await loadUnixfs()
+    return exporter(await resolve(call, path), blocksOf(call), { signal: call.signal })
+  }
+  /** Opens the file again when it is its turn, because the first blocks of many files would fill the memory. */
+  async function* laterContent(call: ProxyCall, cid: CID, range: ContentRange): AsyncGenerator<Uint8Array> {
+    yield* contentOf((await entryOf(call, cid.toString())) as OpenFile, range)
   }
   return {
     id: async ({ signal }) => {
@@ -81,7 +92,8 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
         skipped -= offset
         rest -= length
         bytes += length
-        if (length > 0) parts.push(contentOf(entry, { offset, length, signal: call.signal }))
+        const range = { offset, length, signal: call.signal }
+        if (length > 0) parts.push(parts.length === 0 ? contentOf(entry, range) : laterContent(call, entry.cid, range))
       }
       return { bytes: joined(parts), length: bytes }
     },
@@ -94,16 +106,20 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
       const bytes =
         isPlain && entry.type !== 'object'
           ? contentOf(entry, { signal: call.signal })
-          : tarFile(entry, name, readableBlocks(connector, call.signal), call.signal)
+          : tarFile(entry, name, blocksOf(call), call.signal)
       return { bytes: isCompressed ? gzipped(bytes, call.signal) : bytes }
     },
     ls: async (call) => {
       const paths = needed(call.args, 'ipfs-path')
-      const entries = await Promise.all(paths.map((path) => entryOf(call, path)))
-      async function* links(entry: UnixFSEntry) {
-        if (entry.type !== 'directory') return
-        const { exporter } = await import('@quorate/ipfs/unixfs')
-        const blocks = readableBlocks(connector, call.signal)
+      const entries: (UnixFSDirectory | undefined)[] = []
+      for (const path of paths) {
+        const entry = await entryOf(call, path)
+        entries.push(entry.type === 'directory' ? entry : undefined)
+      }
+      async function* links(entry: UnixFSDirectory | undefined) {
+        if (entry === undefined) return
+        const { exporter } = await loadUnixfs()
+        const blocks = blocksOf(call)
         const isResolved = call.query.get('resolve-type') !== 'false' || call.query.get('size') !== 'false'
         for await (const { cid, name } of entry.entries({ signal: call.signal })) {
           const found = isResolved ? await exporter(cid, blocks, { signal: call.signal }) : undefined
@@ -125,7 +141,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
               yield { Objects: [{ Hash: paths[at]!.toWellFormed(), Links: [link] }] }
         })()
       }
-      async function* texts(entry: UnixFSEntry) {
+      async function* texts(entry: UnixFSDirectory | undefined) {
         for await (const link of links(entry)) yield JSON.stringify(link)
       }
       const objects = entries.map((entry, at) => {
@@ -138,12 +154,12 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
       if ((call.query.get('format') ?? '').length > MAX_FORMAT_CHARACTERS)
         throw new BadRequestError(`format has more than ${MAX_FORMAT_CHARACTERS} characters`)
       const paths = needed(call.args, 'ipfs-path')
-      return refs(await Promise.all(paths.map((path) => resolve(call, path))), call, connector)
+      return refs(await Promise.all(paths.map((path) => resolve(call, path))), call, blocksOf(call))
     },
-    'block/get': async (call) => ({ bytes: only(await connector.getBlock((await resolve(call)).toString(), call)) }),
+    'block/get': async (call) => ({ bytes: only(await blocksOf(call).read(await resolve(call))) }),
     'block/stat': async (call) => {
-      const cid = (await resolve(call)).toString()
-      return { Key: cid, Size: (await connector.getBlock(cid, call)).length }
+      const cid = await resolve(call)
+      return { Key: cid.toString(), Size: (await blocksOf(call).read(cid)).length }
     },
     'block/put': async function* (call) {
       for await (const bytes of uploadedBlocks(call)) {
@@ -160,11 +176,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
     },
     'dag/export': async (call) => {
       const root = await resolve(call)
-      return {
-        bytes: carFile({ root, above: [], links: 'all', withInlined: true }, (cid) =>
-          readableBlocks(connector, call.signal).read(cid)
-        )
-      }
+      return { bytes: carFile({ root, above: [], links: 'all', withInlined: true }, blocksOf(call)) }
     },
     'dag/import': (call) => importDag(peer, call)
   }
@@ -202,25 +214,30 @@ function natural(query: URLSearchParams, name: string): number | undefined {
 
 /** Limit of `format` of `refs`. Each placeholder in it can stand for a name as long as a block. */
 const MAX_FORMAT_CHARACTERS = 100
+const REFS_PER_TURN = 512
+/** The memory of a `CID` object with its text. */
+const CID_BYTES = 1024
 
 async function* refs(
   roots: readonly CID[],
-  { query, signal }: ProxyCall,
-  connector: CommandParts['connector']
+  { query }: ProxyCall,
+  { read, allowance = unlimited }: ReadableBlocks
 ): AsyncGenerator<object> {
   const isRecursive = query.get('recursive') === 'true' || query.get('r') === 'true'
   const isUnique = query.get('unique') === 'true' || query.get('u') === 'true'
   const format = query.get('format') || (query.get('edges') === 'true' ? '<src> -> <dst>' : '<dst>')
-  const blocks = readableBlocks(connector, signal)
-  const seen = new NodeSet()
   // The links below a node are the same each time, so a DAG with many paths to one node is not walked again and again.
-  const next = roots.toReversed()
+  const next = new LinkStack(allowance)
+  next.pushAll(roots)
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
-    const bytes = await blocks.read(cid)
+    const bytes = await read(cid)
     const links = linksOf(cid, bytes)
     const names = cid.code === DAG_PB ? decodeNamed(bytes).Links.map(({ Name }) => Name ?? '') : []
+    const heldBytes = 3 * bytes.length + CID_BYTES * links.length
+    allowance.hold(heldBytes)
     for (const [at, link] of links.entries()) {
-      const isNew = seen.add(link)
+      if (at % REFS_PER_TURN === REFS_PER_TURN - 1) await allowance.turn(64 * REFS_PER_TURN)
+      const isNew = next.see(link)
       const values: Readonly<Record<string, string>> = {
         '<src>': String(cid),
         '<dst>': String(link),
@@ -228,8 +245,9 @@ async function* refs(
       }
       const ref = format.replace(/<(?:src|dst|linkname)>/g, (key) => values[key]!)
       if (isNew || !isUnique) yield { Ref: ref.toWellFormed(), Err: '' }
-      if (isNew && isRecursive) next.push(link)
+      if (isNew && isRecursive) next.pushAll([link])
     }
+    allowance.hold(-heldBytes)
   }
 }
 

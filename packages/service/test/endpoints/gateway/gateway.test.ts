@@ -6,6 +6,7 @@ import { encode } from '@ipld/dag-pb'
 import { blockKey, matchesCid } from '@quorate/ipfs/dag'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
+import { create } from 'multiformats/hashes/digest'
 import { identity } from 'multiformats/hashes/identity'
 import { readCar, serveFiles } from './gateway-server.ts'
 
@@ -131,23 +132,24 @@ describe('the gateway', () => {
   it('keeps little of a directory in memory whose names are very long', async (t) => {
     const other = await serveFiles([{ path: 'a/b', content: 'x' }])
     t.after(() => other.stop())
-    const put = (cid: CID, names: readonly string[], Hash: CID): void => {
+    const put = (cid: CID, links: readonly (readonly [string, CID])[]): void => {
       // A UnixFS node of type 5 with an empty bit field, Murmur3 as its hash function, and 256 branches.
       const Data = Uint8Array.of(0x08, 5, 0x12, 1, 0, 0x28, 0x22, 0x30, 0x80, 2)
-      other.blocks.set(blockKey(cid), encode({ Data, Links: names.map((Name) => ({ Name, Hash, Tsize: 1 })) }))
+      other.blocks.set(blockKey(cid), encode({ Data, Links: links.map(([Name, Hash]) => ({ Name, Hash, Tsize: 1 })) }))
     }
-    // All branches lead to the same block, so two blocks are a directory of 200 MB.
     const leaf = other.cids.get('a/b')!
-    const shard = CID.createV1(0x70, leaf.multihash)
-    put(shard, [`00${'n'.repeat(1_000_000)}`], leaf)
+    const shards = [1, 2, 3, 4, 5].map((at) => CID.createV1(0x70, create(0x12, new Uint8Array(32).fill(at))))
+    for (const shard of shards) put(shard, [[`00${'n'.repeat(1_000_000)}`, leaf]])
     put(
       CID.parse(other.root),
-      Array.from({ length: 200 }, (_, at) => (at + 16).toString(16).toUpperCase()),
-      shard
+      shards.map((shard, at) => [`1${at}`, shard])
     )
     const page = await other.get(`/ipfs/${other.root}/`)
     assert.match(page.body.toString('latin1', page.body.length - 100), /Only the first 3 entries are listed/)
-    assert.match(String((await other.get(`/ipfs/${other.root}?format=tar`)).body), /names in .* have more than/)
+    assert.match(
+      String((await other.get(`/ipfs/${other.root}?format=tar`)).body),
+      /the path of .* has more than 4096 characters/
+    )
   })
 
   it('puts a name with a backslash into a TAR file, unless it leads out of the folder', async (t) => {

@@ -262,15 +262,15 @@ describe('the IPFS proxy with the embedded node', () => {
   })
 
   it('begins to list a directory before it has read all of it', async () => {
-    // Each branch of a level leads to the same block below it, so four blocks are a directory of 16 million files.
+    // Only the first eight shards exist, so the whole directory cannot be read.
     const Data = Uint8Array.of(0x08, 5, 0x12, 1, 0, 0x28, 0x22, 0x30, 0x80, 2)
-    let cid = folder
-    for (const level of [0, 1, 2, 3]) {
-      const branches = Array.from({ length: 256 }, (_, at) => at.toString(16).toUpperCase().padStart(2, '0'))
-      const Links = branches.map((branch) => ({ Name: level === 0 ? `${branch}file` : branch, Hash: cid, Tsize: 1 }))
-      cid = CID.createV1(0x70, Digest.create(0x12, Buffer.alloc(32, level + 1)))
-      blocks.set(blockKey(cid), encode({ Data, Links }))
-    }
+    const branches = Array.from({ length: 256 }, (_, at) => at.toString(16).toUpperCase().padStart(2, '0'))
+    const shardAt = (at: number): CID => CID.createV1(0x70, Digest.create(0x12, Buffer.alloc(32, 0).fill(at, 1)))
+    const files = branches.map((branch) => ({ Name: `${branch}file`, Hash: folder, Tsize: 1 }))
+    for (let at = 0; at < 8; at++) blocks.set(blockKey(shardAt(at)), encode({ Data, Links: files }))
+    const cid = CID.createV1(0x70, Digest.create(0x12, Buffer.alloc(32, 1)))
+    const Links = branches.map((Name, at) => ({ Name, Hash: shardAt(at), Tsize: 1 }))
+    blocks.set(blockKey(cid), encode({ Data, Links }))
     const response = await fetch(`${call.url}/ls?arg=${cid}&resolve-type=false&size=false`, { method: 'POST' })
     for await (const part of response.body!) {
       assert.match(Buffer.from(part).toString(), /^{"Objects":\[{"Hash":"bafy.*","Links":\[{"Name":"file"/)

@@ -1,0 +1,54 @@
+/** Finds the blocks that hold a part of a UnixFS file, for a CAR file with `entity-bytes`. Exported by `unixfs-exporter.ts`. */
+
+import type { CID } from 'multiformats/cid'
+import { BLOCK_WORK, unlimited } from './allowance.ts'
+import { RAW, unpackCid } from './cids.ts'
+import { LinkStack } from './link-stack.ts'
+import { corrupt, memoryOfPart, only, type Part, partsOf } from './unixfs-content.ts'
+import { type BlockSource, readBlock, readNode } from './unixfs-node.ts'
+
+const SKIPS_PER_TURN = 1024
+
+/**
+ * Yields the blocks in depth-first order.
+ *
+ * @param hasDuplicates - whether a block comes each time that a link leads to it
+ * @throws {IpfsRequestError} `corrupt` if a block does not have the size that the one above it says
+ */
+export async function* blocksOfRange(
+  root: CID,
+  { start: from, length }: { readonly start: number; readonly length: number },
+  blocks: BlockSource,
+  hasDuplicates: boolean
+): AsyncGenerator<readonly [CID, Uint8Array]> {
+  const { allowance = unlimited } = blocks
+  const to = from + length
+  const [yielded, walked] = [new LinkStack(allowance), new LinkStack(allowance)]
+  /** The next one is the last. */
+  const waiting: Part[] = []
+  /** @param size - undefined for the root */
+  const open = async (cid: CID, start: number, size?: number): Promise<Uint8Array> => {
+    const bytes = await readBlock(blocks, cid)
+    const node = await readNode(only(bytes), cid)
+    const file = node instanceof Uint8Array || node.type !== 'file' ? undefined : node
+    if (size !== undefined && size !== (cid.code === RAW ? bytes.length : file?.size)) throw corrupt(cid)
+    const parts = file === undefined || length === 0 ? [] : partsOf(cid, file, start, from, to)
+    for (const part of parts.reverse()) waiting.push(part)
+    allowance.hold(parts.reduce((sum, part) => sum + memoryOfPart(part), 0))
+    return bytes
+  }
+  yield [root, await open(root, 0)]
+  let skipCount = 0
+  for (let part = waiting.pop(); part !== undefined; part = waiting.pop()) {
+    allowance.hold(-memoryOfPart(part))
+    const { link, start, size } = part
+    const cid = unpackCid(link)
+    // A node at an end of the range may come again, with other blocks below it.
+    if (!hasDuplicates && start >= from && start + size <= to && !walked.see(cid)) {
+      if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn(BLOCK_WORK)
+      continue
+    }
+    const bytes = await open(cid, start, size)
+    if (hasDuplicates || yielded.see(cid)) yield [cid, bytes]
+  }
+}
