@@ -345,7 +345,7 @@ export class EmbeddedNode {
         onProgress(progress)
       }
       using supply = this.#net.supplyOf(
-        { origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
+        { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport: (search) => report({ search }) },
         signal
       )
       const fetch = this.#rebuild.before(
