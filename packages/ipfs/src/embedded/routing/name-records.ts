@@ -6,6 +6,7 @@ import { errorMessage } from '@quorate/base'
 import { ipnsValidator } from 'ipns/validator'
 import { IpfsRequestError } from '../../errors.ts'
 import { parseName } from '../../name-key.ts'
+import type { NameSender } from './name-sender.ts'
 import type { Router } from './routers.ts'
 
 const LOOKUP_TIMEOUT_MS = 25_000
@@ -16,6 +17,7 @@ const MAX_RECORDS = 32
 
 export interface NameRouting {
   readonly dht: KadDHT
+  readonly sender: NameSender
   /** A lookup in a DHT without peers waits for one. */
   readonly hasDhtPeers: () => boolean
   readonly routers: readonly Router[]
@@ -67,19 +69,8 @@ export async function putNameRecord(
   })
   const timeout = AbortSignal.timeout(PUT_TIMEOUT_MS)
   const put = AbortSignal.any([signal, timeout])
-  const overDht = async (): Promise<void> => {
-    if (!routing.hasDhtPeers()) throw new Error('no peer of the DHT is connected')
-    let isTaken = false
-    try {
-      for await (const event of routing.dht.put(key, record, { signal: put }))
-        isTaken ||= event.name === 'PEER_RESPONSE' && event.messageName === 'PUT_VALUE'
-    } catch (error) {
-      if (!isTaken) throw error
-    }
-    if (!isTaken) throw new Error('no peer of the DHT took it')
-  }
   const results = await Promise.allSettled([
-    overDht(),
+    routing.sender.put(key, record, put),
     ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))
   ])
   signal.throwIfAborted()

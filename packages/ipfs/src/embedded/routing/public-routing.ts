@@ -7,8 +7,10 @@ import { withoutPeerId } from '@quorate/wire/hosts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import type { AddressGuard } from '../transport/address-guard.ts'
 import { GuardedHttp } from '../transport/guarded-http.ts'
+import { DhtServers } from './dht-servers.ts'
 import { KnownPeers } from './known-peers.ts'
 import { getNameRecords, type NameRouting, putNameRecord } from './name-records.ts'
+import { NameSender } from './name-sender.ts'
 import { Providers } from './providers.ts'
 import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from './public-network.ts'
 import { Router } from './routers.ts'
@@ -39,7 +41,8 @@ export class PublicRouting {
     this.#routers = routers
     this.#providers = new Providers({ libp2p, http: this.#http, routers, hasDhtPeers })
     const { dht } = libp2p.services as { dht: KadDHT }
-    this.#names = { dht, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
+    const sender = new NameSender(DhtServers.of(libp2p, AMINO_DHT_PROTOCOL), this.#stopped.signal)
+    this.#names = { dht, sender, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
     this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
       if (protocols.includes(AMINO_DHT_PROTOCOL) && connection.status === 'open') this.#dhtPeers.add(peerId.toString())
