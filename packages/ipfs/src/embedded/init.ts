@@ -27,7 +27,7 @@ export interface EmbeddedNodeInit {
   readonly certificate?: CertificateFiles | undefined
   /** The first peers of the DHT. A private node ignores this option and the next two. @default those of the public network */
   readonly bootstrapMultiaddrs?: readonly MultiaddrString[]
-  /** The URLs of routers. @default that of the public network */
+  /** The URLs of routers. @default those of the public network */
   readonly routers?: readonly string[]
   /** Private ranges, such as `10.0.0.0/8`, in which the node connects to addresses that strangers name. @default none */
   readonly allowedNetworks?: readonly string[]

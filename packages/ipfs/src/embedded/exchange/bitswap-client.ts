@@ -27,8 +27,10 @@ const LONGEST_REPEAT_MS = 60_000
 const LIKELY_NODES = 16
 /** The bytes that are requested at a time. Kubo sends less than this in one round trip. */
 const FLIGHT_BYTES = 8 * 1024 * 1024
-/** Below the length of the want lists of Quorate, Kubo and Helia. */
-const MAX_WANTS = 256
+/** Bitswap has no flow control, and large blocks may follow small ones. */
+const MAX_WANTS = 128
+/** More than the blocks that a node can owe. */
+const LAST_CHOICE = 1e6
 /** The size of a block, until some have arrived. Each one then changes the estimate by a part of the difference. */
 const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 8
@@ -342,7 +344,7 @@ function bestSupplier(wanted: Wanted, isSecond: boolean): Node | undefined {
       if (!node.isConnected || state === 'lacks' || state === 'owes') continue
       const isBehind = isOverdue(node.owed.values().next().value)
       if (isSecond && (isBehind || avoidedUntilMs > nowMs)) continue
-      const load = node.owed.size + (isBehind || avoidedUntilMs > nowMs ? MAX_WANTS : 0)
+      const load = node.owed.size + (isBehind || avoidedUntilMs > nowMs ? LAST_CHOICE : 0)
       if (load < lowest) [best, lowest] = [node, load]
     }
   }

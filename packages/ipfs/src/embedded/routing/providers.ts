@@ -12,6 +12,7 @@ import { MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
 import type { Trust } from '../transport/address-guard.ts'
 import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
 import type { WebAddress } from '../transport/web-address.ts'
+import type { DhtServers } from './dht-servers.ts'
 import type { Router } from './routers.ts'
 
 /** In the DHT. Each one dials dozens of nodes. */
@@ -32,8 +33,7 @@ export interface ProvidersInit {
   readonly libp2p: Libp2p
   readonly http: GuardedHttp
   readonly routers: readonly Router[]
-  /** A lookup in a DHT without peers waits for one. */
-  readonly hasDhtPeers: () => boolean
+  readonly servers: Pick<DhtServers, 'findProviders'>
 }
 
 export interface LookupEvents {
@@ -54,20 +54,31 @@ export class Providers {
 
   /** Asks the DHT and all routers at the same time. Resolves when the DHT has answered, so a router may name providers later. Never rejects. */
   async find(cid: CID, events: LookupEvents, signal: AbortSignal): Promise<void> {
-    const { libp2p, routers, hasDhtPeers } = this.#init
-    const read = async (providers: AsyncIterable<PeerInfo>): Promise<void> => {
+    const { libp2p, routers, servers } = this.#init
+    // A record with wrong addresses must not hide another one of the same node.
+    const seen = new Set<string>()
+    /** Returns a function that takes the providers of one source, and tells whether it takes more. */
+    const taker = () => {
       let count = 0
-      for await (const provider of providers) {
-        if (!provider.id.equals(libp2p.peerId)) events.onProvider(provider)
-        if (++count >= MAX_PROVIDERS) return
+      return (provider: PeerInfo): boolean => {
+        const key = `${provider.id} ${provider.multiaddrs.map(String).sort()}`
+        if (count < MAX_PROVIDERS && !seen.has(key) && !provider.id.equals(libp2p.peerId)) {
+          seen.add(key)
+          count++
+          events.onProvider(provider)
+        }
+        return count < MAX_PROVIDERS
       }
     }
-    for (const router of routers)
-      read(router.providers(cid, signal)).catch((error) => events.onRouterFailed(router.name, error))
-    if (this.#waitingLookups >= MAX_WAITING_LOOKUPS || !hasDhtPeers()) return
+    const ask = async (router: Router): Promise<void> => {
+      const take = taker()
+      for await (const provider of router.providers(cid, signal)) if (!take(provider)) return
+    }
+    for (const router of routers) ask(router).catch((error) => events.onRouterFailed(router.name, error))
+    if (this.#waitingLookups >= MAX_WAITING_LOOKUPS) return
     this.#waitingLookups++
     await limited(this.#lookups, LOOKUP_TIMEOUT_MS, signal, (lookup) =>
-      read(libp2p.contentRouting.findProviders(cid, { signal: lookup }))
+      servers.findProviders(cid.multihash.bytes, taker(), lookup)
     ).catch(() => undefined)
     this.#waitingLookups--
   }

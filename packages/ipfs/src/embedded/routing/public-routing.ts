@@ -39,9 +39,10 @@ export class PublicRouting {
     const routers = (init.routers ?? ROUTER_URLS).map((url) => new Router(url, this.#http))
     const hasDhtPeers = (): boolean => this.dhtPeerCount > 0
     this.#routers = routers
-    this.#providers = new Providers({ libp2p, http: this.#http, routers, hasDhtPeers })
+    const servers = DhtServers.of(libp2p, AMINO_DHT_PROTOCOL)
+    this.#providers = new Providers({ libp2p, http: this.#http, routers, servers })
     const { dht } = libp2p.services as { dht: KadDHT }
-    const sender = new NameSender(DhtServers.of(libp2p, AMINO_DHT_PROTOCOL), this.#stopped.signal)
+    const sender = new NameSender(servers, this.#stopped.signal)
     this.#names = { dht, sender, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
     this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
@@ -84,10 +85,8 @@ export class PublicRouting {
     await this.#savePeers()
   }
 
-  search(init: Omit<SearchInit, 'providers' | 'bitswap'> & Partial<SearchInit>): Search {
-    const nothing = (): void => undefined
-    const bitswap = { want: nothing, addProvider: nothing, askAll: nothing, outlookOf: () => 'missing' as const }
-    return new Search({ bitswap, ...init, providers: this.#providers })
+  search(init: Omit<SearchInit, 'providers'>): Search {
+    return new Search({ ...init, providers: this.#providers })
   }
 
   getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {

@@ -182,12 +182,10 @@ export class Search {
     }
     // An origin may have restarted, or closed its connection.
     if (lookup !== 'block') void this.connectToOrigins(signal)
-    // A record with wrong addresses must not hide another one of the same node.
-    const seen = new Set<string>()
+    let isFound = false
     const onProvider = (provider: PeerInfo): void => {
-      const key = `${provider.id} ${provider.multiaddrs}`
-      if (!seen.has(key)) this.#try(provider, target(), signal)
-      seen.add(key)
+      isFound = true
+      this.#try(provider, target(), signal)
     }
     const onRouterFailed = (name: string, error: unknown): void => {
       if (signal.aborted) return
@@ -198,7 +196,7 @@ export class Search {
     this.#pace.onEnded(performance.now(), lookup)
     if (want !== undefined && lookup === 'block') want.isLookedUp = false
     const last = target()
-    if (!signal.aborted && last !== undefined && (seen.size === 0 || want === undefined)) bitswap.askAll(last.cid)
+    if (!signal.aborted && last !== undefined && (!isFound || want === undefined)) bitswap.askAll(last.cid)
   }
 
   #try({ id, multiaddrs }: PeerInfo, want: Want | undefined, signal: AbortSignal): void {
