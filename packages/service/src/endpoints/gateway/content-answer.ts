@@ -1,6 +1,5 @@
 /** Follows the path of a request, and sends the file or directory at its end. Other forms are passed on. Called by `gateway.ts`. */
 
-import { threadTurns } from '@quorate/base'
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
 import {
@@ -19,7 +18,7 @@ import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
-import { directoryPage, PAGE_VERSION, type PageEntry } from './directory-page.ts'
+import { directoryPage, PAGE_VERSION } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
 import { quoted } from './errors.ts'
@@ -30,11 +29,6 @@ import type { ContentRequest } from './request.ts'
 import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 import { loadUnixfs, type Walked, walk } from './walk.ts'
-
-const MAX_PAGE_ENTRIES = 10_000
-/** Limit of the names together. A few blocks can be a directory with any number of names of a megabyte each. */
-const MAX_PAGE_CHARACTERS = 2_000_000
-const ENTRIES_PER_TURN = 500
 
 /** What requests have learned about content, which never changes. It is used only after the check that the cluster holds the root. */
 export interface Caches {
@@ -233,17 +227,7 @@ export class ContentAnswer extends Responder {
     if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
     const { exporter } = await loadUnixfs()
     const directory = (await exporter(cid, this.blocks, { signal: this.signal })) as UnixFSDirectory
-    const entries: PageEntry[] = []
-    let characters = 0
-    let isCut = false
-    const listed = directory.entries({ length: MAX_PAGE_ENTRIES + 1, signal: this.signal })
-    for await (const { name, size } of threadTurns.pace(listed, ENTRIES_PER_TURN)) {
-      isCut = entries.length === MAX_PAGE_ENTRIES || characters > MAX_PAGE_CHARACTERS
-      if (isCut) break
-      entries.push({ name, size })
-      characters += name.length
-    }
-    const page = directoryPage({
+    const listing = {
       path: [start, ...names].join('/'),
       // A proxy may have removed the beginning of a path, but not on the host of a site.
       linkBase: hasOwnHost
@@ -254,10 +238,9 @@ export class ContentAnswer extends Responder {
         : './',
       cid: directory.cid.toString(),
       hasParent: names.length > 0,
-      entries,
-      isCut
-    })
-    return this.sendPage(etag, page)
+      entries: directory.entries({ signal: this.signal })
+    }
+    return this.sendPage(etag, await directoryPage(listing, this.blocks.allowance))
   }
 
   async #indexOf(directory: CID): Promise<OpenFile | undefined> {

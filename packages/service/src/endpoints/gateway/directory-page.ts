@@ -1,9 +1,17 @@
 /** The pages that list a directory and describe a document. */
 
 import { escapeName } from '@quorate/base/byte-names'
+import { type Allowance, unlimited } from '@quorate/ipfs/dag'
 
 /** Increase it when the page changes, so that browsers load it again. */
 export const PAGE_VERSION = 2
+
+const MAX_ENTRIES = 10_000
+/** Limits of the names together, and of their rows. A few blocks can be a directory with any number of names of a megabyte each. */
+const MAX_NAME_CHARACTERS = 2_000_000
+const MAX_ROW_CHARACTERS = 8_000_000
+/** Rows are made in pieces of about this size. */
+const CHARACTERS_PER_TURN = 32 * 1024
 
 export interface PageEntry {
   readonly name: string
@@ -17,27 +25,42 @@ export interface DirectoryPage {
   readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
-  readonly entries: readonly PageEntry[]
-  /** Not all entries are listed. */
-  readonly isCut: boolean
+  readonly entries: AsyncIterable<PageEntry>
 }
 
 const STYLE = `:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}
 h1{font-size:1.2rem;overflow-wrap:anywhere}table{width:100%;border-collapse:collapse}td{padding:.3rem 0;border-top:1px solid #8884;overflow-wrap:anywhere}
 td+td{text-align:right;white-space:nowrap;padding-left:1rem}small{opacity:.7;overflow-wrap:anywhere}`
 
-export function directoryPage({ path, linkBase, cid, hasParent, entries, isCut }: DirectoryPage): string {
-  const rows = entries.map(
-    ({ name, size }) =>
-      `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
-  )
+export async function directoryPage(
+  { path, linkBase, cid, hasParent, entries }: DirectoryPage,
+  allowance: Allowance = unlimited
+): Promise<string> {
+  const rows: string[] = []
+  let [nameCharacters, rowCharacters, counted] = [0, 0, 0]
+  let isCut = false
+  for await (const { name, size } of entries) {
+    isCut = rows.length === MAX_ENTRIES || nameCharacters > MAX_NAME_CHARACTERS || rowCharacters > MAX_ROW_CHARACTERS
+    if (isCut) break
+    // An escaped character takes up to nine, and much longer to make.
+    if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
+    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
+    rows.push(row)
+    nameCharacters += name.length
+    rowCharacters += row.length
+    if (rowCharacters - counted < CHARACTERS_PER_TURN) continue
+    // The rows, the page and its bytes. They count until the answer ends.
+    allowance.hold(4 * (rowCharacters - counted))
+    await allowance.turn(rowCharacters - counted)
+    counted = rowCharacters
+  }
   return page(
     `Index of ${path}`,
     `<p><small>${escapeHtml(cid)}</small></p>
 <table>
 ${hasParent ? `<tr><td><a href="${linkBase}..">..</a><td>\n` : ''}${rows.join('\n')}
 </table>
-${isCut ? `<p>Only the first ${entries.length} entries are listed.</p>\n` : ''}`
+${isCut ? `<p>Only the first ${rows.length} entries are listed.</p>\n` : ''}`
   )
 }
 

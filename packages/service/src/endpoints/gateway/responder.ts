@@ -71,7 +71,7 @@ export class Responder {
         'cache-control': this.cacheControl(),
         etag
       })
-      .send(this.request.method === 'HEAD' ? undefined : Buffer.from(bytes.subarray(start, start + length)))
+      .send(this.request.method === 'HEAD' ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset + start, length))
   }
 
   async stream(

@@ -19,6 +19,7 @@ import { MIRRORS_METRIC, mirrorsIn } from '../../datacenters/mirrors/mirrors-met
 import { StartError } from '../../errors.ts'
 import { retryAfter } from '../../http/error-response.ts'
 import { TrustedProxies } from '../../http/forwarded.ts'
+import { limitPipelining } from '../../http/pipelining.ts'
 import { RateLimit } from '../../http/rate-limit.ts'
 import type { ClusterHealth, PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -84,6 +85,7 @@ export class MetricsServer implements Startable {
     this.#server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS })
     this.#server.maxConnections = MAX_CONNECTIONS
     this.#server.on('request', (request, response) => void this.#answer(request, response))
+    limitPipelining(this.#server)
   }
 
   /** The URL of the metrics, with the real port. */

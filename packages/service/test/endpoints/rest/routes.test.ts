@@ -308,6 +308,7 @@ describe('the content of a file', () => {
     const answer = await server.ask('GET', `/ipfs/${cidV0}/${encodeURIComponent('日本')}/x%0ay`)
     assert.deepEqual([answer.status, answer.body], [200, 'content'])
     assert.equal(answer.headers['content-type'], 'application/octet-stream')
+    assert.equal(answer.headers['x-content-type-options'], 'nosniff')
     assert.equal(answer.headers['x-ipfs-path'], `/ipfs/${cidV0}/${encodeURIComponent('日本')}/x%0Ay`)
     assert.deepEqual(server.calls, [['cat', `/ipfs/${cidV0}/日本/x\ny`]])
   })

@@ -1,6 +1,7 @@
 /** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
 
 import { routes } from '@quorate/client/api'
+import { readBudget } from '../../../http/read-budget.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import { INERT_HEADERS } from '../../gateway/answer.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
@@ -14,8 +15,10 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
     await answerBytes(reply.raw, start, repoGcJson(peer.content.repoGc(scope, { signal }), maxKeys), signal)
   })
 
-  server.raw(routes.content, async ({ params, signal }, _request, reply) => {
+  server.raw(routes.content, async ({ params, signal: outer }, _request, reply) => {
     const response = reply.raw
+    const allowance = readBudget.open(response)
+    const signal = AbortSignal.any([outer, allowance.controller.signal])
     const start = (): void => {
       response.writeHead(200, {
         ...headersOf(reply),
@@ -26,6 +29,6 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
     }
-    await answerBytes(response, start, peer.content.cat(params.path, { signal }), signal)
+    await answerBytes(response, start, peer.content.cat(params.path, { signal, allowance }), signal)
   })
 }
