@@ -21,6 +21,12 @@ export class Observations {
     if (this.#reports.size > MAX_NETWORKS) this.#reports.delete(this.#reports.keys().next().value!)
   }
 
+  /** Whether the latest report names the agreed address. */
+  get isSettled(): boolean {
+    const { agreed } = this
+    return agreed !== undefined && [...this.#reports.values()].at(-1) === agreed
+  }
+
   /** The public address that more than half of the networks report. */
   get agreed(): string | undefined {
     for (const [ip, votes] of Map.groupBy(this.#reports.values(), (reported) => reported))

@@ -21,6 +21,10 @@ const LONGEST_PAUSE_FACTOR = 90
 const CLOSED_PAUSE_FACTOR = 15
 /** A check waits this long for the lookup that connects the node to further servers. */
 const EXPLORE_MS = 5000
+/** Further lookups of one check while the reports disagree. */
+const MAX_LOOKUPS = 2
+/** How often a report of another address may cause a check. */
+const DOUBT_MS = 60_000
 const SERVERS_PER_CHECK = 4
 /** One server may lie, or be unable to dial. */
 const MIN_FAILURES = 2
@@ -49,6 +53,7 @@ export class OuterAddress {
   readonly #servers = new Map<Connection, string>()
   readonly #stopped = new AbortController()
   #woken = new AbortController()
+  #doubtedAtMs = Number.NEGATIVE_INFINITY
   #finding: OuterFinding | undefined
   #running: Promise<void> | undefined
 
@@ -92,7 +97,10 @@ export class OuterAddress {
     const before = this.#observations.agreed
     this.#observations.add(server, hostOf(observedAddr))
     const { agreed } = this.#observations
-    if (agreed !== undefined && agreed !== before) this.checkSoon()
+    if (agreed === undefined) return
+    const isInDoubt = !this.#observations.isSettled && performance.now() - this.#doubtedAtMs > DOUBT_MS
+    if (isInDoubt) this.#doubtedAtMs = performance.now()
+    if (isInDoubt || agreed !== before) this.checkSoon()
   }
 
   async #run(): Promise<void> {
@@ -106,7 +114,8 @@ export class OuterAddress {
       this.#woken = new AbortController()
       if (signal.aborted) return
       // New connections bring current reports, because old ones may outlive a change of the address.
-      if (!wasWoken || this.#observations.agreed === undefined) await this.#explore(signal)
+      if (!wasWoken) await this.#explore(signal)
+      for (let count = 0; count < MAX_LOOKUPS && !this.#observations.isSettled; count++) await this.#explore(signal)
       await this.#check(signal)
       const result = this.#finding?.result
       if (result === 'open') pauseMs = longestPauseMs

@@ -47,7 +47,7 @@ async function node(t: TestContext, configured: readonly string[] = [], names: R
   }
   const afterChecks = async () => {
     const { rounds } = world
-    await until('a whole check has run', () => world.rounds >= rounds + 2)
+    await until('a whole check has run', () => world.rounds >= rounds + 4)
     return own.status()
   }
   return { world, report, afterChecks }
