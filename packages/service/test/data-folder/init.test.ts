@@ -67,6 +67,7 @@ describe('init', () => {
     const { ipfsConnector } = await loadConfig(folder, {})
     assert.ok(ipfsConnector.kind === 'embedded')
     assert.ok(Math.abs(ipfsConnector.storageMaxBytes / spaceOf(folder)!.totalBytes - 0.8) < 0.005)
+    assert.equal(ipfsConnector.announce, 'entities')
     assert.ok(said[3]?.startsWith(`storage_max is ${sizeText(ipfsConnector.storageMaxBytes)}: `))
     assert.match(said[4] ?? '', /is public: it announces what it pins.*CLUSTER_EMBEDDED_NETWORK=private/)
     assert.deepEqual([0, 999, 999_999, 1_234e6, 8e15].map(sizeText), ['0B', '999B', '1MB', '1.23GB', '8000TB'])

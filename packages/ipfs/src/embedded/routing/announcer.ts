@@ -35,7 +35,9 @@ const SHORT_CHECK_PAUSE_MS = 30_000
 const KEYS_IN_MEMORY = 50_000
 /** Of those whose content is not listed yet. */
 const MAX_UNLISTED_PINS = 10_000
-const NEW_PIN_REGIONS = 16
+/** Most nodes without an address never get one. */
+const MAX_PINS_WITHOUT_ADDRESS = 1000
+const NEW_PIN_REGIONS = 24
 const SWEEP_REGIONS = 4
 const SAMPLE_KEYS = 32
 const CHECKED_KEYS = 4
@@ -177,14 +179,15 @@ export class Announcer implements BackgroundWorker {
     if (!this.#state.hasWaitingPins) void this.#save({ hasWaitingPins: true })
     const rank = 2 * ++this.#pinCount
     // The content of one large pin leaves room for the roots of others.
-    if (this.#newKeys.size >= 2 * this.#init.keysInMemory) this.#owe()
+    const maxKeys = this.#hasAddress ? 2 * this.#init.keysInMemory : MAX_PINS_WITHOUT_ADDRESS
+    if (this.#newKeys.size >= maxKeys) this.#owe()
     else if (inlineBytes(pin.cid) === undefined) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
     if (!this.#components.content.mayHaveInside(pin)) return
     if (this.#unlisted.push({ pin, rank }) > MAX_UNLISTED_PINS) {
       this.#unlisted.shift()
       this.#owe()
     }
-    this.#listing ??= this.#listNewPins()
+    this.#startListing()
   }
 
   get #hasAddress(): boolean {
@@ -192,7 +195,7 @@ export class Announcer implements BackgroundWorker {
   }
 
   get #hasWaitingPins(): boolean {
-    return this.#newKeys.size > 0 || this.#listing !== undefined
+    return this.#newKeys.size > 0 || this.#unlisted.length > 0 || this.#listing !== undefined
   }
 
   /** Why strangers may not find the content. Empty if no reason is known. */
@@ -202,6 +205,10 @@ export class Announcer implements BackgroundWorker {
     if (this.#refusedCount > 0) return `too few servers of the DHT accepted ${this.#refusedCount} of its records`
     const { state, lastError } = this.#activity.status()
     return this.#fault || (state === 'failing' ? (lastError?.message ?? '') : '')
+  }
+
+  #startListing(): void {
+    if (this.#unlisted.length > 0 && this.#hasAddress) this.#listing ??= this.#listNewPins()
   }
 
   /** Never rejects. */
@@ -260,6 +267,7 @@ export class Announcer implements BackgroundWorker {
     const { signal } = this.#stopped
     await delay(Math.min(1000, this.#init.firstRetryMs), undefined, { signal }).catch(() => undefined)
     if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
+    if (!signal.aborted) this.#startListing()
     return !signal.aborted
   }
 

@@ -19,12 +19,15 @@ const ANSWER_TIMEOUT_MS = 10_000
 /** The further time for each message that a server must process before it answers. */
 const MESSAGE_MS = 50
 const MAX_ANSWER_BYTES = 1024 * 1024
-const CONCURRENT_DIALS = 64
+/** Each dead server takes one for the whole time limit. */
+const CONCURRENT_DIALS = 128
 const MAX_WAITING_DIALS = 2000
 const MAX_DIALLED_ADDRESSES = 12
 /** Of the servers that have answered, and of the dead ones. */
 const MAX_REMEMBERED = 2000
 const DEAD_MS = 5 * 60_000
+
+const ANSWERED = new Error('the request was answered')
 
 const instances = new WeakMap<Libp2p, DhtServers>()
 
@@ -98,7 +101,8 @@ export class DhtServers {
       const answers = lpStream(stream, { maxDataLength: MAX_ANSWER_BYTES })
       stream.send(writer.finish())
       const { closer, providers } = decodeAnswer((await answers.read(options)).subarray())
-      await stream.close(options).catch((error: Error) => stream.abort(error))
+      // A server that never closes its half would keep the stream, and so the connection, open.
+      stream.abort(ANSWERED)
       this.#deadUntilMs.delete(server.name)
       const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
       remember(this.#known, server.name, { ...server, addresses })

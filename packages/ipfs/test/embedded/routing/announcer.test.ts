@@ -244,14 +244,14 @@ describe('the announcer', { timeout: 120_000 }, () => {
     const { own } = dht
     dht.own = []
     const addresses = t.mock.method(dht, 'addresses')
-    const announcer = start(t, dht, { contents: [] })
+    const announcer = start(t, dht, { contents: [], inside: many(2) })
     announcer.add(pinOf(newMultihash()))
     await until('it has looked for its address again', () => addresses.mock.callCount() > 10)
     assert.equal(dht.lookups, 0)
     assert.equal(announcer.status().state, 'idle')
     assert.match(announcer.status().detail, /announce_multiaddress/)
     dht.own = own
-    await until('it is announced', () => announcer.counts.announced === 1)
+    await until('it is announced', () => announcer.counts.announced === 3)
   })
 
   it('announces more new pins, and more content of one, than fit into its memory', async (t) => {
