@@ -12,6 +12,8 @@ import type { Router } from './routers.ts'
 const LOOKUP_TIMEOUT_MS = 25_000
 /** After the first record, the others have this time to send a newer one. */
 const LATER_RECORDS_MS = 3000
+/** The time that a router may take, if the DHT has ended and the work has succeeded without that router. */
+const ROUTER_MS = 1000
 const PUT_TIMEOUT_MS = 60_000
 const MAX_RECORDS = 32
 
@@ -49,7 +51,9 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
   }
   const asked = routing.routers.map(async (router) => add(await router.getRecord(parseName(name), lookup)))
   const enough = first.promise.then(() => delay(LATER_RECORDS_MS, undefined, { signal: lookup })).catch(() => undefined)
-  await Promise.race([Promise.allSettled([overDht(), ...asked]), enough])
+  const dht = overDht()
+  const withoutRouters = Promise.allSettled([dht, first.promise, delay(ROUTER_MS, undefined, { signal: lookup })])
+  await Promise.race([Promise.allSettled([dht, ...asked]), withoutRouters, enough])
   clearTimeout(timer)
   ended.abort()
   signal.throwIfAborted()
@@ -69,12 +73,20 @@ export async function putNameRecord(
   })
   const timeout = AbortSignal.timeout(PUT_TIMEOUT_MS)
   const put = AbortSignal.any([signal, timeout])
-  const results = await Promise.allSettled([
+  const routerTime = delay(ROUTER_MS, undefined, { ref: false })
+  const puts = [
     routing.sender.put(key, record, put),
     ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))
-  ])
+  ]
+  const isTaken = await Promise.any(puts).then(
+    () => true,
+    () => false
+  )
+  // A slow router gets the record in the background.
+  await Promise.race([Promise.allSettled(puts), Promise.allSettled([puts[0], routerTime])])
   signal.throwIfAborted()
+  if (isTaken) return
+  const results = await Promise.allSettled(puts)
   const failures = results.flatMap((result) => (result.status === 'rejected' ? [errorMessage(result.reason)] : []))
-  if (failures.length === results.length)
-    throw new IpfsRequestError(`cannot publish the record of ${name}: ${failures.join('; ')}`)
+  throw new IpfsRequestError(`cannot publish the record of ${name}: ${failures.join('; ')}`)
 }
