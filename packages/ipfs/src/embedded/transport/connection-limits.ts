@@ -208,9 +208,9 @@ export class ConnectionLimits {
   #makeRoom(network: string): boolean {
     const inbound = this.#ofStrangers('inbound')
     if (inbound.length < this.#limits.inbound) return true
-    const idleSinceMs = performance.now() - this.#limits.idleMs
-    const idle = inbound.filter(([, { usedAtMs }]) => usedAtMs < idleSinceMs)
-    let [chosen] = largestGroup(idle, ([, use]) => use.network)
+    const nowMs = performance.now()
+    const idle = inbound.filter(([, { usedAtMs }]) => nowMs - usedAtMs > this.#limits.idleMs)
+    let chosen = largestGroup(idle, ([, use]) => use.network)[0] ?? inbound.find(([, use]) => this.#isSpare(use, nowMs))
     if (chosen === undefined) {
       const crowd = largestGroup(inbound, ([, use]) => use.network)
       const own = inbound.filter(([, use]) => use.network === network)
@@ -238,15 +238,21 @@ export class ConnectionLimits {
     }
     const dialled = this.#ofStrangers('outbound')
     let excess = dialled.length - outbound
-    for (const [connection, { usedAtMs, transferAtMs }] of dialled) {
+    for (const [connection, use] of dialled) {
       if (kept.has(connection)) continue
       // A stream has no protocol until the other side has agreed to one. It may be a ping, so it only delays the closing.
       if (connection.streams.some(({ direction, protocol }) => direction === 'outbound' && !protocol)) continue
-      const isSpare = excess > 0 && nowMs - transferAtMs > idleMs && nowMs - usedAtMs > idleMs / CHECKS_PER_IDLE_TIME
-      if (!isSpare && nowMs - usedAtMs <= idleMs) continue
+      if (nowMs - use.usedAtMs <= idleMs && !(excess > 0 && this.#isSpare(use, nowMs))) continue
       this.#close(connection)
       excess--
     }
+  }
+
+  /** Whether a connection gives way at a limit although it is not idle. A search asks every node, which must not make them all busy. */
+  #isSpare({ usedAtMs, transferAtMs }: Use, nowMs: number): boolean {
+    const { idleMs } = this.#limits
+    // An open request is noticed only at each check.
+    return nowMs - transferAtMs > idleMs && nowMs - usedAtMs > (2 * idleMs) / CHECKS_PER_IDLE_TIME
   }
 
   /** The one that was used longest ago is first. */

@@ -46,7 +46,7 @@ async function limitedHost(t: TestContext, small: Partial<Limits>) {
       members.add(other.peerId.toString())
       return other
     },
-    async visitor(kind: 'idle' | 'busy', localAddress = '127.0.0.1'): Promise<Libp2p> {
+    async visitor(kind: 'idle' | 'asking' | 'busy', localAddress = '127.0.0.1'): Promise<Libp2p> {
       // The transport passes these options on to its socket.
       const dialOpts = { noDelay: true, localAddress }
       const other = await startHost(t, { transports: [tcp({ dialOpts })] })
@@ -55,8 +55,11 @@ async function limitedHost(t: TestContext, small: Partial<Limits>) {
       if (kind === 'idle') return other
       const before = requests
       const stream = await connection.newStream(BITSWAP_PROTOCOL)
-      stream.send(Uint8Array.of(0))
-      await until('its request has arrived', () => requests > before)
+      // The second message arrives while the limits listen.
+      for (const count of [1, 2]) {
+        stream.send(new Uint8Array(kind === 'busy' ? 2000 : 1))
+        await until('its message has arrived', () => requests >= before + count)
+      }
       return other
     }
   }
@@ -81,6 +84,26 @@ describe('the limits of connections', { timeout: 60_000 }, () => {
     await dialIn(known)
     await until('the member is connected', () => has(known))
     assert.deepEqual([...busy, late].map(has), [true, true, false])
+  })
+
+  it('replace a stranger that has only asked before one that has sent a block', async (t) => {
+    const { visitor, has, dialIn } = await limitedHost(t, { inbound: 2, idleMs: 10_000 })
+    const late = await startHost(t)
+    const [busy, asking] = [await visitor('busy'), await visitor('asking')]
+    await until('there is room', async () => {
+      await dialIn(late).catch(() => undefined)
+      return has(late)
+    })
+    await until('one has left', () => !has(busy) || !has(asking))
+    assert.deepEqual([busy, asking].map(has), [true, false])
+  })
+
+  it('close unused outbound connections early if there are too many', async (t) => {
+    const { host, has } = await limitedHost(t, { outbound: 1, idleMs: 5000 })
+    const others = [await startHost(t), await startHost(t), await startHost(t)]
+    for (const other of others) await host.dial(other.getMultiaddrs())
+    await until('two are closed', () => others.filter(has).length < 2)
+    assert.deepEqual(others.map(has), [false, false, true])
   })
 
   it('take a connection from a network that holds them all', async (t) => {
