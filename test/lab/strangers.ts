@@ -9,9 +9,6 @@ import type { Lab, LabPeer } from './lab.ts'
 /** The time from new content to its arrival at the stranger. */
 export const FETCH_LIMIT_MS = 60_000
 
-/** The time from the return of the network until strangers must find the peer. */
-export const RETURN_LIMIT_MS = 300_000
-
 /** A Kubo whose first lookup finds nothing looks again only after a minute. So the stranger starts when this many servers have a record. */
 const ENOUGH_HOLDERS = 5
 

@@ -5,8 +5,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { until } from '../../e2e/support/daemon.ts'
 import type { Host } from '../../e2e/support/hosts.ts'
 import type { Lab, LabPeer } from '../lab.ts'
-import { addSample, fetchSample, RETURN_LIMIT_MS, SAMPLE_KINDS, type Sample, untilAnnounced } from '../strangers.ts'
+import { addSample, fetchSample, SAMPLE_KINDS, type Sample, untilAnnounced } from '../strangers.ts'
 import { type PartInit, type Row, seconds, writeFiles } from './part.ts'
+
+/** The time from the return of the network until strangers must find the peer. */
+const RETURN_LIMIT_MS = 300_000
 
 const startStrangers = (lab: Lab): Promise<Host[]> => Promise.all(SAMPLE_KINDS.map((kind) => lab.kubo(kind)))
 

@@ -2,7 +2,7 @@ module quorate/lab
 
 go 1.25.0
 
-// The versions of Kubo 0.40.1.
+// go-libp2p, go-libp2p-kad-dht and boxo have the versions of Kubo 0.40.1.
 require (
 	github.com/ipfs/boxo v0.37.0 // indirect
 	github.com/libp2p/go-libp2p v0.47.0
