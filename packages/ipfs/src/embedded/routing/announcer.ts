@@ -21,7 +21,7 @@ import type { DhtClient } from './dht-client.ts'
 import { REPLICATION } from './dht-lookup.ts'
 import { POSITIONS } from './key-space.ts'
 import { KeySpool } from './key-spool.ts'
-import { type Outcome, RecordQueue } from './record-queue.ts'
+import { FAILURES_TO_REPORT, type Outcome, RecordQueue } from './record-queue.ts'
 import type { SweepState } from './sweep-store.ts'
 
 const SWEEP_INTERVAL_MS = 22 * 60 * 60 * 1000
@@ -342,13 +342,24 @@ export class Announcer implements BackgroundWorker {
 
   /** Never rejects. */
   async #keepChecking(): Promise<void> {
+    let failures = 0
     while (await this.#tick()) {
       if (this.#state.sample.length === 0 || !this.#hasAddress || performance.now() < this.#checkAtMs) continue
       const { startedAtMs } = this.#state
       const before = this.#fault
       this.#checkAtMs = Number.POSITIVE_INFINITY
-      const fault = await this.#check(() => this.#state.startedAtMs === startedAtMs).catch(errorMessage)
-      if (this.#stopped.signal.aborted) return
+      let fault: string
+      try {
+        fault = await this.#check(() => this.#state.startedAtMs === startedAtMs)
+        failures = 0
+      } catch (error) {
+        if (this.#stopped.signal.aborted) return
+        fault = errorMessage(error)
+        if (++failures < FAILURES_TO_REPORT) {
+          this.#checkAtMs = performance.now() + failures * this.#init.firstRetryMs
+          continue
+        }
+      }
       this.#fault = fault
       const { fewestServers, isOwed } = this.#state
       const isWell = fault === '' && !isOwed

@@ -19,6 +19,8 @@ const MAX_REGION_RECORDS = 4000
 const MAX_ATTEMPTS = 5
 /** Short, because a node without a network loses nothing by trying, and must notice its return. */
 const LONGEST_PAUSE_MS = 30_000
+/** The first lookups after a start fail until a bootstrap node is connected. */
+export const FAILURES_TO_REPORT = 3
 /** Keys that are added within this time are looked at together. */
 const GATHER_MS = 20
 
@@ -59,7 +61,8 @@ export class RecordQueue {
   /** Of the last region. Two keys that share as many bits are probably in one region. */
   #regionBits = 0
   #failure: unknown
-  #pauseMs = 0
+  /** Of lookups, since one has succeeded. */
+  #failures = 0
   #pausedUntilMs = 0
   #timer: NodeJS.Timeout | undefined
   #timerMs = Number.POSITIVE_INFINITY
@@ -73,9 +76,9 @@ export class RecordQueue {
     return this.#entries.size
   }
 
-  /** The error of the last lookup, if it has failed and records wait. */
+  /** The error of the last lookup, if several have failed and records wait. */
   get failure(): unknown {
-    return this.size > 0 ? this.#failure : undefined
+    return this.size > 0 && this.#failures >= FAILURES_TO_REPORT ? this.#failure : undefined
   }
 
   /** The lowest position of a key in the queue. Infinite if it is empty. */
@@ -117,7 +120,7 @@ export class RecordQueue {
   #startRegions(): void {
     const { dht, regions, signal } = this.#init
     if (signal.aborted || performance.now() < this.#pausedUntilMs || dht.addresses().length === 0) return
-    while (this.#running.size < (this.#failure === undefined ? regions() : 1)) {
+    while (this.#running.size < (this.#failures === 0 ? regions() : 1)) {
       const first = this.#mostUrgent()
       if (first === undefined) return
       const work: Promise<void> = this.#announceAround(first)
@@ -133,8 +136,8 @@ export class RecordQueue {
   #pause(error: unknown): void {
     if (this.#init.signal.aborted || performance.now() < this.#pausedUntilMs) return
     this.#failure = error
-    this.#pauseMs = Math.min(LONGEST_PAUSE_MS, 2 * this.#pauseMs || this.#init.firstRetryMs)
-    this.#pausedUntilMs = performance.now() + this.#pauseMs
+    const pauseMs = Math.min(LONGEST_PAUSE_MS, this.#init.firstRetryMs * 2 ** this.#failures++)
+    this.#pausedUntilMs = performance.now() + pauseMs
     this.#init.onOutcome({ announced: [], refused: 0, named: REPLICATION })
   }
 
@@ -167,8 +170,7 @@ export class RecordQueue {
         found.push(near)
         const bits = Math.min(MAX_REGION_BITS, Math.max(0, near.horizonBits))
         this.#regionBits = bits
-        this.#failure = undefined
-        this.#pauseMs = 0
+        this.#failures = 0
         this.#wake(0)
         if (this.#dueAround(first, bits).length > 0) {
           await this.#explore(first.multihash, near, bits, found, { lookups: MAX_REGION_LOOKUPS })

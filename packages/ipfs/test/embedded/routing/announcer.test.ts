@@ -154,6 +154,18 @@ describe('the announcer', { timeout: 120_000 }, () => {
     dht.assertHas(disk.contents)
   })
 
+  it('reports lookups only if they keep failing', async (t) => {
+    const dht = new SimulatedDht(100)
+    const announcer = await settled(t, dht, { contents: many(1) })
+    const states: string[] = []
+    t.mock.method(dht, 'check', () => {
+      states.push(announcer.health.state)
+      return Promise.reject(new Error('no network'))
+    })
+    await until('it has looked four times', () => states.length >= 4)
+    assert.deepEqual(states.slice(0, 4), ['confirmed', 'confirmed', 'confirmed', 'failing'])
+  })
+
   it('reports records that the servers do not keep, and announces them again', async (t) => {
     const dht = new SimulatedDht(100)
     const contents = many(10)
