@@ -114,7 +114,7 @@ export class OuterAddress {
       this.#woken = new AbortController()
       if (signal.aborted) return
       // New connections bring current reports, because old ones may outlive a change of the address.
-      if (!wasWoken) await this.#explore(signal)
+      if (!wasWoken || this.#servers.size < SERVERS_PER_CHECK) await this.#explore(signal)
       for (let count = 0; count < MAX_LOOKUPS && !this.#observations.isSettled; count++) await this.#explore(signal)
       await this.#check(signal)
       const result = this.#finding?.result
