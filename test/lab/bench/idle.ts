@@ -1,10 +1,9 @@
 /** The processor time of a public peer that has announced its content and has nothing to do. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { cpuSecondsIn } from '../../bench/support/process.ts'
 import type { Lab } from '../lab.ts'
 import { addSample, FETCH_LIMIT_MS, SAMPLE_KINDS, untilAnnounced } from '../strangers.ts'
-import { type PartInit, type Row, seconds } from './part.ts'
+import { cpuMsOn, type PartInit, type Row, seconds } from './part.ts'
 
 const GOAL_PERCENT = 5
 /** Long enough to include the work that a node repeats every five minutes. */
@@ -12,7 +11,7 @@ const WINDOW_MS = 300_000
 
 export async function* idlePeer(lab: Lab, { short }: PartInit): AsyncIterable<Row> {
   const peer = await lab.peer('peer')
-  const daemon = await peer.start()
+  await peer.start()
   const samples = await Promise.all(SAMPLE_KINDS.map((kind) => addSample(lab, peer, kind)))
   for (const sample of samples) {
     // A peer that takes no part in the network would be idle for the wrong reason.
@@ -21,11 +20,10 @@ export async function* idlePeer(lab: Lab, { short }: PartInit): AsyncIterable<Ro
   }
   await delay(short ? 0 : 15_000)
 
-  const used = async (): Promise<number> => cpuSecondsIn(await peer.host.run(`cat /proc/${await daemon.pid}/stat`))
-  const [usedBefore, before, startMs] = [await used(), await lab.traffic(peer), performance.now()]
+  const [usedBefore, before, startMs] = [await cpuMsOn(peer.host), await lab.traffic(peer), performance.now()]
   await delay(short ? 2_000 : WINDOW_MS)
-  const [usedAfter, after, ms] = [await used(), await lab.traffic(peer), performance.now() - startMs]
-  const percent = (100 * 1000 * (usedAfter - usedBefore)) / ms
+  const [usedAfter, after, ms] = [await cpuMsOn(peer.host), await lab.traffic(peer), performance.now() - startMs]
+  const percent = (100 * (usedAfter - usedBefore)) / ms
   yield {
     text: `${percent.toFixed(1)} % of a core for ${seconds(ms)}, with ${after.dials - before.dials} dials. ${after.openConnections} connections are open`,
     isMet: percent < GOAL_PERCENT

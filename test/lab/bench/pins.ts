@@ -6,7 +6,7 @@ import { median, withSpread } from '../../bench/support/statistics.ts'
 import { until } from '../../e2e/support/daemon.ts'
 import type { Host } from '../../e2e/support/hosts.ts'
 import type { Lab } from '../lab.ts'
-import { type PartInit, type Row, seconds, writeFiles } from './part.ts'
+import { cpuMsOn, type PartInit, type Row, seconds, writeFiles } from './part.ts'
 
 /** The peer may need this many times as long as Kubo. */
 const GOAL = 1.5
@@ -65,16 +65,17 @@ async function pin(lab: Lab, system: System, name: string, cid: string): Promise
   await peer?.start()
   const host = peer?.host ?? (await lab.kubo(name))
   await delay(JOIN_MS)
-  const before = await lab.traffic(peer ?? host)
+  const [before, usedBefore] = [await lab.traffic(peer ?? host), await cpuMsOn(host)]
   const command = peer
     ? `quorate-ctl pin add --wait --wait-timeout ${LIMIT_SECONDS}s ${cid}`
     : `ipfs --timeout ${LIMIT_SECONDS}s pin add ${cid}`
   const startMs = performance.now()
   const { code, stderr } = await host.attempt(command, { timeoutMs: 2000 * LIMIT_SECONDS })
   const ms = performance.now() - startMs
-  const after = await lab.traffic(peer ?? host)
+  const [after, usedAfter] = [await lab.traffic(peer ?? host), await cpuMsOn(host)]
   await host.daemon.stop('SIGKILL')
   if (code !== 0) return { ms: Number.POSITIVE_INFINITY, text: `failed after ${seconds(ms)}: ${stderr.trim()}` }
   const asked = (after.requests.GET_PROVIDERS ?? 0) - (before.requests.GET_PROVIDERS ?? 0)
-  return { ms, text: `${seconds(ms)}, ${after.dials - before.dials} dials, ${asked} requests for providers` }
+  const work = `${seconds(usedAfter - usedBefore)} of processor time, ${after.dials - before.dials} dials`
+  return { ms, text: `${seconds(ms)}, with ${work} and ${asked} requests for providers` }
 }
