@@ -105,6 +105,8 @@ export class Exchange {
   readonly #components: ExchangeComponents
   readonly #wants = new Map<string, Want>()
   readonly #stopped = new AbortController()
+  /** The running pauses before the sources are asked again, by their length. */
+  readonly #pauses = new Map<number, Promise<unknown>>()
   #broker: Broker | undefined
   /** Until then the library has no requests in either direction, and need not be told of each new block. */
   #isBitswapUsed = false
@@ -258,14 +260,22 @@ export class Exchange {
     return Promise.race([first, ...again])
   }
 
-  /** A node that did not answer in time, or did not have the block, may send it later. Ends with the signal, and never rejects. */
+  /** A node that did not answer in time, or did not have the block, may send it later. Ends soon after the signal, and never rejects. */
   async #askSourcesAgain(cid: CID, signal: AbortSignal): Promise<void> {
     for (let pauseMs = FIRST_SOURCES_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_SOURCES_PAUSE_MS)) {
-      // Ends together with the pauses of other blocks, so that one request asks for all of them.
-      await delay(pauseMs - (performance.now() % pauseMs), undefined, { signal }).catch(() => undefined)
+      await this.#pause(pauseMs)
       if (signal.aborted) return
       await this.#components.askSources(cid, signal)
     }
+  }
+
+  /** All blocks share the pause, so that one request asks for all of them. It has no signal, because aborting a timer costs more than a small block. */
+  #pause(pauseMs: number): Promise<unknown> {
+    const pause =
+      this.#pauses.get(pauseMs) ??
+      delay(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
+    this.#pauses.set(pauseMs, pause)
+    return pause
   }
 
   /** Resolves when somebody can be asked by bitswap, or soon after the signal aborts. Bitswap takes much processor time for blocks that no peer has. */

@@ -11,6 +11,8 @@ import { BITSWAP_PROTOCOL, encodeWants, type Request } from './bitswap-frames.ts
 
 const SEND_TIMEOUT_MS = 10_000
 const IDLE_MS = 2000
+/** A cancellation waits this long for a request that it can share a write with. */
+const CANCEL_MS = 50
 
 export interface WantSenderComponents {
   /** Undefined if the node is not connected. */
@@ -26,6 +28,7 @@ export class WantSender {
   readonly #unsent = { cancel: new Map<string, CID>(), have: new Map<string, CID>(), block: new Map<string, CID>() }
   #stream: Stream | undefined
   #isSending = false
+  #cancelling: NodeJS.Timeout | undefined
   #idle: NodeJS.Timeout | undefined
 
   constructor(components: WantSenderComponents) {
@@ -36,11 +39,17 @@ export class WantSender {
     this.#unsent.have.delete(key)
     this.#unsent.block.delete(key)
     this.#unsent[request].set(key, cid)
-    if (!this.#isSending) void this.#sendAll()
+    if (request !== 'cancel') void this.#sendAll()
+    else
+      this.#cancelling ??= setTimeout(() => {
+        this.#cancelling = undefined
+        void this.#sendAll()
+      }, CANCEL_MS).unref()
   }
 
   /** Never rejects. */
   async #sendAll(): Promise<void> {
+    if (this.#isSending) return
     this.#isSending = true
     await nextTurn()
     const queues = Object.entries(this.#unsent) as [Request, Map<string, CID>][]

@@ -167,6 +167,23 @@ describe('the search of a public node', { timeout: 120_000, concurrency: 3 }, ()
     assert.deepEqual(new Set(lookups), new Set([dags[0]!.root]))
   })
 
+  it('pins from another public node, also content that arrives there later', async (t) => {
+    const { root, blocks } = randomDag(500)
+    const [origin, node] = await Promise.all([publicNode(t), publicNode(t)])
+    await origin.putBlocks(streamOf(blocks.slice(100)))
+    let count = 0
+    const pinning = node.pin(root, {
+      mode: 'recursive',
+      origins: (await origin.id()).addresses,
+      onProgress: (progress) => {
+        count = progress.blocks
+      }
+    })
+    await until(() => count > 0)
+    await origin.putBlocks(streamOf(blocks.slice(0, 100)))
+    await pinning
+  })
+
   it('answers a request while other nodes fill its memory with incomplete messages, and after a malformed one', async (t) => {
     const block = randomBlock(5000)
     const [node, reader, ...others] = await Promise.all([
