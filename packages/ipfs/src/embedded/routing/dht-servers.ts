@@ -25,6 +25,8 @@ const MAX_WAITING_DIALS = 2000
 const MAX_DIALLED_ADDRESSES = 12
 /** Of the servers that have answered, and of the dead ones. */
 const MAX_REMEMBERED = 2000
+/** The servers of a small DHT may be the ones that connect. Anybody can do that, so a lookup begins with only a few of them. */
+const MAX_VISITORS = 8
 const DEAD_MS = 5 * 60_000
 
 const ANSWERED = new Error('the request was answered')
@@ -40,6 +42,7 @@ export class DhtServers {
   readonly #dials = new Map<string, Promise<Connection>>()
   readonly #waitingDials: (() => void)[] = []
   #runningDials = 0
+  #answeredAtMs = 0
 
   private constructor(libp2p: Libp2p, protocol: string) {
     this.#libp2p = libp2p
@@ -105,7 +108,8 @@ export class DhtServers {
       stream.abort(ANSWERED)
       this.#deadUntilMs.delete(server.name)
       const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
-      remember(this.#known, server.name, { ...server, addresses })
+      if (addresses.length > 0) remember(this.#known, server.name, { ...server, addresses })
+      this.#answeredAtMs = performance.now()
       return { closer: closer.filter(({ id }) => !id.equals(this.#libp2p.peerId.toMultihash().bytes)), providers }
     } catch (error) {
       stream.abort(error as Error)
@@ -124,17 +128,21 @@ export class DhtServers {
     const target = serverOf({ id: Buffer.from(key), addresses: [] }).key
     const isDead = ({ name }: Server): boolean => (this.#deadUntilMs.get(name) ?? 0) > performance.now()
     const known = [...this.#known.values()].filter((server) => !isDead(server))
-    const connected = this.#libp2p
-      .getConnections()
-      .filter(({ direction }) => direction === 'outbound')
-      .map(({ remotePeer, remoteAddr }) =>
-        serverOf({ id: Buffer.from(remotePeer.toMultihash().bytes), addresses: [remoteAddr.bytes] })
-      )
+    const connected = (wanted: Connection['direction']): Server[] =>
+      this.#libp2p
+        .getConnections()
+        .filter(({ direction }) => direction === wanted)
+        .map(({ remotePeer, remoteAddr }) => {
+          const addresses = wanted === 'outbound' ? [remoteAddr.bytes] : []
+          return serverOf({ id: Buffer.from(remotePeer.toMultihash().bytes), addresses })
+        })
+    const visitors = known.length < REPLICATION ? connected('inbound').filter((server) => !isDead(server)) : []
+    const seeds = [...closestTo(target, known, REPLICATION), ...connected('outbound'), ...visitors.slice(-MAX_VISITORS)]
     let isOver = false
     try {
       const found = await lookUp({
         key: target,
-        seeds: [...closestTo(target, known, REPLICATION), ...connected],
+        seeds,
         // The request outlasts the lookup, so that the next one knows whether the server is dead.
         ask: async (server) => {
           const answer = await this.request(server, [(onProviders ? getProviders : findNode)(key)], undefined, true)
@@ -170,6 +178,7 @@ export class DhtServers {
     if (this.#waitingDials.length >= MAX_WAITING_DIALS) throw new Error('too many dials to the DHT wait')
     if (this.#runningDials < CONCURRENT_DIALS) this.#runningDials++
     else await new Promise<void>((resolve) => this.#waitingDials[isUrgent ? 'unshift' : 'push'](resolve))
+    const startMs = performance.now()
     try {
       if (this.#libp2p.status !== 'started') throw new Error('the node has stopped')
       const addresses = addressesOf(server)
@@ -185,6 +194,8 @@ export class DhtServers {
       return connection
     } catch (error) {
       this.#noteDead(server)
+      // The network works, so the server is gone or has another address, which other servers can tell.
+      if (this.#answeredAtMs > startMs - DIAL_TIMEOUT_MS) this.#known.delete(server.name)
       throw error
     } finally {
       const next = this.#waitingDials.shift()

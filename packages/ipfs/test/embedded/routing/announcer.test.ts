@@ -313,7 +313,8 @@ describe('the announcer', { timeout: 120_000 }, () => {
       for (const [i, host] of [...servers, seeker].entries()) {
         for (const other of servers.slice(0, i)) await host.dial(other.getMultiaddrs())
       }
-      await provider.dial(servers[0]!.getMultiaddrs())
+      // The provider has dialled no server.
+      await servers[0]!.dial(provider.getMultiaddrs())
       const contents = many(100)
       const dht = new DhtClient({ libp2p: provider, protocol, addresses: () => provider.getMultiaddrs() })
       const announcer = await settled(t, dht, { contents }, { firstRetryMs: 100 })
