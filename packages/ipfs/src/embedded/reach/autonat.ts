@@ -49,7 +49,7 @@ export class AutoNat {
   /** The nonces of the running requests, and whether each has come back. */
   readonly #nonces = new Map<string, boolean>()
 
-  /** @param arrivals - counts the connections that strangers have begun to open */
+  /** @param arrivals - counts the sockets that have arrived from the internet */
   constructor(libp2p: Libp2p, arrivals: () => number) {
     this.#libp2p = libp2p
     this.#arrivals = arrivals

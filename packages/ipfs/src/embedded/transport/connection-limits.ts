@@ -12,6 +12,7 @@ import { hostOf } from '@quorate/wire/hosts'
 import { BITSWAP_PROTOCOL } from '../exchange/bitswap-frames.ts'
 import { AMINO_DHT_PROTOCOL } from '../routing/public-network.ts'
 import { peerOf } from '../swarm.ts'
+import { isPublicIp } from './address-guard.ts'
 import { networkOf } from './ip-network.ts'
 
 export interface Limits {
@@ -87,11 +88,8 @@ export class ConnectionLimits {
   /** For the option `connectionGater` of libp2p. */
   readonly gater: ConnectionGater = {
     denyInboundConnection: (socket) => {
+      if (isPublicIp(hostOf(socket.remoteAddr))) this.#arrivals++
       this.#beginHandshake(socket)
-      return false
-    },
-    denyInboundEncryptedConnection: (peer) => {
-      if (!this.#components.isKnown(peer.toString())) this.#arrivals++
       return false
     },
     denyInboundUpgradedConnection: (peer, socket) => {
@@ -103,7 +101,7 @@ export class ConnectionLimits {
     }
   }
 
-  /** The number of connections that strangers have begun to open. A server of AutoNAT may leave before its connection is complete. */
+  /** The number of sockets that have arrived from the internet. A server of AutoNAT 1 often leaves before this end has completed the handshake. */
   get arrivals(): number {
     return this.#arrivals
   }
