@@ -72,6 +72,20 @@ describe('doctor', () => {
     assert.equal(pinsWith({ failures: { copies: 'timeout' } }).unknown, true)
   })
 
+  it('says ok of the public network only if strangers have connected, and names a router that does not answer', () => {
+    const says = (id: string, value: string) => ({ ...metric('', id, 0), value })
+    const findings = diagnose({
+      ...healthy,
+      publicReach: [says(peerA, 'reached'), says(peerB, 'announced')],
+      publicDetails: [says(peerA, '{"routers":["example.org"]}')]
+    }).filter(({ check }) => check === 'public')
+    assert.deepEqual(
+      findings.map(({ unknown, warning }) => (warning ? 'warning' : unknown ? 'unknown' : 'ok')),
+      ['ok', 'unknown', 'warning']
+    )
+    assert.equal(findings[2]!.message, 'alpha gets no answer from these routers: example.org')
+  })
+
   it('says that all is well, for each check', () => {
     const findings = diagnose(healthy)
     assert.deepEqual(

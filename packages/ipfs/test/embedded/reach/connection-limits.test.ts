@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { generateKeyPair } from '@libp2p/crypto/keys'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection, Libp2p, MultiaddrConnection } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { BITSWAP_PROTOCOL } from '../../../src/embedded/exchange/bitswap-frames.ts'
@@ -142,6 +142,15 @@ describe('the limits of connections', { timeout: 60_000 }, () => {
     assert.deepEqual([known, servers[0], servers[1]].map(has), [true, true, true])
     await request.close()
     await until('the one that was asked is closed', () => !has(servers[1]))
+  })
+
+  it('count a socket from the internet before its handshake', () => {
+    const limits = new ConnectionLimits({ isKnown: () => false, isNeeded: () => false })
+    for (const ip of ['44.0.0.1', '10.0.0.1']) {
+      const socket = { remoteAddr: multiaddr(`/ip4/${ip}/tcp/1`), status: 'reset' } as MultiaddrConnection
+      assert.equal(limits.gater.denyInboundConnection?.(socket), false)
+    }
+    assert.equal(limits.arrivals, 1)
   })
 
   it('dial a member while dials to strangers wait', async (t) => {
