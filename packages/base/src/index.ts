@@ -21,6 +21,6 @@ export {
 export { type RetryInit, retry } from './retry.ts'
 export { Semaphore } from './semaphore.ts'
 export { asError, errorMessage } from './thrown.ts'
-export { Turns, threadTurns } from './turns.ts'
+export { noteConnection, Turns, threadTurns } from './turns.ts'
 export type { AbortOptions, Logger, Startable, TextLogger } from './types.ts'
 export { Activity, type BackgroundWorker, type WorkerState, type WorkerStatus } from './workers.ts'

@@ -5,6 +5,23 @@
 
 /** No more pieces of work begin after this time in a turn of the event loop. */
 const TURN_MS = 10
+const ACCEPTING_TURN_MS = 3
+
+/** Whether this turn of the event loop has accepted a connection. */
+let isAccepting = false
+
+/**
+ * Keeps this turn of the event loop short. Node accepts only one connection in each turn, so with long turns a new client would wait for seconds behind
+ * the others that connect.
+ */
+export function noteConnection(): void {
+  if (isAccepting) return
+  isAccepting = true
+  // After the pieces that this turn releases.
+  setImmediate(() => {
+    isAccepting = false
+  })
+}
 
 export class Turns {
   readonly #maxPieces: number
@@ -52,7 +69,8 @@ export class Turns {
     })
     for (let count = 1; count < Math.min(this.#maxPieces, this.#waiting.length); count++) {
       setImmediate(() => {
-        if (performance.now() - (this.#turnBeganMs ?? 0) < TURN_MS) this.#waiting.shift()?.()
+        const spentMs = performance.now() - (this.#turnBeganMs ?? 0)
+        if (spentMs < (isAccepting ? ACCEPTING_TURN_MS : TURN_MS)) this.#waiting.shift()?.()
       })
     }
     return performance.now()

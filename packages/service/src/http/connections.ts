@@ -7,10 +7,12 @@
 
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
+import { noteConnection } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { ErrorResponse } from './error-response.ts'
 import { limitPipelining } from './pipelining.ts'
-import { breakOff } from './read-budget.ts'
+import { breakOff, readBudget } from './read-budget.ts'
+import { SendQueues } from './send-queues.ts'
 
 /** How often all connections are checked. More often if a timeout is short. */
 const SWEEP_INTERVAL_MS = 1_000
@@ -18,6 +20,8 @@ const SWEEP_INTERVAL_MS = 1_000
 const EVICTABLE_AFTER_MS = 1_000
 /** Connections beyond the limit that Node accepts, so that this class can choose which one to close. */
 const ACCEPTED_BEYOND_LIMIT = 64
+/** The most that Linux keeps for one connection by default. */
+const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
 export interface ConnectionLimits {
   /** Each connection takes a file descriptor, which the consensus log and the links to other peers need too. */
@@ -53,6 +57,7 @@ export class Connections {
   readonly #open = new Map<Socket, Connection>()
   /** Connections that may be closed in favour of a new one, most recently active first. Updated by each sweep. */
   #evictable: Connection[] = []
+  readonly #sendQueues = new SendQueues()
   #sweeper: NodeJS.Timeout | undefined
   /** At most a quarter of the shortest timeout. */
   readonly sweepIntervalMs: number
@@ -78,6 +83,7 @@ export class Connections {
   watch(server: Server, isSecure: boolean): void {
     server.maxConnections = this.#limits.maxConnections + ACCEPTED_BEYOND_LIMIT
     server.on('drop', this.#onRefused)
+    server.on('connection', noteConnection)
     server.on(isSecure ? 'secureConnection' : 'connection', (socket: Socket) => this.#add(socket))
     server.on('request', (request: IncomingMessage, response: ServerResponse) => this.#begin(request, response))
     limitPipelining(server)
@@ -129,9 +135,11 @@ export class Connections {
   #sweep(nowMs: number): void {
     const { idleTimeoutMs, writeTimeoutMs, maxConnections, closesStalled } = this.#limits
     const evictable: Connection[] = []
+    let mayBeQueuedBytes = 0
     for (const connection of this.#open.values()) {
       const { socket, exchange } = connection
       const bytes = socket.bytesRead + socket.bytesWritten
+      mayBeQueuedBytes += Math.min(socket.bytesWritten, MAX_QUEUED_BYTES)
       if (bytes !== connection.bytes) {
         connection.bytes = bytes
         connection.activeMs = nowMs
@@ -148,6 +156,8 @@ export class Connections {
     // The order matters only if a connection may have to be closed.
     if (this.#open.size > maxConnections / 2) evictable.sort((a, b) => b.activeMs - a.activeMs)
     this.#evictable = evictable
+    const { maxBytes } = readBudget
+    if (mayBeQueuedBytes > maxBytes) void this.#sendQueues.limit([...this.#open.keys()], maxBytes)
   }
 
   /** Closes a connection. Sends the error first, unless an answer has already started. */

@@ -148,7 +148,9 @@ export class HttpListener implements Startable {
         // Clients speak plain HTTP through a Unix socket, which does not leave this machine.
         const app = await this.#createApp({ isSecure: socketFile === undefined, isUnix: socketFile !== undefined })
         this.#apps.push(app)
-        await app.listen(socketFile === undefined ? listenOptions(address) : { path: socketFile })
+        const place = socketFile === undefined ? listenOptions(address) : { path: socketFile }
+        // A client that finds the queue full tries again only after a second or more.
+        await app.listen({ ...place, backlog: MAX_CONNECTIONS })
       } catch (error) {
         await this.stop()
         throw new Error(`Cannot serve ${this.#endpoint.name} on ${address}: ${errorMessage(error)}`, { cause: error })

@@ -7,7 +7,7 @@
 
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { threadTurns } from '@quorate/base'
+import { Semaphore, threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Allowance } from '@quorate/ipfs/dag'
 import { SlowLane } from './slow-lane.ts'
@@ -36,6 +36,8 @@ const BUSY_PIECES = 64
 const MAX_COSTLY_WAIT_MS = 3000
 /** A costly piece lets later ones pass for a millisecond for each KiB of debt, up to this time. */
 const MAX_DELAY_MS = 4000
+/** In a shortage, so many new requests begin in each round of the running ones. */
+const NEW_PER_ROUND = 4
 
 export class ReadBudget {
   /** Limit of the memory of all shares. */
@@ -45,6 +47,7 @@ export class ReadBudget {
   /** The shares with work in `#lane`, and the number of their pieces. */
   readonly #costly = new Map<Share, number>()
   readonly #lane = new SlowLane<Share>()
+  readonly #entrance = new Semaphore(NEW_PER_ROUND)
   #usedBytes = 0
   #sweeper: NodeJS.Timeout | undefined
 
@@ -66,6 +69,14 @@ export class ReadBudget {
     if (response.closed) share.close()
     else response.once('close', () => share.close())
     return share
+  }
+
+  /** Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs. */
+  async enter(signal: AbortSignal): Promise<void> {
+    const release = await this.#entrance.acquire()
+    if (!signal.aborted) await threadTurns.next()
+    release()
+    signal.throwIfAborted()
   }
 
   /** Called by a share whose `heldBytes` have changed by this much. */
@@ -120,7 +131,8 @@ export class ReadBudget {
     const nowMs = performance.now()
     for (const share of this.#shares) share.waitedMs(nowMs)
     for (const share of this.#costly.keys())
-      if (this.#lane.isBusy && !share.hasBegun && share.waitedMs(nowMs) > MAX_COSTLY_WAIT_MS) share.drop(TOO_MUCH_WORK)
+      if (this.#lane.isBusy && !share.hasBegun && nowMs - share.workBeganMs! > MAX_COSTLY_WAIT_MS)
+        share.drop(TOO_MUCH_WORK)
     this.#sweeper = this.#shares.size > 0 ? this.#sweeper?.refresh() : undefined
   }
 }
@@ -135,6 +147,7 @@ export class Share implements Allowance {
   readonly #socket: Socket
   readonly #response: ServerResponse | undefined
   readonly #sentBefore: number
+  readonly #waiting: (() => void)[] = []
   #keptBytes = 0
   #blockBytes = 0
   #silentWork = 0
@@ -147,6 +160,7 @@ export class Share implements Allowance {
   sentBytes = 0
   /** The work for which the answer has not paid. */
   debt = 0
+  workBeganMs: number | undefined
 
   constructor(budget: ReadBudget, socket: Socket, response?: ServerResponse) {
     this.#budget = budget
@@ -173,21 +187,33 @@ export class Share implements Allowance {
   }
 
   async turn(work: number, blockBytes = 0): Promise<void> {
-    this.waitedMs(performance.now())
+    const nowMs = performance.now()
+    this.waitedMs(nowMs)
+    this.workBeganMs ??= nowMs
     this.debt += work
     this.#silentWork += work
     if (this.#silentWork > MAX_SILENT_WORK)
       this.drop('the request has read too many blocks that add nothing to its answer')
     this.hold(blockBytes)
     const isCostly = this.debt > (this.isShort ? COSTLY_DEBT / 4 : COSTLY_DEBT)
-    if (!this.#isClosed) await (isCostly ? this.#budget.waitInLane(this) : threadTurns.next())
+    if (!this.#isClosed) await (isCostly ? this.#budget.waitInLane(this) : this.#nextTurn())
+    this.waitedMs(performance.now())
     if (blockBytes > 0) this.#blockBytes = blockBytes
     this.hold(-blockBytes)
     this.controller.signal.throwIfAborted()
     if (this.#isClosed) throw new DOMException('the answer has ended', 'AbortError')
   }
 
-  /** Looks at the connection. @returns the time since the client last took bytes, or since the request began */
+  /** Also resolves when the share ends, because the caller keeps its block while it waits. */
+  #nextTurn(): Promise<void> | undefined {
+    if (threadTurns.tryNext()) return undefined
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve)
+      void threadTurns.next().then(() => this.#waiting.shift()?.())
+    })
+  }
+
+  /** Looks at the connection. @returns for how long the answer has waited for its client. The time in the queues of the peer does not count */
   waitedMs(nowMs: number): number {
     const { bytesWritten, writableLength } = this.#socket
     const newBytes = bytesWritten - writableLength - this.#sentBefore - this.sentBytes
@@ -195,9 +221,10 @@ export class Share implements Allowance {
       this.sentBytes += newBytes
       this.debt = Math.max(0, this.debt - newBytes)
       this.#silentWork = 0
-      // If the connection is blocked, it may have been so since the last look.
-      this.#progressMs = writableLength > 0 ? this.#observedMs : nowMs
+      // The connection may have been blocked since the last look.
+      this.#progressMs = this.#observedMs
     }
+    if (writableLength === 0) this.#progressMs = nowMs
     this.#observedMs = nowMs
     return nowMs - this.#progressMs
   }
@@ -215,6 +242,7 @@ export class Share implements Allowance {
     this.#isClosed = true
     this.hold(0)
     this.#budget.leaveLane(this)
+    for (const resolve of this.#waiting.splice(0)) resolve()
   }
 }
 

@@ -6,6 +6,8 @@
 const PIECES_PER_TURN = 8
 /** No more pieces begin after this time in a turn of the event loop. */
 const TURN_MS = 5
+/** After a longer turn the lane pauses even if it is empty, because the next piece may be that of a connection that is not accepted yet. */
+const LONG_TURN_MS = 20
 /** The lane is busy if a piece has waited for this long. */
 const BUSY_MS = 250
 
@@ -60,7 +62,7 @@ export class SlowLane<Owner> {
     setImmediate(() => {
       const tookMs = performance.now() - beganMs!
       // Everything else gets at least half of the time.
-      if (tookMs > TURN_MS && this.#waiting.length > 0) setTimeout(() => this.#run(), tookMs)
+      if (tookMs > (this.#waiting.length > 0 ? TURN_MS : LONG_TURN_MS)) setTimeout(() => this.#run(), tookMs)
       else this.#run()
     })
   }

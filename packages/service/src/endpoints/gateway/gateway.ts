@@ -99,6 +99,9 @@ function register(
     const { 'service-worker': worker, 'cache-control': cacheControl = '' } = request.headers
     if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
+    // An answer from memory needs nothing of the budget.
+    if (readBudget.isShort && caches.answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined)
+      await readBudget.enter(signal)
     await turns.next()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
       return reply.code(412).send()
