@@ -28,7 +28,8 @@ const SWEEP_INTERVAL_MS = 22 * 60 * 60 * 1000
 const FIRST_RETRY_MS = 5000
 /** Between sweeps that do not help. */
 const LONGEST_SWEEP_PAUSE_MS = 60 * 60 * 1000
-const LONGEST_CHECK_PAUSE_MS = 3 * 60 * 1000
+/** A check opens about 50 connections, which is most of the work of an idle node. */
+const CHECK_INTERVAL_MS = 3 * 60 * 1000
 /** While records are missing, or the DHT is small or does not answer. */
 const SHORT_CHECK_PAUSE_MS = 30_000
 /** About 15 MB in each queue. A sweep takes more keys in slices. What new pins have beyond it is left to a sweep. */
@@ -58,8 +59,10 @@ export interface AnnouncerComponents {
 export interface AnnouncerInit {
   /** The path for a temporary file. */
   readonly spoolFile: string
-  /** The pause after the first failure, and before the second check. It doubles with each further one. @default 5 seconds */
+  /** The pause after the first failure. It doubles with each further one. @default 5 seconds */
   readonly firstRetryMs?: number
+  /** The pause between checks while all is well. @default 3 minutes */
+  readonly checkIntervalMs?: number
   /** How many regions a sweep works on at a time. @default 4 */
   readonly sweepRegions?: number
   /** @default 50,000 */
@@ -109,7 +112,13 @@ export class Announcer implements BackgroundWorker {
 
   constructor(components: AnnouncerComponents, init: AnnouncerInit) {
     this.#components = components
-    this.#init = { firstRetryMs: FIRST_RETRY_MS, sweepRegions: SWEEP_REGIONS, keysInMemory: KEYS_IN_MEMORY, ...init }
+    this.#init = {
+      firstRetryMs: FIRST_RETRY_MS,
+      checkIntervalMs: CHECK_INTERVAL_MS,
+      sweepRegions: SWEEP_REGIONS,
+      keysInMemory: KEYS_IN_MEMORY,
+      ...init
+    }
     setMaxListeners(0, this.#stopped.signal)
     const shared = { dht: components.dht, firstRetryMs: this.#init.firstRetryMs, signal: this.#stopped.signal }
     this.#newKeys = new RecordQueue({
@@ -364,9 +373,9 @@ export class Announcer implements BackgroundWorker {
       const { fewestServers, isOwed } = this.#state
       const isWell = fault === '' && !isOwed
       if (isWell && this.#refusedCount === 0) this.#sweepPauseMs = this.#init.firstRetryMs
-      const longestMs = isWell && fewestServers === REPLICATION ? LONGEST_CHECK_PAUSE_MS : SHORT_CHECK_PAUSE_MS
-      this.#checkPauseMs = Math.min(longestMs, 2 * this.#checkPauseMs || this.#init.firstRetryMs)
-      this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + this.#checkPauseMs)
+      this.#checkPauseMs = Math.min(SHORT_CHECK_PAUSE_MS, 2 * this.#checkPauseMs || this.#init.firstRetryMs)
+      const pauseMs = isWell && fewestServers === REPLICATION ? this.#init.checkIntervalMs : this.#checkPauseMs
+      this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + pauseMs)
       const note = fewestServers < REPLICATION ? { note: smallDht(fewestServers) } : {}
       if (fault === '' && before !== '') this.#components.logger.info(note, 'found its own records in the DHT')
       this.#logFailure()

@@ -7,12 +7,15 @@
 import type { DialGuard } from '../transport/dial-guard.ts'
 import { AMINO_DHT_PROTOCOL } from './public-network.ts'
 
+/** The library gives it to the 20 servers closest to this node, and has no option for that. libp2p would dial each again whenever its idle connection is closed. */
+const KEEP_ALIVE_TAG = 'keep-alive-kad-dht'
+
 /** Loads the library, which a private node does not need. */
 export async function dhtService(guard: DialGuard) {
   const { kadDHT } = await import('@libp2p/kad-dht')
   const { ipnsSelector } = await import('ipns/selector')
   const { ipnsValidator } = await import('ipns/validator')
-  return kadDHT({
+  const create = kadDHT({
     protocol: AMINO_DHT_PROTOCOL,
     // A DHT client sends queries but does not answer them. A node behind a NAT would only slow others down.
     clientMode: true,
@@ -32,4 +35,11 @@ export async function dhtService(guard: DialGuard) {
     routingTableUpdateQueueConcurrency: 2,
     routingTableUpdateMaxQueueSize: 8
   })
+  return (components: Parameters<typeof create>[0]) => {
+    components.events.addEventListener('peer:update', ({ detail: { peer } }) => {
+      if (peer.tags.has(KEEP_ALIVE_TAG))
+        components.peerStore.merge(peer.id, { tags: { [KEEP_ALIVE_TAG]: undefined } }).catch(() => undefined)
+    })
+    return create(components)
+  }
 }

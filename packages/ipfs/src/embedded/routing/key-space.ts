@@ -44,6 +44,9 @@ export function withBitFlipped(key: Uint8Array, bit: number): Buffer {
   return flipped
 }
 
+/** A region of 20 servers has about 9 bits in the public network. Hostile servers can feign more, and `multihashNear` doubles its work with each. */
+export const MAX_REGION_BITS = 15
+
 /**
  * Finds a multihash whose key begins with the first `bits` bits of `key`, in about 2^`bits` attempts. A lookup needs one, because DHT nodes
  * hash the requested multihash to get its key.

@@ -4,10 +4,13 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { REPLICATION } from './dht-lookup.ts'
+import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { putValue } from './dht-messages.ts'
 import type { DhtServers } from './dht-servers.ts'
+import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, withBitFlipped } from './key-space.ts'
 
+/** Kubo resolves a name quickly only if 16 servers return its record, and many of the 20 closest are dead. */
+const RECIPIENTS = 36
 const RETRY_MS = 20_000
 /** By then the owner has announced the name again, unless it is gone. */
 const KEEP_MS = 5 * 3_600_000
@@ -52,7 +55,9 @@ export class NameSender {
   }
 
   async #send(kept: Kept, signal: AbortSignal): Promise<void> {
-    const { servers, named, isDoubtful } = await this.#servers.closest(kept.key, signal)
+    const near = await this.#servers.closest(kept.key, signal)
+    const { named, isDoubtful } = near
+    const servers = await this.#widen(keyOfMultihash(kept.key), near, signal)
     kept.attempts++
     const messages = [putValue(kept.key, kept.record)]
     const results = await Promise.allSettled(
@@ -61,6 +66,19 @@ export class NameSender {
     const copies = results.filter(({ status }) => status === 'fulfilled').length
     if (copies === 0) throw new Error('no peer of the DHT took it')
     kept.servers = isDoubtful || copies < servers.length / 4 ? 0 : named.length
+  }
+
+  /** Adds the servers just beyond the horizon of a lookup. */
+  async #widen(key: Uint8Array, { servers, horizonBits }: Neighbourhood, signal: AbortSignal): Promise<Server[]> {
+    const bits = [horizonBits, horizonBits - 1].filter((bit) => bit >= 0 && bit <= MAX_REGION_BITS)
+    const lookups = await Promise.allSettled(
+      bits.map((bit) => this.#servers.closest(multihashNear(withBitFlipped(key, bit), bit + 1), signal))
+    )
+    const all = [
+      ...servers,
+      ...lookups.flatMap((lookup) => (lookup.status === 'fulfilled' ? lookup.value.servers : []))
+    ]
+    return closestTo(key, [...new Map(all.map((server) => [server.name, server])).values()], RECIPIENTS)
   }
 
   /** Never rejects. */

@@ -8,10 +8,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { DhtClient } from './dht-client.ts'
 import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
-import { closestTo, keyOfMultihash, multihashNear, positionOf, withBitFlipped } from './key-space.ts'
+import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, positionOf, withBitFlipped } from './key-space.ts'
 
-/** A region of 20 servers has about 9 bits in the public network. Hostile servers can feign more, and `multihashNear` doubles its work with each. */
-const MAX_REGION_BITS = 15
 const MAX_REGION_LOOKUPS = 32
 /** A slow server holds up its region for as long as it needs for its records. */
 const MAX_REGION_RECORDS = 4000

@@ -58,7 +58,7 @@ function start(t: TestContext, dht: AnnouncerDht, disk: Disk, init: Partial<Anno
       },
       logger: quiet
     },
-    { firstRetryMs: 10, spoolFile: join(tmpdir(), randomUUID()), ...init }
+    { firstRetryMs: 10, checkIntervalMs: 20, spoolFile: join(tmpdir(), randomUUID()), ...init }
   )
   announcer.start()
   t.after(() => announcer.stop())

@@ -15,25 +15,40 @@ import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../../../src/connector.ts'
 import type { AnnounceStrategy } from '../../../src/embedded/init.ts'
+import { dhtService } from '../../../src/embedded/routing/dht-service.ts'
 import { AMINO_DHT_PROTOCOL } from '../../../src/embedded/routing/public-network.ts'
 import { createEmbeddedConnector } from '../../../src/embedded/thread/embedded-connector.ts'
+import { AddressGuard } from '../../../src/embedded/transport/address-guard.ts'
+import { DialGuard } from '../../../src/embedded/transport/dial-guard.ts'
 import { type Dag, randomDag, streamOf } from '../../blocks.ts'
 import { quiet, temporaryFolder } from '../embedded-node.ts'
 import { until } from './simulated-dht.ts'
 
-it('announces the content of old and new pins, although an earlier release has called its sweep complete', async (t) => {
-  const folder = await temporaryFolder()
-  const server = await createLibp2p({
+const asServer = kadDHT({ protocol: AMINO_DHT_PROTOCOL, clientMode: false, peerInfoMapper: passthroughMapper })
+
+const startHost = (dht: typeof asServer) =>
+  createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
-    services: {
-      identify: identify(),
-      ping: ping(),
-      dht: kadDHT({ protocol: AMINO_DHT_PROTOCOL, clientMode: false, peerInfoMapper: passthroughMapper })
-    }
+    services: { identify: identify(), ping: ping(), dht }
   })
+
+it('does not mark the closest servers as peers that libp2p must dial again', async (t) => {
+  const server = await startHost(asServer)
+  const client = await startHost(await dhtService(new DialGuard(new AddressGuard(['127.0.0.0/8']))))
+  t.after(() => Promise.all([server.stop(), client.stop()]))
+  await client.dial(server.getMultiaddrs())
+  await until('the server is close, but not kept alive', async () => {
+    const tags = [...(await client.peerStore.get(server.peerId)).tags.keys()]
+    return tags.includes('kad-close') && !tags.some((tag) => tag.startsWith('keep-alive'))
+  })
+})
+
+it('announces the content of old and new pins, although an earlier release has called its sweep complete', async (t) => {
+  const folder = await temporaryFolder()
+  const server = await startHost(asServer)
   let node: IpfsConnector | undefined
   t.after(async () => {
     await Promise.all([node?.stop(), server.stop()])

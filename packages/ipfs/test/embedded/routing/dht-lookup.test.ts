@@ -139,5 +139,6 @@ describe('the record of a name', { timeout: 60_000 }, () => {
     dht.servers.push(...newServers(100))
     const closest = names(closestTo(keyOfMultihash(name), dht.servers, 20))
     await until('the closest servers have it', () => closest.every((server) => holders.has(server)))
+    assert.ok(holders.size >= 30, `${holders.size} servers have it`)
   })
 })
