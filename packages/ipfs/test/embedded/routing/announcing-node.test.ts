@@ -11,6 +11,7 @@ import { ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { LevelDatastore } from 'datastore-level'
+import { UnixFS } from 'ipfs-unixfs'
 import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../../../src/connector.ts'
@@ -20,7 +21,7 @@ import { AMINO_DHT_PROTOCOL } from '../../../src/embedded/routing/public-network
 import { createEmbeddedConnector } from '../../../src/embedded/thread/embedded-connector.ts'
 import { AddressGuard } from '../../../src/embedded/transport/address-guard.ts'
 import { DialGuard } from '../../../src/embedded/transport/dial-guard.ts'
-import { type Dag, randomDag, streamOf } from '../../blocks.ts'
+import { type Dag, node as dagNode, randomBlock, streamOf } from '../../blocks.ts'
 import { quiet, temporaryFolder } from '../embedded-node.ts'
 import { until } from './simulated-dht.ts'
 
@@ -34,6 +35,12 @@ const startHost = (dht: typeof asServer) =>
     streamMuxers: [yamux()],
     services: { identify: identify(), ping: ping(), dht }
   })
+
+function randomFolder(): Dag {
+  const files = [randomBlock(), randomBlock()]
+  const root = dagNode(files, new UnixFS({ type: 'directory' }).marshal())
+  return { root: root.cid, blocks: [...files, root] }
+}
 
 it('does not mark the closest servers as peers that libp2p must dial again', async (t) => {
   const server = await startHost(asServer)
@@ -86,7 +93,7 @@ it('announces the content of old and new pins, although an earlier release has c
     for (const { cid } of blocks) await until(`${cid} is announced`, () => isStored(cid))
   }
 
-  const [old, recent] = [randomDag(2), randomDag(2)]
+  const [old, recent] = [randomFolder(), randomFolder()]
   await start('none')
   await pin(old)
   await node!.stop()
