@@ -4,7 +4,7 @@
 
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
-import { IpfsRequestError } from '../errors.ts'
+import { IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
 import type { Allowance } from './allowance.ts'
 import { parseCid } from './cids.ts'
 import { contentOf } from './file-content.ts'
@@ -33,7 +33,7 @@ async function entryAt(
     return await exporter(path, storage(read, signal, allowance), { signal })
   } catch (error) {
     signal.throwIfAborted()
-    if (error instanceof IpfsRequestError) throw error
+    if ([IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError].some((kind) => error instanceof kind)) throw error
     const notFound = (error as Error).name === 'NotFoundError'
     const reason = notFound ? 'there is no such link' : (error as Error).message
     throw new IpfsRequestError(`cannot resolve ${path}: ${reason}`, notFound ? 'not-found' : 'failed', { cause: error })

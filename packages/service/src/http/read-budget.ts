@@ -65,10 +65,7 @@ export class ReadBudget {
 
   /** The share of one answer. It ends with the answer. */
   open(response: ServerResponse): Share {
-    const share = new Share(this, response.req.socket, response)
-    if (response.closed) share.close()
-    else response.once('close', () => share.close())
-    return share
+    return new Share(this, response.req.socket, response)
   }
 
   /** Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs. */
@@ -146,14 +143,15 @@ export class Share implements Allowance {
   readonly #budget: ReadBudget
   readonly #socket: Socket
   readonly #response: ServerResponse | undefined
-  readonly #sentBefore: number
+  /** Undefined until the share is used. An answer from memory never uses it. */
+  #sentBefore: number | undefined
   readonly #waiting: (() => void)[] = []
   #keptBytes = 0
   #blockBytes = 0
   #silentWork = 0
   #isClosed = false
-  #progressMs = performance.now()
-  #observedMs = this.#progressMs
+  #progressMs = 0
+  #observedMs = 0
   /** The memory that counts for the budget: `max(keptBytes, blockBytes)`, because the last block is usually one of those that are kept. */
   heldBytes = 0
   /** The bytes of the answer that the system has taken. */
@@ -166,7 +164,15 @@ export class Share implements Allowance {
     this.#budget = budget
     this.#socket = socket
     this.#response = response
-    this.#sentBefore = socket.bytesWritten
+  }
+
+  /** @returns the bytes that the connection had sent before */
+  #start(): number {
+    this.#sentBefore = this.#socket.bytesWritten
+    this.#progressMs = this.#observedMs = performance.now()
+    if (this.#response?.closed === true) this.close()
+    else this.#response?.once('close', () => this.close())
+    return this.#sentBefore
   }
 
   get isShort(): boolean {
@@ -179,6 +185,7 @@ export class Share implements Allowance {
   }
 
   hold(bytes: number): void {
+    if (this.#sentBefore === undefined) this.#start()
     this.#keptBytes += bytes
     const heldBytes = this.#isClosed ? 0 : Math.max(this.#keptBytes, this.#blockBytes)
     const change = heldBytes - this.heldBytes
@@ -216,7 +223,7 @@ export class Share implements Allowance {
   /** Looks at the connection. @returns for how long the answer has waited for its client. The time in the queues of the peer does not count */
   waitedMs(nowMs: number): number {
     const { bytesWritten, writableLength } = this.#socket
-    const newBytes = bytesWritten - writableLength - this.#sentBefore - this.sentBytes
+    const newBytes = bytesWritten - writableLength - (this.#sentBefore ?? this.#start()) - this.sentBytes
     if (newBytes > 0) {
       this.sentBytes += newBytes
       this.debt = Math.max(0, this.debt - newBytes)

@@ -231,8 +231,8 @@ async function* refs(
   next.pushAll(roots)
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
     const bytes = await read(cid)
-    const links = linksOf(cid, bytes)
-    const names = cid.code === DAG_PB ? decodeNamed(bytes).Links.map(({ Name }) => Name ?? '') : []
+    const named = cid.code === DAG_PB ? decodeNamed(bytes).Links : undefined
+    const links = named?.map(({ Hash }) => Hash) ?? linksOf(cid, bytes)
     const heldBytes = 3 * bytes.length + CID_BYTES * links.length
     allowance.hold(heldBytes)
     for (const [at, link] of links.entries()) {
@@ -241,7 +241,7 @@ async function* refs(
       const values: Readonly<Record<string, string>> = {
         '<src>': String(cid),
         '<dst>': String(link),
-        '<linkname>': names[at] ?? ''
+        '<linkname>': named?.[at]?.Name ?? ''
       }
       const ref = format.replace(/<(?:src|dst|linkname)>/g, (key) => values[key]!)
       if (isNew || !isUnique) yield { Ref: ref.toWellFormed(), Err: '' }
