@@ -1,4 +1,4 @@
-/** How a node finds the public IPFS network. The addresses are those of `autoconf/fallbacks.go` in boxo 0.43.0, without the one for QUIC. */
+/** How a node finds the public IPFS network. The addresses are those of `autoconf/fallbacks.go` in boxo 0.42.0, without the one for QUIC. */
 
 /** The bootstrap nodes of the public network, over TCP. Their names are resolved at each dial. */
 export const BOOTSTRAP_MULTIADDRS: readonly string[] = [
