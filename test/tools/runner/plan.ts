@@ -81,6 +81,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/tools/runner/run-file.test.ts': ['long'],
 
   'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
+  'test/attacks/readers.e2e.ts': ['long', 'release'],
   'test/e2e/damaged-folder.e2e.ts': ['quick', 'long', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],

@@ -31,10 +31,15 @@ describe('the patched libraries', () => {
   it('are installed in the versions that the manifest and the README name', () => {
     const read = (path: string | URL) => readFileSync(path, 'utf8')
     const manifest = JSON.parse(read(new URL('../../package.json', import.meta.url))) as { peerDependencies: object }
+    // The last version of a range is the tested one. The others are those of earlier releases.
+    const versions = Object.entries(manifest.peerDependencies).map(([name, range]) => [
+      name,
+      range.split(' || ').at(-1)
+    ])
     const readme = read(new URL('../../src/library-patches/README.md', import.meta.url))
     const named = [...readme.matchAll(/\| `([^`]+)` (\d[\d.]+) \|/g)].map(([, name, version]) => [name, version])
-    assert.deepEqual(Object.fromEntries(named), manifest.peerDependencies)
-    for (const [name, version] of Object.entries(manifest.peerDependencies)) {
+    assert.deepEqual(Object.fromEntries(named), Object.fromEntries(versions))
+    for (const [name, version] of versions) {
       const installed = JSON.parse(read(findPackageJSON(name, import.meta.url)!)) as { version: string }
       assert.equal(installed.version, version, name)
     }
