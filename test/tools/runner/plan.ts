@@ -9,7 +9,7 @@ export interface Group {
   readonly files: readonly string[]
   /** The tier of each file that `LISTED` does not name. So no file can be left out by mistake. */
   readonly tier: Tier
-  /** Files at a time on two processors, outside of the tier `release`. Many unit tests wait for timers and sockets. */
+  /** Files at a time on two processors, outside of the tier `release`. Many unit and end-to-end tests wait for timers and sockets. */
   readonly concurrency: number
   /** The most milliseconds for one test, outside of the tier `release`. */
   readonly timeoutMs: number
@@ -34,7 +34,7 @@ export const GROUPS: readonly Group[] = [
     name: 'e2e',
     files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'],
     tier: 'long',
-    concurrency: 2,
+    concurrency: 3,
     timeoutMs: 600_000
   }
 ]
