@@ -92,7 +92,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
     for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
   })
   server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
-    peer.backup.restoreSeries(JSON.stringify(body), query.isPartial, signal)
+    peer.backup.restoreSeries(JSON.stringify(body ?? null), query.isPartial, signal)
   )
   server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
   server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>
