@@ -18,8 +18,12 @@ import { Dags } from './hostile-dags.ts'
 const MIB = 1024 * 1024
 const DEFAULT_BYTES = readBudget.maxBytes
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await delay(10)
+async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  const endMs = performance.now() + 60_000
+  while (!(await condition())) {
+    assert.ok(performance.now() < endMs, `this is still false: ${condition}`)
+    await delay(10)
+  }
 }
 
 async function serve(
@@ -105,9 +109,7 @@ describe('the limits of the gateway', { timeout: 120_000 }, () => {
     assert.ok(readBudget.usedBytes <= 16 * MIB)
     assert.equal(String((await gateway.get(`/ipfs/${gateway.root}/page`)).body), 'page')
     const large = () => gateway.get(`/ipfs/${[...gateway.pinned].at(-1)}`, { range: `bytes=0-${20 * MIB - 1}` })
-    let answer = await large().catch(() => undefined)
-    while (answer?.status !== 206) answer = await large().catch(() => undefined)
-    assert.equal(answer.body.length, 20 * MIB)
+    await until(async () => (await large().catch(() => undefined))?.body.length === 20 * MIB)
   })
 
   it('disconnect the slowest clients if the system keeps too much for them', {
