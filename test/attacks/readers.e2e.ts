@@ -180,7 +180,7 @@ describe('a leader with hostile readers', () => {
     const peakBytes = Number(/VmHWM:\s+(\d+)/.exec(await readFile(`/proc/${leader.pid}/status`, 'utf8'))![1]) * 1024
     timesMs.sort((a, b) => a - b)
     t.diagnostic(
-      `peak ${Math.round(peakBytes / MIB)} MiB; ${timesMs.length} ordinary reads, ${repeatCount} repeated, median ${timesMs[timesMs.length >> 1]} ms, longest ${timesMs.at(-1)} ms; hostile ${JSON.stringify(Object.fromEntries(hostile.statuses))}`
+      `peak ${Math.round(peakBytes / MIB)} MiB; ${timesMs.length} ordinary reads, ${repeatCount} repeated, median ${timesMs[timesMs.length >> 1]} ms, longest ${timesMs.at(-1)} ms; term ${await termOf(leader)} of ${term}; hostile ${JSON.stringify(Object.fromEntries(hostile.statuses))}`
     )
     await until('a hostile request is answered', () => hostile.statuses.size > 0)
     assert.ok(peakBytes < MAX_MEMORY_BYTES, `the leader has used ${peakBytes} bytes`)
