@@ -1,6 +1,6 @@
 /**
- * Asks another node to dial this one. This is only the client of AutoNAT, so nobody can make this node dial. The libraries for libp2p are not used,
- * because they always serve too, and get no observed TCP address to confirm. Called by `outer-address.ts`.
+ * Asks another node to dial this one. This node does not serve AutoNAT, so it dials no address for a stranger. The AutoNAT libraries of libp2p are not
+ * used, because they always serve, and because identify gives them no observed TCP address to confirm. Called by `outer-address.ts`.
  *
  * @see https://github.com/libp2p/specs/tree/master/autonat
  */
