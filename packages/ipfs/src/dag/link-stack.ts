@@ -21,8 +21,13 @@ export class LinkStack {
 
   /** The first of them is the next to be popped. */
   pushAll(cids: readonly CID[]): void {
-    for (const cid of cids.toReversed()) this.#links.push(packCid(cid))
-    this.#allowance.hold(cids.reduce((sum, { bytes }) => sum + LINK_BYTES + bytes.length, 0))
+    this.pushPacked(cids.map(packCid))
+  }
+
+  /** @param links - as `packCid` makes them */
+  pushPacked(links: readonly string[]): void {
+    for (const link of links.toReversed()) this.#links.push(link)
+    this.#allowance.hold(links.reduce((sum, link) => sum + LINK_BYTES + link.length, 0))
   }
 
   pop(): CID | undefined {

@@ -6,10 +6,11 @@
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { cborLinks, joseLinks } from './cbor-links.ts'
-import { CBOR, DAG_CBOR, DAG_JOSE, DAG_JSON, DAG_PB, GIT_RAW, JSON_CODEC, RAW } from './cids.ts'
+import { CBOR, DAG_CBOR, DAG_JOSE, DAG_JSON, DAG_PB, GIT_RAW, JSON_CODEC, packCid, RAW } from './cids.ts'
 import { gitLinks } from './git-links.ts'
 import { jsonLinks } from './json-links.ts'
 import { isOnlyData, pbLinks } from './pb-links.ts'
+import { PbNode } from './pb-node.ts'
 
 /** Codecs without links: raw, plain CBOR, plain JSON, and signed libp2p records. */
 const LEAF_CODECS: ReadonlySet<number> = new Set([RAW, CBOR, JSON_CODEC, 0x72])
@@ -47,6 +48,16 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   } catch (cause) {
     throw malformedBlock(cid, cause)
   }
+}
+
+/** The same links as `packCid` makes them, which need much less memory. */
+export function packedLinksOf(cid: CID, bytes: Uint8Array): string[] {
+  try {
+    if (cid.code === DAG_PB) return new PbNode(bytes).links()
+  } catch {
+    // `linksOf` is less strict, or names the fault.
+  }
+  return linksOf(cid, bytes).map(packCid)
 }
 
 export const malformedBlock = (cid: CID, cause: unknown): IpfsRequestError =>

@@ -8,12 +8,14 @@
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
 
+import { encode } from '@ipld/dag-pb'
 import { murmur3128 } from '@multiformats/murmur3'
 import { threadTurns } from '@quorate/base'
 import { bytesOfName } from '@quorate/base/byte-names'
 import {
   exporter as exportEntry,
   NotFoundError,
+  NotUnixFSError,
   type ObjectNode,
   resolvers,
   type UnixFSDirectoryEntry,
@@ -24,19 +26,16 @@ import {
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { TooCostlyError, unlimited } from './allowance.ts'
-import { DAG_PB, packCid, RAW, unpackCid } from './cids.ts'
+import { DAG_PB, RAW, unpackCid } from './cids.ts'
 import type { OpenFile } from './file-content.ts'
 import { hasIpldPaths } from './ipld-path.ts'
 import { LinkStack } from './link-stack.ts'
-import { decodeNamed } from './pb-links.ts'
+import { PbNode } from './pb-node.ts'
 import { only, readContent } from './unixfs-content.ts'
 import { type BlockSource, fileNode, type NamedLinks, namedLinks, readBlock, readNode } from './unixfs-node.ts'
 
 export { walkPath } from 'ipfs-unixfs-exporter'
 export { blocksOfRange } from './range-blocks.ts'
-
-/** The memory of a link of a directory without its characters. */
-const LINK_BYTES = 256
 
 /** The file or directory at a path. Its `node` has no links and a document is not decoded, because that takes many times the memory of the block. */
 export async function exporter(
@@ -49,12 +48,26 @@ export async function exporter(
     const name = path.toString()
     return { type: 'object', cid: path, name, path: name, object: undefined, node, size: BigInt(node.length) }
   }
-  const entry = await exportEntry(path, blocks, options)
+  let last: { readonly node: PbNode; readonly bytes: number } | undefined
+  const read = (cid: CID): Promise<Uint8Array> => readBlock(blocks, cid)
+  /** The library reads only the block at the end of the path with this. It gets no links. */
+  async function* get(cid: CID): AsyncGenerator<Uint8Array> {
+    const block = await read(cid)
+    if (cid.code !== DAG_PB) return yield block
+    try {
+      last = { node: new PbNode(block), bytes: block.length }
+    } catch (error) {
+      throw new NotUnixFSError((error as Error).message)
+    }
+    const { data, linkCount } = last.node
+    yield linkCount === 0 ? block : encode({ ...(data && { Data: data }), Links: [] })
+  }
+  const entry = await exportEntry(path, { ...blocks, read, get } as BlockSource, options)
   if (entry.type === 'directory') {
     const { type, fanout = 0n } = entry.unixfs
     const digits = type === 'hamt-sharded-directory' ? (fanout - 1n).toString(16).length : 0
     const { cid, path: base } = entry
-    entry.node = { Links: [] }
+    entry.size = BigInt(last!.bytes)
     entry.entries = async function* ({ offset = 0, length = Number.POSITIVE_INFINITY, signal } = {}) {
       let at = 0
       for await (const found of entriesOf(cid, digits, blocks, signal)) {
@@ -63,11 +76,12 @@ export async function exporter(
       }
     }
   } else if (entry.type === 'file') {
-    const node = fileNode(entry.node.Links, entry.unixfs)
-    entry.node = { Links: [] }
+    const node = fileNode(last!.node.links(), entry.unixfs)
     entry.unixfs.blockSizes = []
     entry.content = (range = {}) => readContent(entry.cid, node, blocks, range)
   }
+  // The functions of the entry would keep the block.
+  last = undefined
   return entry
 }
 
@@ -80,33 +94,34 @@ async function* entriesOf(
 ): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
   const { allowance = unlimited } = blocks
   const shards = new LinkStack(allowance)
-  /** The next one is the last. */
-  const waiting: { link: string; name: string; size: number; depth: number }[] = []
-  const memoryOf = ({ link, name }: (typeof waiting)[number]): number => LINK_BYTES + link.length + 2 * name.length
-  const open = async (cid: CID, depth: number): Promise<void> => {
+  /** The blocks from the root to the current shard, each with the position of its next link. */
+  const path: { readonly node: PbNode; at: number }[] = []
+  const open = async (cid: CID): Promise<void> => {
     signal?.throwIfAborted()
-    if (depth > HASH_BITS) throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
-    const { Links } = decodeNamed(await readBlock(blocks, cid))
+    if (path.length > HASH_BITS)
+      throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
+    const node = new PbNode(await readBlock(blocks, cid))
     // The hash of a name leads to one place. With shards that repeat, a few blocks are a directory without end.
-    if (depth > 0 && Links.length > 0 && !shards.see(cid))
+    if (path.length > 0 && node.linkCount > 0 && !shards.see(cid))
       throw new TooCostlyError(`the directory ${root} is not listed, because it has the shard ${cid} more than once`)
-    let bytes = 0
-    for (const { Hash, Name = '', Tsize = 0 } of Links.reverse()) {
-      waiting.push({ link: packCid(Hash), name: Name, size: Tsize, depth })
-      bytes += memoryOf(waiting.at(-1)!)
-    }
-    allowance.hold(bytes)
+    path.push({ node, at: 0 })
+    allowance.hold(node.memory)
   }
   try {
-    await open(root, 0)
-    for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-      allowance.hold(-memoryOf(next))
-      const { link, name, size, depth } = next
-      if (digits > 0 && name.length <= digits) await open(unpackCid(link), depth + 1)
-      else yield { cid: unpackCid(link), name: name.slice(digits), size: BigInt(size) }
+    await open(root)
+    for (let shard = path.at(-1); shard !== undefined; shard = path.at(-1)) {
+      const { node } = shard
+      const at = shard.at++
+      if (at === node.linkCount) {
+        allowance.hold(-path.pop()!.node.memory)
+        continue
+      }
+      const [cid, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
+      if (digits > 0 && name.length <= digits) await open(cid)
+      else yield { cid, name: name.slice(digits), size: BigInt(node.size(at)) }
     }
   } finally {
-    allowance.hold(-waiting.reduce((sum, link) => sum + memoryOf(link), 0))
+    for (const { node } of path) allowance.hold(-node.memory)
   }
 }
 
@@ -216,6 +231,6 @@ async function find(
 /** Only the links of a shard count, whatever its block says that it is. */
 async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
   const node = await readNode(blocks, cid)
-  if (node instanceof Uint8Array) return namedLinks(decodeNamed(node).Links)
-  return node.type === 'directory' ? node : namedLinks(decodeNamed(await readBlock(blocks, cid)).Links)
+  if (node instanceof Uint8Array) return namedLinks(new PbNode(node))
+  return node.type === 'directory' ? node : namedLinks(new PbNode(await readBlock(blocks, cid)))
 }

@@ -3,14 +3,14 @@
  * `unixfs-content.ts`. Links are kept as strings, because a `CID` object is large and keeps its whole block in memory.
  */
 
-import type { PBLink } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import type { ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { Allowance } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
-import { blockKey, DAG_PB, IDENTITY, packCid } from './cids.ts'
-import { decodeNamed, plainLeafData } from './pb-links.ts'
+import { blockKey, DAG_PB, IDENTITY } from './cids.ts'
+import { plainLeafData } from './pb-links.ts'
+import { PbNode } from './pb-node.ts'
 
 /** Upper bounds for the memory of a node without its links, and of a link and a name without their characters. */
 const NODE_BYTES = 1024
@@ -82,18 +82,18 @@ const NO_ENDS = new Float64Array()
 
 function decodeNode(bytes: Uint8Array): UnixFsNode | undefined {
   try {
-    const { Data, Links } = decodeNamed(bytes)
-    if (Data === undefined) return undefined
-    const unixfs = UnixFS.unmarshal(Data)
-    if (!unixfs.isDirectory()) return fileNode(Links, unixfs)
+    const node = new PbNode(bytes)
+    if (node.data === undefined) return undefined
+    const unixfs = UnixFS.unmarshal(node.data)
+    if (!unixfs.isDirectory()) return fileNode(node.links(), unixfs)
     const branches = unixfs.type === 'hamt-sharded-directory' ? Number(unixfs.fanout ?? 0) : undefined
-    return { type: 'directory', branches, ...namedLinks(Links) }
+    return { type: 'directory', branches, ...namedLinks(node) }
   } catch {
     return undefined
   }
 }
 
-export function fileNode(links: readonly PBLink[], { type, data = NO_BYTES, blockSizes }: UnixFS): FileNode {
+export function fileNode(links: readonly string[], { type, data = NO_BYTES, blockSizes }: UnixFS): FileNode {
   let size = data.length
   const ends = blockSizes.length === 0 ? NO_ENDS : new Float64Array(blockSizes.length)
   for (const [at, bytes] of blockSizes.entries()) {
@@ -105,16 +105,19 @@ export function fileNode(links: readonly PBLink[], { type, data = NO_BYTES, bloc
     isSymlink: type === 'symlink',
     // An empty view would keep the block in memory.
     data: data.length === 0 ? NO_BYTES : data,
-    links: links.map(({ Hash }) => packCid(Hash)),
+    links,
     ends,
     size
   }
 }
 
-export function namedLinks(links: readonly PBLink[]): NamedLinks {
+export function namedLinks(node: PbNode): NamedLinks {
   const names = new Map<string, number>()
-  for (const [at, { Name }] of links.entries()) if (Name !== undefined && !names.has(Name)) names.set(Name, at)
-  return { names, links: links.map(({ Hash }) => packCid(Hash)) }
+  for (let at = 0; at < node.linkCount; at++) {
+    const name = node.name(at)
+    if (name !== undefined && !names.has(name)) names.set(name, at)
+  }
+  return { names, links: node.links() }
 }
 
 /** Without the bytes of a file. */

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 import { ByteCache } from '../../src/dag/byte-cache.ts'
-import { DAG_PB, parseCid } from '../../src/dag/cids.ts'
+import { DAG_PB, packCid, parseCid } from '../../src/dag/cids.ts'
 import { walkPath } from '../../src/dag/unixfs-exporter.ts'
 import { fileNode, readNode, type UnixFsNode } from '../../src/dag/unixfs-node.ts'
 import { block, collect, randomBlock } from '../blocks.ts'
@@ -49,7 +49,12 @@ it('reads a leaf as the libraries do, also with a changed byte or a lost end', a
     try {
       const { Data, Links } = decode(bytes)
       const unixfs = UnixFS.unmarshal(Data!)
-      return unixfs.isDirectory() ? undefined : fileNode(Links, unixfs)
+      return unixfs.isDirectory()
+        ? undefined
+        : fileNode(
+            Links.map(({ Hash }) => packCid(Hash)),
+            unixfs
+          )
     } catch {
       return undefined
     }

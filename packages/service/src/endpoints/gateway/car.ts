@@ -5,9 +5,17 @@
  */
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
-import { decode as decodePb } from '@ipld/dag-pb'
 import { ByteWriter } from '@quorate/base'
-import { BLOCK_WORK, inlineBytes, LinkStack, linksOf, NodeSet, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
+import {
+  BLOCK_WORK,
+  inlineBytes,
+  LinkStack,
+  NodeSet,
+  PbNode,
+  packedLinksOf,
+  type ReadableBlocks,
+  unlimited
+} from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { loadUnixfs } from './walk.ts'
 
@@ -62,7 +70,7 @@ async function* blocksBelow(
     // Decoding belongs to the turn of the read. A block that is malformed is still written.
     let failure: { readonly error: unknown } | undefined
     try {
-      if (links !== 'none') next.pushAll(links === 'all' ? linksOf(cid, bytes) : await shardsOf(bytes))
+      if (links !== 'none') next.pushPacked(links === 'all' ? packedLinksOf(cid, bytes) : await shardsOf(bytes))
     } catch (error) {
       failure = { error }
     }
@@ -72,13 +80,13 @@ async function* blocksBelow(
 }
 
 /** The name of a link to a shard is only the number of its branch. That of an entry goes on. */
-async function shardsOf(shard: Uint8Array): Promise<CID[]> {
+async function shardsOf(shard: Uint8Array): Promise<string[]> {
   const { UnixFS } = await import('ipfs-unixfs')
-  const { Data = new Uint8Array(), Links } = decodePb(shard)
-  const { fanout } = UnixFS.unmarshal(Data)
+  const node = new PbNode(shard)
+  const { fanout } = UnixFS.unmarshal(node.data ?? new Uint8Array())
   if (fanout === undefined) throw new Error('a shard of the directory does not say how many branches it has')
   const digits = (fanout - 1n).toString(16).length
-  return Links.filter(({ Name }) => Name?.length === digits).map(({ Hash }) => Hash)
+  return node.links().filter((_, at) => node.name(at)?.length === digits)
 }
 
 /** One part of the file, after its length as a varint. */

@@ -14,17 +14,18 @@ import {
   DAG_CBOR,
   DAG_JSON,
   DAG_PB,
-  decodeNamed,
   hashFunctionNamed,
   LinkStack,
-  linksOf,
   MAX_BLOCK_BYTES,
   type OpenFile,
+  PbNode,
+  packedLinksOf,
   RAW,
   type ReadableBlocks,
   readableBlocks,
   resolvePath,
-  unlimited
+  unlimited,
+  unpackCid
 } from '@quorate/ipfs/dag'
 import type { UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import { base58btc } from 'multiformats/bases/base58'
@@ -215,8 +216,8 @@ function natural(query: URLSearchParams, name: string): number | undefined {
 /** Limit of `format` of `refs`. Each placeholder in it can stand for a name as long as a block. */
 const MAX_FORMAT_CHARACTERS = 100
 const REFS_PER_TURN = 512
-/** The memory of a `CID` object with its text. */
-const CID_BYTES = 1024
+/** The memory of a packed link, and of its place in the block. */
+const LINK_BYTES = 128
 
 async function* refs(
   roots: readonly CID[],
@@ -231,21 +232,22 @@ async function* refs(
   next.pushAll(roots)
   for (let cid = next.pop(); cid !== undefined; cid = next.pop()) {
     const bytes = await read(cid)
-    const named = cid.code === DAG_PB ? decodeNamed(bytes).Links : undefined
-    const links = named?.map(({ Hash }) => Hash) ?? linksOf(cid, bytes)
-    const heldBytes = 3 * bytes.length + CID_BYTES * links.length
+    const named = cid.code === DAG_PB ? new PbNode(bytes) : undefined
+    const links = named?.links() ?? packedLinksOf(cid, bytes)
+    const heldBytes = 2 * bytes.length + LINK_BYTES * links.length
     allowance.hold(heldBytes)
-    for (const [at, link] of links.entries()) {
+    for (const [at, packed] of links.entries()) {
+      const link = unpackCid(packed)
       if (at % REFS_PER_TURN === REFS_PER_TURN - 1) await allowance.turn(64 * REFS_PER_TURN)
       const isNew = next.see(link)
       const values: Readonly<Record<string, string>> = {
         '<src>': String(cid),
         '<dst>': String(link),
-        '<linkname>': named?.[at]?.Name ?? ''
+        '<linkname>': named?.name(at) ?? ''
       }
       const ref = format.replace(/<(?:src|dst|linkname)>/g, (key) => values[key]!)
       if (isNew || !isUnique) yield { Ref: ref.toWellFormed(), Err: '' }
-      if (isNew && isRecursive) next.pushAll([link])
+      if (isNew && isRecursive) next.pushPacked([packed])
     }
     allowance.hold(-heldBytes)
   }

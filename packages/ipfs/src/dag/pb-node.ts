@@ -1,0 +1,115 @@
+/**
+ * Reads DAG-PB as strictly as `@ipld/dag-pb` does, but makes no object for a link. The library needs 30 MB and 90 ms for a block with 40,000 links, and
+ * a part of that memory is hidden from the garbage collector. Names are exact (`base/src/byte-names.ts`).
+ *
+ * @see https://ipld.io/specs/codecs/dag-pb/spec/
+ */
+
+import { nameOfBytes } from '@quorate/base/byte-names'
+
+/** The tags of Protocol Buffers, for a node and for a link. */
+const [DATA, LINK] = [0x0a, 0x12]
+const [HASH, NAME, SIZE] = [0x0a, 0x12, 0x18]
+/** The numbers for each link: the start and end of its CID, those of its name (-1 without one), and its size. */
+const NUMBERS = 5
+const VERSION_0 = 0x12
+
+export class PbNode {
+  readonly data: Uint8Array | undefined
+  readonly #bytes: Buffer
+  readonly #links: number[] = []
+  #at = 0
+
+  /** Keeps the block. @throws if it is malformed */
+  constructor(block: Uint8Array) {
+    this.#bytes = Buffer.from(block.buffer, block.byteOffset, block.length)
+    let mayLink = true
+    while (this.#at < block.length) {
+      const tag = this.#varint(block.length)
+      const end = this.#endOfField(block.length)
+      if (tag === LINK && mayLink) this.#readLink(end)
+      else if (tag === DATA && this.data === undefined) {
+        this.data = block.subarray(this.#at, end)
+        mayLink = this.#links.length === 0
+      } else throw new Error(`a node of DAG-PB cannot have the tag ${tag} at this place`)
+      this.#at = end
+    }
+  }
+
+  get linkCount(): number {
+    return this.#links.length / NUMBERS
+  }
+
+  /** The bytes that this keeps. */
+  get memory(): number {
+    return this.#bytes.length + 8 * this.#links.length
+  }
+
+  /** As `packCid` makes it. */
+  link(index: number): string {
+    return this.#bytes.toString('latin1', this.#links[NUMBERS * index], this.#links[NUMBERS * index + 1])
+  }
+
+  links(): string[] {
+    return Array.from({ length: this.linkCount }, (_, index) => this.link(index))
+  }
+
+  name(index: number): string | undefined {
+    const [start, end] = [this.#links[NUMBERS * index + 2]!, this.#links[NUMBERS * index + 3]!]
+    if (start < 0) return undefined
+    const text = this.#bytes.toString('utf8', start, end)
+    return text.includes('\ufffd') ? nameOfBytes(this.#bytes.subarray(start, end)) : text
+  }
+
+  size(index: number): number {
+    return this.#links[NUMBERS * index + 4]!
+  }
+
+  #readLink(end: number): void {
+    if (this.#varint(end) !== HASH) throw new Error('a link does not begin with its CID')
+    const cidEnd = this.#endOfField(end)
+    const cidStart = this.#at
+    const version = this.#numberOfCid(cidEnd)
+    if (version > 1 && version !== VERSION_0) throw new Error(`a link has a CID of version ${version}`)
+    // The codec and the hash function.
+    for (let count = version === VERSION_0 ? 0 : 2; count > 0; count--) this.#numberOfCid(cidEnd)
+    if (this.#numberOfCid(cidEnd) !== cidEnd - this.#at) throw new Error('the hash of a link has a wrong length')
+    this.#at = cidEnd
+    let [nameStart, nameEnd, size] = [-1, -1, 0]
+    for (let last = HASH; this.#at < end; ) {
+      const tag = this.#varint(end)
+      if (tag === NAME && last === HASH) {
+        nameEnd = this.#endOfField(end)
+        nameStart = this.#at
+        this.#at = nameEnd
+      } else if (tag === SIZE && last !== SIZE) size = this.#varint(end)
+      else throw new Error(`a link cannot have the tag ${tag} at this place`)
+      last = tag
+    }
+    this.#links.push(cidStart, cidEnd, nameStart, nameEnd, size)
+  }
+
+  #numberOfCid(limit: number): number {
+    const start = this.#at
+    const value = this.#varint(limit)
+    if (this.#at - start > 1 && (this.#bytes[this.#at - 1] === 0 || this.#at - start > 9))
+      throw new Error('a number in the CID of a link is too long')
+    return value
+  }
+
+  /** Reads the length of a field. */
+  #endOfField(limit: number): number {
+    const length = this.#varint(limit)
+    if (length > limit - this.#at) throw new Error('the data ends inside a field')
+    return this.#at + length
+  }
+
+  #varint(limit: number): number {
+    for (let value = 0, factor = 1; factor < 2 ** 64 && this.#at < limit; factor *= 128) {
+      const byte = this.#bytes[this.#at++]!
+      value += (byte & 0x7f) * factor
+      if (byte < 0x80) return value
+    }
+    throw new Error('a number does not end')
+  }
+}
