@@ -93,7 +93,7 @@ const peerInfo: PeerInfo = {
   addresses: [address],
   clusterPeers: [peer],
   clusterPeersAddresses: [address],
-  version: '0.9.0',
+  version: '0.10.0',
   commit: '',
   rpcProtocolVersion: '/quorate/rpc/1',
   error: '',

@@ -15,7 +15,16 @@ const onlyUses = new WeakSet<Uint8Array>()
 /** By their size. */
 const spare = new Map<number, ArrayBufferLike[]>()
 let spareBytes = 0
+let isMapping = false
 let idle: NodeJS.Timeout | undefined
+
+/**
+ * Whether new buffers are resizable ones, whose pages V8 takes from the system and gives back. That is slower. But if thousands of buffers of `malloc`
+ * are not returned, they leave holes of hundreds of MiB in its heap.
+ */
+export function mapBlockBuffers(isOn: boolean): void {
+  isMapping = isOn
+}
 
 /** The buffer has any content. */
 export function takeBlockBuffer(bytes: number): Buffer {
@@ -23,7 +32,8 @@ export function takeBlockBuffer(bytes: number): Buffer {
   const size = Math.ceil(bytes / STEP_BYTES) * STEP_BYTES
   const used = spare.get(size)?.pop()
   if (used !== undefined) spareBytes -= size
-  const buffer = used ?? Buffer.allocUnsafeSlow(size).buffer
+  const buffer =
+    used ?? (isMapping ? new ArrayBuffer(size, { maxByteLength: size }) : Buffer.allocUnsafeSlow(size).buffer)
   taken.add(buffer)
   return Buffer.from(buffer, 0, bytes)
 }

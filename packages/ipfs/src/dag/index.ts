@@ -5,7 +5,7 @@
  */
 
 export * from './allowance.ts'
-export { markOnlyUse, returnPiece } from './block-buffers.ts'
+export { mapBlockBuffers, markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
 export * from './cid-text.ts'
 export * from './cids.ts'

@@ -70,7 +70,7 @@ export class PbNode {
     const cidEnd = this.#endOfField(end)
     const cidStart = this.#at
     const version = this.#numberOfCid(cidEnd)
-    if (version > 1 && version !== VERSION_0) throw new Error(`a link has a CID of version ${version}`)
+    if (version !== 1 && version !== VERSION_0) throw new Error(`a link has a CID of version ${version}`)
     // The codec and the hash function.
     for (let count = version === VERSION_0 ? 0 : 2; count > 0; count--) this.#numberOfCid(cidEnd)
     if (this.#numberOfCid(cidEnd) !== cidEnd - this.#at) throw new Error('the hash of a link has a wrong length')

@@ -16,6 +16,8 @@ const MIN_BODY_PIECE_BYTES = 256
 /** Smaller reads are parsed at once. A larger one can take 10 ms, if it is a body with chunks of one byte. */
 const SMALL_READ_BYTES = 2048
 
+const isUpload = ({ method }: IncomingMessage): boolean => method === 'POST' || method === 'PUT'
+
 const turns = new Turns(256)
 
 /** Call it after the server has its listeners for `request`, and before it has connections. */
@@ -95,7 +97,9 @@ class Line {
         return
       }
       const found = bytes.indexOf(END_OF_HEAD, this.#latest?.complete === false ? at + MIN_BODY_PIECE_BYTES : at)
-      const end = found === -1 ? bytes.length : found + END_OF_HEAD.length
+      // Only a request that uploads may take so much time at once.
+      const maxBytes = this.#latest?.complete === false && !isUpload(this.#latest) ? SMALL_READ_BYTES : bytes.length
+      const end = Math.min(at + maxBytes, found === -1 ? bytes.length : found + END_OF_HEAD.length)
       this.#parse(end - at === bytes.length ? bytes : bytes.subarray(at, end))
       at = end
     }

@@ -9,11 +9,12 @@ import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Semaphore, threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import type { Allowance } from '@quorate/ipfs/dag'
+import { type Allowance, mapBlockBuffers } from '@quorate/ipfs/dag'
+import { limitGarbage } from './garbage-limit.ts'
 import { SlowLane } from './slow-lane.ts'
 
 const MIB = 1024 * 1024
-const DEFAULT_BYTES = 128 * MIB
+const DEFAULT_BYTES = 80 * MIB
 /** The part of the budget that stays in use after requests were dropped. So they are not sorted again for each block. */
 const KEPT_PART = 7 / 8
 /** A request that holds no more than this is dropped last, unless it has stalled. A block of the usual size fits. */
@@ -23,6 +24,9 @@ const PROVEN_BYTES = 8 * MIB
 const STALLED_MS = 2000
 /** A large request that has not begun is refused, unless another one has waited for its client for this long. */
 const PATIENCE_MS = 50
+/** The requests for one root are a crowd if they hold this part of the budget. They count as slower by `CROWD_MS`, so that other content is still sent. */
+const CROWD_PART = 1 / 4
+const CROWD_MS = 500
 const SWEEP_INTERVAL_MS = 1000
 
 /** Work is counted in bytes, and each byte of the answer pays for one. A request with more debt is costly. A quarter of it suffices in a shortage. */
@@ -38,6 +42,8 @@ const MAX_COSTLY_WAIT_MS = 3000
 const MAX_DELAY_MS = 4000
 /** In a shortage, so many new requests begin in each round of the running ones. */
 const NEW_PER_ROUND = 4
+/** With more requests that hold memory, garbage is limited as in a shortage. */
+const MANY_SHARES = 128
 
 export class ReadBudget {
   /** Limit of the memory of all shares. */
@@ -48,6 +54,8 @@ export class ReadBudget {
   readonly #costly = new Map<Share, number>()
   readonly #lane = new SlowLane<Share>()
   readonly #entrance = new Semaphore(NEW_PER_ROUND)
+  /** For each root with requests at the entrance, when the last of them has passed it. */
+  readonly #lines = new Map<string, Promise<void>>()
   #usedBytes = 0
   #sweeper: NodeJS.Timeout | undefined
 
@@ -68,11 +76,21 @@ export class ReadBudget {
     return new Share(this, response.req.socket, response)
   }
 
-  /** Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs. */
-  async enter(signal: AbortSignal): Promise<void> {
-    const release = await this.#entrance.acquire()
-    if (!signal.aborted) await threadTurns.next()
-    release()
+  /**
+   * Await this before a request reads, if the budget is short. It holds no block yet, and the running requests get the time to send theirs.
+   * Requests for different roots take turns, so a crowd delays only itself.
+   */
+  async enter({ root }: Share, signal: AbortSignal): Promise<void> {
+    const pass = async (): Promise<void> => {
+      if (signal.aborted) return
+      const release = await this.#entrance.acquire()
+      await threadTurns.next()
+      release()
+    }
+    const passed = this.#lines.get(root)?.then(pass) ?? pass()
+    this.#lines.set(root, passed)
+    await passed
+    if (this.#lines.get(root) === passed) this.#lines.delete(root)
     signal.throwIfAborted()
   }
 
@@ -83,11 +101,13 @@ export class ReadBudget {
     else this.#shares.add(share)
     this.#sweeper ??= setTimeout(() => this.#sweep(), SWEEP_INTERVAL_MS).unref()
     if (bytes > 0 && this.#usedBytes > this.maxBytes) this.#makeRoom(share)
+    mapBlockBuffers(this.#usedBytes > this.maxBytes / 4)
+    if (bytes > 0 && (this.isShort || this.#shares.size > MANY_SHARES)) limitGarbage()
   }
 
   /** Resolves when it is the turn of a piece of costly work, or when the share has ended. */
   async waitInLane(share: Share): Promise<void> {
-    const turn = this.#lane.next(share, Math.min(share.debt / 1024, MAX_DELAY_MS))
+    const turn = this.#lane.next(share, delayOf(share))
     this.#costly.set(share, (this.#costly.get(share) ?? 0) + 1)
     if (this.#costly.size > MAX_COSTLY_REQUESTS)
       this.#costly
@@ -107,17 +127,24 @@ export class ReadBudget {
 
   #makeRoom(asking: Share): void {
     const nowMs = performance.now()
+    const byRoot = new Map<string, number>()
+    for (const { root, heldBytes } of this.#shares) byRoot.set(root, (byRoot.get(root) ?? 0) + heldBytes)
+    const isCrowd = ({ root, heldBytes }: Share): boolean => byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
     const ranked = Array.from(this.#shares, (share) => {
-      const waitedMs = share.waitedMs(nowMs)
-      const isSpared = waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
-      return { share, waitedMs, isSpared, waste: share.heldBytes * (waitedMs + PATIENCE_MS) }
+      // A costly request keeps its memory for long, although its client reads.
+      const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
+      const isSpared =
+        share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
+      const crowdMs = isCrowd(share) ? CROWD_MS : 0
+      return { share, waitedMs, isSpared, waste: share.heldBytes * (waitedMs + crowdMs + PATIENCE_MS) }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)
     const reason = `its memory for readers is in use (cluster.read_memory is ${this.maxBytes} bytes)`
     // A request that cannot fit must not push the others out.
     if (asking.heldBytes > this.maxBytes) asking.drop(reason)
     const mayRefuse = !asking.hasBegun && asking.heldBytes > SMALL_BYTES
     for (const { share, waitedMs, isSpared } of ranked) {
-      const isKeepingUp = share.hasBegun && (isSpared || waitedMs < PATIENCE_MS)
+      const isKeepingUp =
+        share.hasBegun && (isSpared || (waitedMs < PATIENCE_MS && (isCrowd(asking) || !isCrowd(share))))
       if (isKeepingUp && mayRefuse && this.#usedBytes > this.maxBytes) asking.drop(reason)
       if (this.#usedBytes <= this.maxBytes * (isKeepingUp || isSpared ? 1 : KEPT_PART)) return
       share.drop(reason)
@@ -133,6 +160,8 @@ export class ReadBudget {
     this.#sweeper = this.#shares.size > 0 ? this.#sweeper?.refresh() : undefined
   }
 }
+
+const delayOf = ({ debt }: Share): number => Math.min(debt / 1024, MAX_DELAY_MS)
 
 const TOO_MUCH_WORK = 'it has too many requests that need much work'
 
@@ -152,6 +181,8 @@ export class Share implements Allowance {
   #isClosed = false
   #progressMs = 0
   #observedMs = 0
+  /** What the request reads. Its owner sets it. */
+  root = ''
   /** The memory that counts for the budget: `max(keptBytes, blockBytes)`, because the last block is usually one of those that are kept. */
   heldBytes = 0
   /** The bytes of the answer that the system has taken. */
@@ -177,6 +208,10 @@ export class Share implements Allowance {
 
   get isShort(): boolean {
     return this.#budget.isShort
+  }
+
+  get isRequest(): boolean {
+    return this.#response !== undefined
   }
 
   /** Whether it is too late for an answer with an error. */

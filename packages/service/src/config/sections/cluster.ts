@@ -194,7 +194,7 @@ export const clusterShape = {
     'Addresses that this peer does not announce: exact addresses, or `/ipcidr/` masks.'
   ),
   readMemoryBytes: size(
-    '128MiB',
+    '80MiB',
     'The memory that all requests for content may use together, on the gateway, the REST API and the IPFS proxy. If it is in use, [the slowest readers are dropped](endpoints.md#limits).',
     { key: 'read_memory', omit: true }
   ),

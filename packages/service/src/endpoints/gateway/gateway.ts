@@ -7,7 +7,7 @@
 
 import { type Logger, Turns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { ByteCache, readableBlocks } from '@quorate/ipfs/dag'
+import { ByteCache, blockKey, readableBlocks } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { GatewaySection } from '../../config/sections/api.ts'
 import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
@@ -99,9 +99,10 @@ function register(
     const { 'service-worker': worker, 'cache-control': cacheControl = '' } = request.headers
     if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
+    share.root = blockKey(wanted.root)
     // An answer from memory needs nothing of the budget.
     if (readBudget.isShort && caches.answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined)
-      await readBudget.enter(signal)
+      await readBudget.enter(share, signal)
     await turns.next()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
       return reply.code(412).send()

@@ -1,13 +1,14 @@
 /** Follows a path through directories, and through the links in JSON and CBOR documents. Called by `content-answer.ts`. */
 
-import { threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { DAG_PB, followIpldPath, hasIpldPaths, type ReadableBlocks } from '@quorate/ipfs/dag'
+import { DAG_PB, followIpldPath, hasIpldPaths, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 
 /** A directory from the cache comes without waiting for a turn. */
 const NAMES_PER_TURN = 32
+/** The memory of a `CID` object. */
+const CID_BYTES = 1024
 
 let unixfs: Promise<typeof import('@quorate/ipfs/unixfs')> | undefined
 
@@ -34,10 +35,14 @@ export async function walk(
   const { followPath } = await loadUnixfs()
   const missing = (cause?: unknown): ApiError =>
     new ApiError('content-not-found', `no link named ${JSON.stringify(names.join('/'))} under ${root}`, { cause })
+  const { allowance = unlimited } = blocks
   const path = [root]
   let rest: readonly string[] = names.filter((name) => name !== '')
   while (rest.length > 0) {
-    if (path.length % NAMES_PER_TURN === 0) await threadTurns.next()
+    if (path.length % NAMES_PER_TURN === 0) {
+      allowance.hold(NAMES_PER_TURN * CID_BYTES)
+      await allowance.turn(NAMES_PER_TURN * CID_BYTES)
+    }
     const cid = path.at(-1)!
     if (hasIpldPaths(cid)) {
       const followed = await followIpldPath(cid, rest, blocks.read)

@@ -176,6 +176,8 @@ function register(
         if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
         if (extracted !== undefined) reply.headers(await extracted.read())
+        allowance.root = request.url
+        if (readBudget.isShort) await readBudget.enter(allowance, signal)
         await send(reply, await found.run({ ...found, request: request.raw, signal, allowance }), signal)
       } else if (forwarder !== undefined) {
         reply.hijack()

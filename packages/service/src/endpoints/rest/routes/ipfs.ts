@@ -19,6 +19,8 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
     const response = reply.raw
     const allowance = readBudget.open(response)
     const signal = AbortSignal.any([outer, allowance.controller.signal])
+    allowance.root = params.path
+    if (readBudget.isShort) await readBudget.enter(allowance, signal)
     const start = (): void => {
       response.writeHead(200, {
         ...headersOf(reply),
