@@ -49,7 +49,7 @@ const packages = {
   service: ['dashboard', 'backup', 'ipfs', 'raft', 'gossip', 'client', 'wire', 'base'],
   ctl: ['backup', 'client', 'wire', 'base'],
   backup: ['ipfs', 'client', 'base'],
-  dashboard: ['client'],
+  dashboard: ['client', 'base'],
   simulator: ['raft', 'gossip', 'wire', 'base'],
   ipfs: ['wire', 'base'],
   raft: ['wire', 'base'],

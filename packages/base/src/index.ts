@@ -4,11 +4,13 @@
  * @packageDocumentation
  */
 
+export { BoundedMap } from './bounded-map.ts'
 export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.ts'
 export { CallGroups, type CallGroupsInit } from './call-groups.ts'
 export { Deadline } from './deadline.ts'
 export { freeBytes } from './free-bytes.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
+export { Lock } from './lock.ts'
 export {
   isContainerBridge,
   isLinkLocalIp,
@@ -18,8 +20,10 @@ export {
   type MachineAddress,
   machineAddresses
 } from './machine.ts'
+export { Backoff, backoffMs, pause } from './pause.ts'
 export { type RetryInit, retry } from './retry.ts'
 export { Semaphore } from './semaphore.ts'
+export { LoopWorker, Tasks } from './tasks.ts'
 export { asError, errorMessage } from './thrown.ts'
 export { noteConnection, Turns, threadTurns } from './turns.ts'
 export type { AbortOptions, Logger, Startable, TextLogger } from './types.ts'

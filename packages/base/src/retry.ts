@@ -1,6 +1,6 @@
 /** Repeats a call until it succeeds, with growing pauses. */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { Backoff } from './pause.ts'
 import type { AbortOptions } from './types.ts'
 
 export interface RetryInit extends AbortOptions {
@@ -20,13 +20,12 @@ export interface RetryInit extends AbortOptions {
 export async function retry<T>(attempt: () => Promise<T>, init: RetryInit): Promise<T> {
   const { firstPauseMs, longestPauseMs = firstPauseMs, timeoutMs = Number.POSITIVE_INFINITY, signal } = init
   const endMs = performance.now() + timeoutMs
-  for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
+  for (const backoff = new Backoff(firstPauseMs, longestPauseMs); ; await backoff.wait(signal)) {
     signal?.throwIfAborted()
     try {
       return await attempt()
     } catch (error) {
-      if (init.isTemporary?.(error) === false || performance.now() + pauseMs > endMs) throw error
+      if (init.isTemporary?.(error) === false || performance.now() + backoff.ms > endMs) throw error
     }
-    await delay(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => signal?.throwIfAborted())
   }
 }

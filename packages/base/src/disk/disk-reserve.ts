@@ -10,6 +10,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { Lock } from '../lock.ts'
 import { errorMessage } from '../thrown.ts'
 import type { TextLogger } from '../types.ts'
 import { isDiskFull } from './errors.ts'
@@ -113,7 +114,7 @@ class Reserve implements DiskReserve {
   #checked = Promise.withResolvers<void>()
   #cancel: (() => void) | undefined
   /** Checks, creation and deletion run one after the other. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #lock = new Lock()
 
   constructor(init: DiskReserveInit) {
     this.#init = init
@@ -136,7 +137,7 @@ class Reserve implements DiskReserve {
     let wanted = bytes + MARGIN_BYTES
     let isTight = this.#freeBytes < wanted + PLENTY_BYTES && (await this.#readFree()) < wanted + TIGHT_BYTES
     for (let hasWaited = false; ; isTight = true) {
-      const lent = isTight ? await this.#alone(() => this.#lend(wanted, frees)) : 0
+      const lent = isTight ? await this.#lock.run(() => this.#lend(wanted, frees)) : 0
       let failure: unknown
       let regained = 0
       try {
@@ -145,7 +146,7 @@ class Reserve implements DiskReserve {
         if (!isDiskFull(error)) throw error
         failure = error
       } finally {
-        if (lent > 0) regained = await this.#alone(() => this.#takeBack(lent, frees))
+        if (lent > 0) regained = await this.#lock.run(() => this.#takeBack(lent, frees))
       }
       this.#freeBytes = 0
       this.#tell('none')
@@ -166,21 +167,22 @@ class Reserve implements DiskReserve {
   }
 
   release(): Promise<boolean> {
-    return this.#alone(() => this.#giveUp())
+    return this.#lock.run(() => this.#giveUp())
   }
 
   async stop(): Promise<void> {
     this.#state = 'stopped'
     this.#checked.resolve()
     this.#cancel?.()
-    await this.#turn
+    await this.#lock.idle()
   }
 
   #watch(delayMs: number): void {
     if (this.#state === 'stopped') return
     const { clock = systemTimers, intervalMs = DEFAULT_INTERVAL_MS } = this.#init
     this.#cancel = clock.after(delayMs, () => {
-      void this.#alone(() => this.#look())
+      void this.#lock
+        .run(() => this.#look())
         .catch((error: unknown) =>
           this.#init.logger?.warn(`Could not read the free disk space: ${errorMessage(error)}`)
         )
@@ -292,11 +294,5 @@ class Reserve implements DiskReserve {
     this.#space = space
     this.#init.logger?.warn(`Space left on the disk of ${this.#init.folder}: ${space}`)
     this.#onSpace(space)
-  }
-
-  #alone<T>(task: () => Promise<T>): Promise<T> {
-    const next = this.#turn.then(task)
-    this.#turn = next.catch(() => {})
-    return next
   }
 }

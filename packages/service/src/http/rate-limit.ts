@@ -5,6 +5,7 @@
  */
 
 import { isIP } from 'node:net'
+import { BoundedMap } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Sender } from './authenticate.ts'
 
@@ -21,16 +22,16 @@ export interface RateLimitInit {
 export class RateLimit {
   readonly #perSecond: number
   readonly #burst: number
-  readonly #maxClients: number
   /** Times are counted in requests, of which `perSecond` pass in a second. The least recently used entry is first. */
-  readonly #addresses = new Map<string, number>()
+  readonly #addresses: Map<string, number>
   /** Apart from the addresses, so that strangers cannot push these out. */
-  readonly #accounts = new Map<string, number>()
+  readonly #accounts: Map<string, number>
 
   constructor({ rateLimit, rateLimitBurst }: RateLimitInit, maxClients = MAX_CLIENTS) {
     this.#perSecond = rateLimit
     this.#burst = rateLimitBurst || rateLimit
-    this.#maxClients = maxClients
+    this.#addresses = new BoundedMap(maxClients)
+    this.#accounts = new BoundedMap(maxClients)
   }
 
   /**
@@ -53,7 +54,6 @@ export class RateLimit {
   #take(table: Map<string, number>, key: string, now: number): ApiError | undefined {
     const refusal = this.#refusal(table, key, now)
     const fullAt = Math.max(table.get(key) ?? now, now) + (refusal === undefined ? 1 : 0)
-    if (!table.delete(key) && table.size >= this.#maxClients) table.delete(table.keys().next().value!)
     table.set(key, fullAt)
     return refusal
   }

@@ -1,6 +1,7 @@
 /** The pages that list a directory and describe a document. */
 
 import { escapeName } from '@quorate/base/byte-names'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { type Allowance, unlimited } from '@quorate/ipfs/dag'
 
 /** Increase it when the page changes, so that browsers load it again. */
@@ -44,7 +45,7 @@ export async function directoryPage(
     if (isCut) break
     // An escaped character takes up to nine, and much longer to make.
     if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
-    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatSize(size)}`
+    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(Number(size), 'binary')}`
     rows.push(row)
     nameCharacters += name.length
     rowCharacters += row.length
@@ -67,7 +68,7 @@ ${isCut ? `<p>Only the first ${rows.length} entries are listed.</p>\n` : ''}`
 export const documentPage = (cid: string, format: string, bytes: number): string =>
   page(
     cid,
-    `<p>A block of ${format} with ${formatSize(BigInt(bytes))}.</p>
+    `<p>A block of ${format} with ${formatBytes(bytes, 'binary')}.</p>
 <p>Download <a href="?format=${format}&amp;download=true">the block</a>, or <a href="?format=car">a CAR file</a> with all that it links to.</p>\n`
   )
 
@@ -87,10 +88,3 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "'": '&#39;'
 }
 const escapeHtml = (text: string): string => text.replace(/[&<>"']/g, (character) => ESCAPES[character]!)
-
-function formatSize(bytes: bigint): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  let [value, unit] = [Number(bytes), 0]
-  for (; value >= 1024 && unit < units.length - 1; unit++) value /= 1024
-  return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`
-}

@@ -5,6 +5,7 @@
  */
 
 import { isIP } from 'node:net'
+import { BoundedMap } from '@quorate/base'
 import { ApiError, RouteNotFoundError } from '@quorate/client/api'
 import { cidText } from '@quorate/ipfs/dag'
 import type { FastifyRequest } from 'fastify'
@@ -29,7 +30,7 @@ export class Locator {
   readonly #names: Pick<Names, 'resolve'>
   readonly #stopping: AbortSignal
   /** For hosts without a DNSLink, when to ask again, by `performance.now()`. For the others, `site`. */
-  readonly #known = new Map<string, number | 'site'>()
+  readonly #known = new BoundedMap<string, number | 'site'>(MAX_HOSTS)
 
   constructor(names: Pick<Names, 'resolve'>, stopping: AbortSignal) {
     this.#names = names
@@ -95,9 +96,9 @@ export class Locator {
     const known = this.#known.get(name)
     if (typeof known !== 'number') return false
     if (known <= performance.now()) {
-      this.#remember(name, performance.now() + RECHECK_MS)
+      this.#known.set(name, performance.now() + RECHECK_MS)
       this.#names.resolve(name, { signal: this.#stopping }).then(
-        () => this.#remember(name, 'site'),
+        () => this.#known.set(name, 'site'),
         () => undefined
       )
     }
@@ -124,18 +125,12 @@ export class Locator {
         const ignored = isAbsent ? ignoredHost(request.raw, SECTION) : undefined
         throw ignored === undefined ? error : new ApiError('content-not-found', ignored, { cause: error })
       }
-      this.#remember(host.name, performance.now() + RECHECK_MS)
+      this.#known.set(host.name, performance.now() + RECHECK_MS)
       return await this.#byPath(request, host, address, signal)
     }
-    this.#remember(host.name, 'site')
+    this.#known.set(host.name, 'site')
     if (address.form === 'ipns-record') throw notRecord(host.name)
     return ofName(host.name, resolved, address.parts, address, true)
-  }
-
-  #remember(name: string, value: number | 'site'): void {
-    this.#known.delete(name)
-    if (this.#known.size >= MAX_HOSTS) this.#known.delete(this.#known.keys().next().value!)
-    this.#known.set(name, value)
   }
 }
 

@@ -3,7 +3,7 @@
  * questions to the members are collected and paced. Created by `gateway.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { matchesCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
@@ -56,7 +56,7 @@ export class NearBlocks {
       const wishes = new Map(this.#waiting.entries().take(CIDS_PER_ROUND))
       for (const key of wishes.keys()) this.#waiting.delete(key)
       await this.#ask(wishes)
-      if (wishes.size > 0) await delay(PAUSE_MS, undefined, { signal: this.#stopping }).catch(() => undefined)
+      if (wishes.size > 0) await pause(PAUSE_MS, this.#stopping)
     }
     this.#roundCount--
   }
