@@ -12,10 +12,8 @@ import { type CidString, type NameContent, type Pin, parseContentPath } from '@q
 import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import type { ListedName } from '../name-ports.ts'
 import type { CopySurvey } from '../pins/status/copy-survey.ts'
-import type { BackupApi, Members, PinsetReader, TrashApi } from '../ports.ts'
-import type { VersionStore } from '../version-ports.ts'
+import type { BackupApi, ListedName, Members, PinsetReader, TrashApi, VersionStore } from '../ports.ts'
 
 const NAMES_AT_ONCE = 16
 /** For all names together. `doctor` waits six seconds for the list. */

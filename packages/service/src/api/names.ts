@@ -1,6 +1,6 @@
 /** The cluster's own names as the endpoints get them: a peer that must not change the cluster only lists them. */
 
-import type { OwnNames } from '../name-ports.ts'
+import type { OwnNames } from '../ports.ts'
 import type { NameContents } from './name-content.ts'
 
 export function guardNames(

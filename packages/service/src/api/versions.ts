@@ -17,8 +17,7 @@ import type { AddEntry } from '@quorate/ipfs'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'
 import { type ChainComponents, chainOf } from '../pins/status/shard-chain.ts'
 import { leastCopies } from '../pins/upload/copies.ts'
-import type { Members, Pins, PinsApi } from '../ports.ts'
-import type { ChangeOptions, Follows, VersionStore, VersionsApi } from '../version-ports.ts'
+import type { ChangeOptions, Follows, Members, Pins, PinsApi, VersionStore, VersionsApi } from '../ports.ts'
 import type { ContentOperations } from './content.ts'
 
 const FIRST_PAUSE_MS = 50

@@ -5,9 +5,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import type { CreateNameOptions, ListedName, OwnName, OwnNames, PublishOptions, SavedName } from '../name-ports.ts'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
+import type { CreateNameOptions, ListedName, OwnName, OwnNames, PublishOptions, SavedName } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { NameReceiver } from './followed-names.ts'

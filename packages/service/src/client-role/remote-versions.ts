@@ -2,10 +2,10 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
+import type { SeriesParts } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
-import type { SeriesParts } from '../version-ports.ts'
 import type { NameReceiver } from './followed-names.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'
 

@@ -5,7 +5,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { NameValue, PeerIdString } from '@quorate/client/api'
-import type { KeyType } from '../name-ports.ts'
+import type { KeyType } from '../ports.ts'
 
 /** Limits the memory that names use on all peers. */
 export const MAX_NAMES = 1000

@@ -49,13 +49,13 @@ import type {
   PinRecordReader,
   Pins,
   ReplicatedPinset,
+  SeriesParts,
   Servers,
   Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
-import type { SeriesParts } from '../../version-ports.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
 import { type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'

@@ -2,7 +2,7 @@
 
 import { ApiError } from '@quorate/client/api'
 import * as z from 'zod'
-import type { OwnNames } from '../../name-ports.ts'
+import type { OwnNames } from '../../ports.ts'
 import { readExtra } from './extras.ts'
 
 const VERSION = 1

@@ -5,7 +5,7 @@
 
 import { json } from 'node:stream/consumers'
 import { BadRequestError } from '@quorate/client/api'
-import type { OwnName, OwnNames } from '../../name-ports.ts'
+import type { OwnName, OwnNames } from '../../ports.ts'
 import type { Command, Commands, ProxyCall } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'
 import { type KubosKey, keyOf, keyWriter } from './key-commands.ts'

@@ -15,9 +15,8 @@ import {
   writePinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Names } from '../../ports.ts'
+import type { ChangeOptions, Follows, Names } from '../../ports.ts'
 import type { FollowState, Series } from '../../state/series.ts'
-import type { ChangeOptions, Follows } from '../../version-ports.ts'
 import {
   checkLasting,
   checkSeriesOptions,

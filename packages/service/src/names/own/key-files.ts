@@ -5,7 +5,7 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyFromRaw, privateKeyT
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { BadRequestError } from '@quorate/client/api'
-import type { CreateNameOptions, KeyFormat, KeyType } from '../../name-ports.ts'
+import type { CreateNameOptions, KeyFormat, KeyType } from '../../ports.ts'
 import type { StoredName } from '../../state/stored-name.ts'
 
 export const MAX_KEY_FILE_BYTES = 16 * 1024

@@ -3,7 +3,7 @@
 import { ApiError, BadRequestError, type PeerIdString, parsePeerId } from '@quorate/client/api'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
-import type { OwnName } from '../../name-ports.ts'
+import type { OwnName } from '../../ports.ts'
 import { MAX_LABEL_CHARACTERS, type StoredName, type StoredNames } from '../../state/stored-name.ts'
 
 /** A CID of version 1 with the codec `libp2p-key` begins with these bytes. */

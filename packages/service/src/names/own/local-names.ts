@@ -16,7 +16,7 @@ import type {
   OwnNames,
   PublishOptions,
   SavedName
-} from '../../name-ports.ts'
+} from '../../ports.ts'
 import type { OpErrorCode } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { NameOperation, StoredName } from '../../state/stored-name.ts'

@@ -5,7 +5,7 @@
 
 import { Activity, type BackgroundWorker, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { Announcement } from '../../name-ports.ts'
+import type { Announcement } from '../../ports.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { StoredName, StoredPublication } from '../../state/stored-name.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'

@@ -10,11 +10,10 @@ import {
   type PinOptions,
   versionLimits
 } from '@quorate/client/api'
-import type { OwnName, OwnNames } from '../../name-ports.ts'
+import type { ChangeOptions, OwnName, OwnNames, Switch, VersionStore } from '../../ports.ts'
 import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
 import { cidsOf, isNamed, pointsInto, type Series } from '../../state/series.ts'
 import type { NameOperation } from '../../state/stored-name.ts'
-import type { ChangeOptions, Switch, VersionStore } from '../../version-ports.ts'
 import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
 
 /** One more replaces the oldest, so that failed deployments cannot block a name. */

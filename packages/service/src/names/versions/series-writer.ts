@@ -11,12 +11,11 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Pins } from '../../ports.ts'
+import type { ChangeOptions, Pins } from '../../ports.ts'
 import { withCopiesOfRoot } from '../../state/claims.ts'
 import { MANAGED_BY } from '../../state/marks.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { Series, SeriesWrite } from '../../state/series.ts'
-import type { ChangeOptions } from '../../version-ports.ts'
 
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50

@@ -9,8 +9,15 @@ import { defaultPinOptions, type GlobalPinInfo, type PeerInfo, type Pin, type Ra
 import type { RestApiSection } from '../../../src/config/sections/api.ts'
 import { createRestApi } from '../../../src/endpoints/rest/rest-api.ts'
 import type { HttpListener } from '../../../src/http/http-listener.ts'
-import type { OwnNames } from '../../../src/name-ports.ts'
-import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, PeersApi, PinsApi } from '../../../src/ports.ts'
+import type {
+  AccessTokens,
+  ClusterEvents,
+  ClusterPeer,
+  ContentApi,
+  OwnNames,
+  PeersApi,
+  PinsApi
+} from '../../../src/ports.ts'
 
 export const cidV0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 export const cidV1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'

@@ -3,7 +3,7 @@
 import { ApiError, routes } from '@quorate/client/api'
 import { restoreNames, saveNames } from '../../../api/backup/names.ts'
 import type { Sender } from '../../../http/authenticate.ts'
-import type { OwnNames } from '../../../name-ports.ts'
+import type { OwnNames } from '../../../ports.ts'
 import { checkRecordTimes } from '../../publish-rights.ts'
 import type { RouteServer } from '../route-server.ts'
 

@@ -1,7 +1,45 @@
-/** The interface of the cluster's own IPNS names (`names/own/`, decision 0053). It belongs to those of `ports.ts`. */
+/** IPNS names: those that a peer resolves, and the cluster's own (`names/own/`, decision 0053). */
 
 import type { AbortOptions } from '@quorate/base'
-import type { NameContent, NameValue, PeerIdString } from '@quorate/client/api'
+import type { CidString, NameContent, NameValue, PeerIdString } from '@quorate/client/api'
+
+export interface ResolveOptions extends AbortOptions {
+  /** Looks the name up again, and fails instead of using an old answer. @default false */
+  readonly isFresh?: boolean
+}
+
+/** A name stands for `/ipfs/<root>/<segments>`. */
+export interface ResolvedName {
+  readonly root: CidString
+  readonly segments: readonly string[]
+  /** The sequence number of each IPNS record on the way, by key. */
+  readonly sequences?: ReadonlyMap<PeerIdString, bigint>
+  /** How much longer the answer may be cached. */
+  readonly ttlMs: number
+}
+
+/** An IPNS record that was verified. */
+export interface NameRecord {
+  readonly bytes: Uint8Array
+  readonly value: string
+  readonly sequence: bigint
+  /** As the record states it. It may reach beyond `expiresAtMs`. */
+  readonly ttlMs: number
+  readonly expiresAtMs: number
+}
+
+/**
+ * The names below `/ipns/` (`names/resolve/`). Calls reject with an `ApiError`: `bad-request` for an invalid name, `content-not-found` if it has no
+ * record, `ipfs-timeout` if the lookup failed, and `rate-limited` if too many names are being looked up.
+ */
+export interface Names {
+  /** Follows a key or a domain, also through other names. */
+  resolve(name: string, options?: ResolveOptions): Promise<ResolvedName>
+  /** The newest record of a key. */
+  record(key: string, options?: ResolveOptions): Promise<NameRecord>
+  /** Verifies a record, and keeps it in memory until it expires. A node that is not private also publishes it. */
+  put(key: string, bytes: Uint8Array, options?: AbortOptions): Promise<void>
+}
 
 export type KeyType = 'ed25519' | 'rsa' | 'secp256k1'
 /** The formats of `ipfs key export`. */

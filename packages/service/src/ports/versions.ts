@@ -1,4 +1,4 @@
-/** The interfaces of the versions of a name, and of pins that follow a name (decision 0056). They belong to those of `ports.ts`. */
+/** The versions of a name, and pins that follow a name (decision 0056). */
 
 import type { AbortOptions } from '@quorate/base'
 import type {

@@ -1,0 +1,18 @@
+/** The access tokens of the cluster. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { AccessToken, AccessTokenRequest, CreatedAccessToken } from '@quorate/client/api'
+
+export interface StoredToken extends AccessToken {
+  /** SHA-256 of the whole token. */
+  readonly hash: Uint8Array
+}
+
+/** The access tokens of the cluster (`access/cluster-tokens.ts`). Reads answer from memory. */
+export interface AccessTokens {
+  get(id: string): StoredToken | undefined
+  /** The oldest first. */
+  list(): readonly AccessToken[]
+  create(request: AccessTokenRequest, options?: AbortOptions): Promise<CreatedAccessToken>
+  revoke(id: string, options?: AbortOptions): Promise<void>
+}

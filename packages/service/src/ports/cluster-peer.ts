@@ -1,0 +1,30 @@
+/** The parts of a peer, as the endpoints see them. */
+
+import type { AbortOptions, WorkerStatus } from '@quorate/base'
+import type { PeerIdString } from '@quorate/client/api'
+import type { BackupApi } from './backups.ts'
+import type { ContentApi } from './content.ts'
+import type { PeersApi } from './members.ts'
+import type { ClusterHealth } from './monitor.ts'
+import type { OwnNames } from './names.ts'
+import type { PinsApi, SizesApi } from './pins.ts'
+import type { TrashApi } from './trash.ts'
+import type { Follows, VersionsApi } from './versions.ts'
+
+/** What the endpoints call (`api/cluster-peer.ts`). */
+export interface ClusterPeer {
+  readonly id: PeerIdString
+  readonly version: string
+  readonly pins: PinsApi
+  readonly sizes: SizesApi
+  readonly trash: TrashApi
+  readonly names: OwnNames
+  readonly versions: VersionsApi
+  readonly follows: Follows
+  readonly peers: PeersApi
+  readonly content: ContentApi
+  readonly backup: BackupApi
+  readonly health: ClusterHealth
+  /** The background work of this peer and of its embedded IPFS node. */
+  workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
+}
