@@ -33,12 +33,17 @@ export class DecodeError extends Error {
   }
 }
 
+/** A JSON Schema, as OpenAPI 3.1 uses it. */
+export type JsonSchema = { readonly [keyword: string]: JsonValue }
+
 /** Converts a value to JSON and back. `decode` throws {@link DecodeError}. */
 export interface Codec<T> {
   encode(value: T): JsonValue
   /** The text of `encode` in one line, made in less time. For the rows of long lists. */
   encodeLine?(value: T): string
   decode(value: unknown): T
+  /** Describes what `encode` writes. */
+  readonly schema?: JsonSchema | undefined
 }
 
 /** A string that does not match can be written between quotes as it is. */
@@ -119,10 +124,14 @@ function describe(value: unknown): string {
   return Array.isArray(value) ? 'an array' : `a ${typeof value}`
 }
 
+/** The error for a value of the wrong type. @param expected - such as `a string` */
+export const mismatch = (at: string, expected: string, value: unknown): DecodeError =>
+  new DecodeError(at, `expected ${expected}, got ${describe(value)}`)
+
 /** @throws {DecodeError} when the value is not an object */
 export function readObject(value: unknown, at: string): JsonObject {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as JsonObject
-  throw new DecodeError(at, `expected an object, got ${describe(value)}`)
+  throw mismatch(at, 'an object', value)
 }
 
 /** Returns `''` if the member is missing or null. @throws {DecodeError} when it is not a string */
