@@ -19,8 +19,9 @@ import {
 } from '@quorate/client/api'
 import type { IpfsConnector, LargestQuery, MeasuredPin, PinRoot, PinSizes } from '@quorate/ipfs'
 import type { Member, Members, Pins, SizesApi } from '../ports.ts'
-import { MAX_CIDS, MAX_LARGEST, rpcMethods } from '../rpc/methods.ts'
+import { MAX_LARGEST, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../rpc/schemas.ts'
 import { approximateBytes } from '../state/recent-list.ts'
 import { concerns } from '../tracker/decide.ts'
 

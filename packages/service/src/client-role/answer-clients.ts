@@ -17,8 +17,8 @@ import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
 import type { BackupState, ClusterPeer, Members, OwnNames, PeerMonitor, Servers, Trash } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
-import type { CallContext, PeerRpc } from '../rpc/peer-rpc.ts'
+import { rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
+import type { CallContext, Handler, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
 import { UPLOAD } from '../state/claims.ts'
 import type { OpResult } from '../state/ops.ts'
@@ -62,12 +62,22 @@ export interface AnswerClientsComponents {
 export function answerClients(components: AnswerClientsComponents, self: PeerIdString): void {
   const checks = createChecks(components, self)
   answerJoins(components, self, checks)
+  answerFollows(components, checks)
   answerPins(components, checks)
   answerTrash(components, checks.caughtUp)
   answerServers(components)
   answerTokens(components)
-  answerNames(components.rpc, components.ownNames, components.notReady)
+  answerNames(components.rpc, whenReady(components.ownNames, components.notReady))
   answerBackupState(components.rpc, components.backupState)
+}
+
+/** Returns a function that returns `local`, or throws `not-ready` with the reason why this server cannot answer yet. */
+export function whenReady<T>(local: T, notReady: () => string | undefined): () => T {
+  return () => {
+    const reason = notReady()
+    if (reason !== undefined) throw new ApiError('not-ready', reason)
+    return local
+  }
 }
 
 interface Checks {
@@ -78,10 +88,9 @@ interface Checks {
 }
 
 function createChecks({ raft, records, notReady }: AnswerClientsComponents, self: PeerIdString): Checks {
+  const readyRaft = whenReady(raft, notReady)
   const caughtUp: Checks['caughtUp'] = async (index, signal) => {
-    const reason = notReady()
-    if (reason !== undefined) throw new ApiError('not-ready', reason)
-    if (index <= raft.status().appliedIndex) return
+    if (index <= readyRaft().status().appliedIndex) return
     try {
       await raft.waitApplied(index, { signal: AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)]) })
     } catch (error) {
@@ -99,7 +108,7 @@ function createChecks({ raft, records, notReady }: AnswerClientsComponents, self
   return { caughtUp, checkSession }
 }
 
-/** Lets clients join, and follow the changes that concern them. */
+/** Lets clients join. */
 function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: Checks): void {
   const { rpc, raft, consensus, records, trust } = components
   const storingJoins = new StoringJoins()
@@ -139,7 +148,11 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
     const next = storingJoins.next({ ...record, storing: rights }, records.list())
     return { session: typeof next === 'number' ? next : await consensus.joinClient(next, { signal }) }
   })
+}
 
+/** Lets clients follow the changes that concern them, or all changes. */
+function answerFollows(components: AnswerClientsComponents, { caughtUp }: Checks): void {
+  const { rpc, raft, consensus } = components
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
     rpcMethods.cluster.follow,
@@ -172,8 +185,16 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
 /** Lets clients read and change the pinset. */
 function answerPins(components: AnswerClientsComponents, { caughtUp, checkSession }: Checks): void {
   const { rpc, raft, pins } = components
-  rpc.handle(rpcMethods.pins.get, async ({ cid, after }, { signal }) => {
-    await caughtUp(after, signal)
+  /** Answers once this server has the state that the client has seen. A write must be in the session of the client. */
+  function handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
+    rpc.handle(method, async (request, context) => {
+      const { after, stamp } = request as { readonly after: number; readonly stamp?: SessionStamp }
+      await caughtUp(after, context.signal)
+      if (stamp !== undefined) await checkSession(stamp, context)
+      return await handler(request, context)
+    })
+  }
+  handle(rpcMethods.pins.get, async ({ cid }) => {
     const { pin, kept } = await components.trash.lookUp(cid)
     return { pin: pin && encodePin(pin), kept }
   })
@@ -183,40 +204,28 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     for await (const [, record] of components.pinRecords({ signal }))
       if (!own || readPinHead(record, id).isHeld) yield record
   })
-  rpc.handle(rpcMethods.pins.refresh, async ({ consistency, after }, { signal }) => {
-    await caughtUp(after, signal)
+  handle(rpcMethods.pins.refresh, async ({ consistency }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })
     return { stale, index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.search, async ({ query, after }, { signal }) => {
-    await caughtUp(after, signal)
+  handle(rpcMethods.pins.search, async ({ query }, { signal }) => {
     const page = await pins.search({ ...query, after: query.after, statuses: undefined }, { signal })
     return { pins: page.pins.map(encodePin), next: page.next }
   })
-  rpc.handle(rpcMethods.pins.claims, async ({ cid, after }, { signal }) => {
-    await caughtUp(after, signal)
+  handle(rpcMethods.pins.claims, async ({ cid }, { signal }) => {
     return { json: JSON.stringify(pinClaimsCodec.encode(await pins.claims(cid, { signal }))) }
   })
-  rpc.handle(rpcMethods.pins.plan, async ({ options, after }, { signal }) => {
-    await caughtUp(after, signal)
+  handle(rpcMethods.pins.plan, async ({ options }) => {
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options)
     return { replicationFactorMin, replicationFactorMax, allocations: [...allocations] }
   })
-  rpc.handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, after }, context) => {
-    await caughtUp(after, context.signal)
-    await checkSession(stamp, context)
-    const pin = await pins.pin(cid, options, { signal: context.signal, stamp })
+  handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again }, { signal }) => {
+    const pin = await pins.pin(cid, options, { signal, stamp })
     const stored = again ? await pins.get(cid) : undefined
     return { pin: encodePin(stored ?? pin), index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp, after }, context) => {
-    await caughtUp(after, context.signal)
-    await checkSession(stamp, context)
-    const results = await pins.pinMany(requests, {
-      signal: context.signal,
-      stamp,
-      ...(isUpload && { holder: UPLOAD })
-    })
+  handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
+    const results = await pins.pinMany(requests, { signal, stamp, ...(isUpload && { holder: UPLOAD }) })
     const refusals = results.flatMap((error, at) =>
       error === undefined
         ? []
@@ -224,51 +233,31 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     )
     return { refusals, index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.unpin, async ({ cid, stamp, after, by, isUpload }, context) => {
-    await caughtUp(after, context.signal)
-    await checkSession(stamp, context)
-    const call = { signal: context.signal, stamp, by: by ?? `peer ${nameOfPeer(context.peer)}` }
+  handle(rpcMethods.pins.unpin, async ({ cid, stamp, by, isUpload }, { peer, signal }) => {
+    const call = { signal, stamp, by: by ?? `peer ${nameOfPeer(peer)}` }
     const pin = await pins.unpin(cid, isUpload ? { ...call, holder: UPLOAD } : call)
     return { pin: encodePin(pin), index: raft.status().appliedIndex }
   })
-  rpc.handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp, after }, context) => {
-    await caughtUp(after, context.signal)
-    await checkSession(stamp, context)
-    const pin = await pins.protect(cid, isProtected, { signal: context.signal, stamp })
+  handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp }, { signal }) => {
+    const pin = await pins.protect(cid, isProtected, { signal, stamp })
     return { pin: encodePin(pin), index: raft.status().appliedIndex }
   })
 }
 
 /** Lets clients create and revoke access tokens. */
 function answerTokens({ rpc, consensus }: AnswerClientsComponents): void {
-  rpc.handle(rpcMethods.tokens.create, async ({ record }, { signal }) => {
-    await consensus.createToken(decodeTokenRecord(record), { signal })
-    return null
-  })
-  rpc.handle(rpcMethods.tokens.revoke, async ({ id }, { signal }) => {
-    await consensus.revokeToken(id, { signal })
-    return null
-  })
+  rpc.handle(rpcMethods.tokens.create, ({ record }, { signal }) =>
+    consensus.createToken(decodeTokenRecord(record), { signal })
+  )
+  rpc.handle(rpcMethods.tokens.revoke, ({ id }, { signal }) => consensus.revokeToken(id, { signal }))
 }
 
 /** Lets clients manage the servers, and read the health of the cluster. */
 function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): void {
-  rpc.handle(rpcMethods.servers.add, async ({ peer }, { signal }) => {
-    await servers.add(peer, { signal })
-    return null
-  })
-  rpc.handle(rpcMethods.servers.admit, async (request, { signal }) => {
-    await servers.admit(request, { signal })
-    return null
-  })
-  rpc.handle(rpcMethods.servers.remove, async ({ peer }, { signal }) => {
-    await servers.remove(peer, { signal })
-    return null
-  })
-  rpc.handle(rpcMethods.servers.drain, async ({ peer, draining }, { signal }) => {
-    await servers.drain(peer, draining, { signal })
-    return null
-  })
+  rpc.handle(rpcMethods.servers.add, ({ peer }, { signal }) => servers.add(peer, { signal }))
+  rpc.handle(rpcMethods.servers.admit, (request, { signal }) => servers.admit(request, { signal }))
+  rpc.handle(rpcMethods.servers.remove, ({ peer }, { signal }) => servers.remove(peer, { signal }))
+  rpc.handle(rpcMethods.servers.drain, ({ peer, draining }, { signal }) => servers.drain(peer, draining, { signal }))
   rpc.handle(rpcMethods.servers.transfer, async ({ to }, { signal }) => ({
     leader: await servers.transfer(to, { signal })
   }))

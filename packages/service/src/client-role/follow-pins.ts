@@ -3,10 +3,9 @@
  * index. Used by `events/event-hub.ts` while somebody reads the events of this client.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import type { EventHubComponents } from '../events/event-hub.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { publishChange } from './follower.ts'
 import type { ServerLink } from './server-link.ts'
 
@@ -14,22 +13,21 @@ import type { ServerLink } from './server-link.ts'
 const SILENCE_MS = 6_000
 const RETRY_MS = 1_000
 
-export interface FollowPinsComponents {
-  readonly rpc: PeerRpc
-  readonly link: ServerLink
-}
-
-export function createFollowPins({ rpc, link }: FollowPinsComponents): EventHubComponents['followPins'] {
+export function createFollowPins(link: ServerLink): EventHubComponents['followPins'] {
   return async (listener, after) => {
     const stopping = new AbortController()
     const { signal } = stopping
     const begun = Promise.withResolvers<void>()
     let last = after
     const run = async (): Promise<void> => {
-      const rows = link.stream('follow the pins', { signal }, (server, inUse) => {
-        const request = last === undefined ? {} : { after: last }
-        return rpc.stream(server, rpcMethods.pins.changes, request, { signal: inUse, timeoutMs: SILENCE_MS })
-      })
+      const request = () => ({ after: last })
+      const rows = link.stream(
+        'follow the pins',
+        rpcMethods.pins.changes,
+        request,
+        { signal },
+        { timeoutMs: SILENCE_MS }
+      )
       for await (const { index, changes } of rows) {
         for (const change of changes) publishChange(listener, change, index)
         last = index
@@ -37,10 +35,8 @@ export function createFollowPins({ rpc, link }: FollowPinsComponents): EventHubC
       }
     }
     const repeat = async (): Promise<void> => {
-      while (!signal.aborted) {
-        await run().catch(begun.reject)
-        await delay(RETRY_MS, undefined, { signal }).catch(() => undefined)
-      }
+      do await run().catch(begun.reject)
+      while (await pause(RETRY_MS, signal))
     }
     // Everything before is unknown. Without `after`, the server says so.
     if (after !== undefined) listener({ type: 'restored' }, after)

@@ -1,13 +1,14 @@
 /** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
 
-import { ApiError, type CidString, ConsensusUnavailableError, type PeerIdString, type Pin } from '@quorate/client/api'
+import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, StoredToken } from '../ports.ts'
-import { MAX_CIDS, rpcMethods } from '../rpc/methods.ts'
-import type { CallOptions, PeerRpc } from '../rpc/peer-rpc.ts'
+import { type RpcRequest, rpcMethods, type StreamMethod, type UnaryMethod } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../rpc/schemas.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { splitBatch } from '../state/ops.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
-import type { ServerLink } from './server-link.ts'
+import type { ServerLink, Terms } from './server-link.ts'
 
 /** The server reads all pins before it sends the head. */
 const PINSET_TIMEOUT_MS = 120_000
@@ -18,19 +19,20 @@ const { backup } = rpcMethods
 export class RemoteBackupState implements BackupState {
   readonly #rpc: PeerRpc
   readonly #link: ServerLink
-  readonly #writeTimeoutMs: number
+  readonly #terms: Terms
 
   /** @param writeTimeoutMs - how long a server may take for a write */
   constructor(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number) {
     this.#rpc = rpc
     this.#link = link
-    this.#writeTimeoutMs = writeTimeoutMs
+    this.#terms = { timeoutMs: writeTimeoutMs }
   }
 
   /** The list fails with its server, because the next one would have another index. */
   pinset(signal: AbortSignal): Promise<PinsetRecords> {
-    return this.#ask('read the pinset', signal, async (server, call) => {
-      const stream = this.#rpc.stream(server, backup.pinset, null, { ...call, timeoutMs: PINSET_TIMEOUT_MS })
+    const what = 'read the pinset'
+    const opening = this.#link.ask(what, { signal }, async (server, inUse) => {
+      const stream = this.#rpc.stream(server, backup.pinset, null, { signal: inUse, timeoutMs: PINSET_TIMEOUT_MS })
       const rows = stream[Symbol.asyncIterator]()
       const close = async (): Promise<void> => void (await rows.return?.())
       const { done, value: head } = await rows.next()
@@ -51,14 +53,14 @@ export class RemoteBackupState implements BackupState {
       }
       return { ...head, records, [Symbol.asyncDispose]: close }
     })
+    return opening.catch(explainRefusal(what))
   }
 
   async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
     const found = new Map<CidString, Pin>()
     for (let from = 0; from < cids.length; from += MAX_CIDS) {
-      const records = await this.#ask('read pins', signal, (server, call) =>
-        Array.fromAsync(this.#rpc.stream(server, backup.pins, { cids: cids.slice(from, from + MAX_CIDS) }, call))
-      )
+      const request = { cids: cids.slice(from, from + MAX_CIDS) }
+      const records = await this.#collect('read pins', backup.pins, request, signal)
       for (const { pin } of records.map(decodePin)) found.set(pin.cid, pin)
     }
     return cids.map((cid) => found.get(cid))
@@ -67,54 +69,46 @@ export class RemoteBackupState implements BackupState {
   async restorePins(pins: readonly Pin[], signal: AbortSignal): ReturnType<BackupState['restorePins']> {
     const results: ({ pin: Pin; isNew: boolean } | Error)[] = []
     for (const some of splitBatch(pins.map(encodePin))) {
-      const rows = await this.#ask('restore pins', signal, (server, call) =>
-        Array.fromAsync(this.#rpc.stream(server, backup.restorePins, { pins: some }, call))
-      )
+      const rows = await this.#collect('restore pins', backup.restorePins, { pins: some }, signal)
       for (const row of rows)
         results.push(typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew })
     }
     return results
   }
 
-  tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
-    return this.#ask('read the tokens', signal, (server, call) =>
-      Array.fromAsync(this.#rpc.stream(server, backup.tokens, null, call), (record) => decodeTokenRecord(record))
+  async tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
+    return (await this.#collect('read the tokens', backup.tokens, null, signal)).map((record) =>
+      decodeTokenRecord(record)
     )
   }
 
   restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {
-    return this.#ask('restore a token', signal, (server, call) =>
-      this.#rpc.call(server, backup.restoreToken, { record: encodeTokenRecord(token) }, call)
-    )
+    return this.#call('restore a token', backup.restoreToken, { record: encodeTokenRecord(token) }, signal)
   }
 
   async *series(signal: AbortSignal): AsyncGenerator<string> {
-    yield* await this.#ask('read the versions and follows', signal, (server, call) =>
-      Array.fromAsync(this.#rpc.stream(server, backup.series, null, call))
-    )
+    yield* await this.#collect('read the versions and follows', backup.series, null, signal)
   }
 
   restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
-    return this.#ask('restore the versions and follows', signal, (server, call) =>
-      this.#rpc.call(server, backup.restoreSeries, { json, isPartial }, call)
-    )
+    return this.#call('restore the versions and follows', backup.restoreSeries, { json, isPartial }, signal)
   }
 
-  async #ask<T>(
-    what: string,
-    signal: AbortSignal,
-    ask: (server: PeerIdString, call: CallOptions) => Promise<T>
-  ): Promise<T> {
-    try {
-      return await this.#link.ask(what, { signal }, (server, inUse) =>
-        ask(server, { signal: inUse, timeoutMs: this.#writeTimeoutMs })
-      )
-    } catch (error) {
-      if (!(error instanceof ConsensusUnavailableError) || (error.cause as { code?: unknown })?.code !== 'forbidden')
-        throw error
-      const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
-      throw new ApiError('bad-request', message, { cause: error })
-    }
+  #call<M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) {
+    return this.#link.call(what, method, request, { signal }, this.#terms).catch(explainRefusal(what))
+  }
+
+  #collect<M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) {
+    return this.#link.collect(what, method, request, { signal }, this.#terms).catch(explainRefusal(what))
+  }
+}
+
+function explainRefusal(what: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ConsensusUnavailableError) || (error.cause as { code?: unknown })?.code !== 'forbidden')
+      throw error
+    const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
+    throw new ApiError('bad-request', message, { cause: error })
   }
 }
 

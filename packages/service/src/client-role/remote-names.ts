@@ -4,14 +4,14 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { ApiError } from '@quorate/client/api'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
 import type { CreateNameOptions, ListedName, OwnName, OwnNames, PublishOptions, SavedName } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { NameReceiver } from './followed-names.ts'
-import type { ServerLink } from './server-link.ts'
+import type { ServerLink, Terms } from './server-link.ts'
 
 const methods = rpcMethods.names
 
@@ -20,8 +20,6 @@ export interface RemoteNamesComponents {
   readonly link: ServerLink
   readonly received: Pick<NameReceiver, 'arrival'>
 }
-
-type Call = { readonly signal: AbortSignal; readonly timeoutMs: number }
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
 
@@ -34,24 +32,20 @@ const refuseKeys = (): Promise<never> =>
   )
 
 export class RemoteNames implements OwnNames {
-  readonly #rpc: PeerRpc
   readonly #parts: RemoteNamesComponents
-  readonly #timeoutMs: number
+  readonly #terms: Terms
 
   constructor(components: RemoteNamesComponents, writeTimeoutMs: number) {
-    this.#rpc = components.rpc
     this.#parts = components
-    this.#timeoutMs = writeTimeoutMs + NETWORK_LOOKUP_MS
+    this.#terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
   }
 
   list(options: AbortOptions = {}): Promise<readonly ListedName[]> {
-    return this.#ask('list the names', options, (server, call) =>
-      Array.fromAsync(this.#rpc.stream(server, methods.list, null, call))
-    )
+    return this.#parts.link.collect('list the names', methods.list, null, options, this.#terms)
   }
 
   get(which: string, options: AbortOptions = {}): Promise<OwnName> {
-    return this.#ask('read a name', options, (server, call) => this.#rpc.call(server, methods.get, { which }, call))
+    return this.#call('read a name', methods.get, { which }, options)
   }
 
   async create(label: string, options: CreateNameOptions = {}): Promise<OwnName> {
@@ -60,39 +54,38 @@ export class RemoteNames implements OwnNames {
       () => false,
       (error: unknown) => (codeOf(error) === 'name-not-found' ? true : Promise.reject(error))
     )
+    const { link, rpc } = this.#parts
     let attempts = 0
-    return await this.#change('create a name', options, async (server, call) => {
+    const created = await link.ask('create a name', options, async (server, signal) => {
+      const call = { ...this.#terms, signal }
       const isRepeated = attempts++ > 0
       try {
-        return await this.#rpc.call(server, methods.create, { label, keyType, bits }, call)
+        return await rpc.call(server, methods.create, { label, keyType, bits }, call)
       } catch (error) {
         // The earlier attempt has created it.
         if (!isFree || !isRepeated || codeOf(error) !== 'name-exists') throw error
-        return await this.#rpc.call(server, methods.get, { which: label }, call)
+        return await rpc.call(server, methods.get, { which: label }, call)
       }
     })
+    return await this.#arrived(created)
   }
 
-  publish(which: string, value: string, options: PublishOptions = {}): Promise<OwnName> {
+  async publish(which: string, value: string, options: PublishOptions = {}): Promise<OwnName> {
     const { ttlMs, lifetimeMs, ifValue } = options
-    return this.#change('publish a name', options, (server, call) =>
-      this.#rpc.call(server, methods.publish, { which, value, ttlMs, lifetimeMs, ifValue }, call)
+    return await this.#arrived(
+      await this.#call('publish a name', methods.publish, { which, value, ttlMs, lifetimeMs, ifValue }, options)
     )
   }
 
   async rename(which: string, label: string, options: AbortOptions = {}): Promise<OwnName> {
     const { id } = await this.get(which, options)
-    return await this.#change('rename a name', options, (server, call) =>
-      this.#rpc.call(server, methods.rename, { which: id, label }, call)
-    )
+    return await this.#arrived(await this.#call('rename a name', methods.rename, { which: id, label }, options))
   }
 
   async remove(which: string, options: AbortOptions = {}): Promise<OwnName> {
     // By its ID, so that a repeated call cannot remove a new name with the same label.
     const name = await this.get(which, options)
-    await this.#ask('remove a name', options, (server, call) =>
-      this.#rpc.call(server, methods.remove, { which: name.id }, call)
-    ).catch((error: unknown) => {
+    await this.#call('remove a name', methods.remove, { which: name.id }, options).catch((error: unknown) => {
       if (codeOf(error) !== 'name-not-found') throw error
     })
     await this.#parts.received.arrival(name.id, undefined)
@@ -101,9 +94,7 @@ export class RemoteNames implements OwnNames {
 
   async importKey(label: string, key: Uint8Array, options: AbortOptions = {}): Promise<OwnName> {
     checkKeyFileSize(key)
-    return await this.#change('import a key', options, (server, call) =>
-      this.#rpc.call(server, methods.importKey, { label, key }, call)
-    )
+    return await this.#arrived(await this.#call('import a key', methods.importKey, { label, key }, options))
   }
 
   exportKey(): Promise<Uint8Array> {
@@ -115,31 +106,27 @@ export class RemoteNames implements OwnNames {
   }
 
   restore(saved: SavedName, options: AbortOptions = {}): Promise<'restored' | 'present'> {
-    return this.#ask('restore a name', options, (server, call) => this.#rpc.call(server, methods.restore, saved, call))
+    return this.#call('restore a name', methods.restore, saved, options)
   }
 
-  #ask<T>(what: string, options: AbortOptions, ask: (server: PeerIdString, call: Call) => Promise<T>): Promise<T> {
-    return this.#parts.link.ask(what, options, (server, signal) => ask(server, { signal, timeoutMs: this.#timeoutMs }))
-  }
-
-  async #change(
+  #call<M extends UnaryMethod>(
     what: string,
-    options: AbortOptions,
-    ask: (server: PeerIdString, call: Call) => Promise<OwnName>
-  ): Promise<OwnName> {
-    const name = await this.#ask(what, options, ask)
+    method: M,
+    request: RpcRequest<M>,
+    options: AbortOptions
+  ): Promise<RpcResponse<M>> {
+    return this.#parts.link.call(what, method, request, options, this.#terms)
+  }
+
+  /** Waits until this client has received the changed name. */
+  async #arrived(name: OwnName): Promise<OwnName> {
     await this.#parts.received.arrival(name.id, name.revision)
     return name
   }
 }
 
-/** @param notReady - why this server cannot answer yet */
-export function answerNames(rpc: PeerRpc, local: OwnNames, notReady: () => string | undefined): void {
-  const names = (): OwnNames => {
-    const reason = notReady()
-    if (reason !== undefined) throw new ApiError('not-ready', reason)
-    return local
-  }
+/** @param names - throws if this server cannot answer yet */
+export function answerNames(rpc: PeerRpc, names: () => OwnNames): void {
   rpc.handleStream(methods.list, async function* (_request, { signal }) {
     yield* await names().list({ signal })
   })

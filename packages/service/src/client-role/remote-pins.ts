@@ -38,6 +38,8 @@ import { UPLOAD } from '../state/claims.ts'
 import { decodePin, readPinKey } from '../state/pin-codec.ts'
 import { asApiError, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
 
+const methods = rpcMethods.pins
+
 /** The server sends changes within 50 ms, and its log index each second. */
 const FOLLOWED_INTERVAL_MS = 100
 
@@ -78,10 +80,8 @@ export class RemotePins implements Pins {
   }
 
   async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
-    const { link, rpc, seen } = this.#parts
-    const { pin } = await link.ask('read a pin', call, (server, signal) =>
-      rpc.call(server, rpcMethods.pins.get, { cid, after: seen.index }, { signal })
-    )
+    const { link, seen } = this.#parts
+    const { pin } = await link.call('read a pin', methods.get, () => ({ cid, after: seen.index }), call)
     return pin && decodePin(pin).pin
   }
 
@@ -103,11 +103,9 @@ export class RemotePins implements Pins {
 
   /** If the server fails, the next one continues after the last pin. */
   async *#records(own: boolean, options: AbortOptions): AsyncGenerator<PinRecord> {
-    const { link, rpc, seen } = this.#parts
+    const { link, seen } = this.#parts
     let last = ''
-    const rows = link.stream('list the pins', options, (server, signal) =>
-      rpc.stream(server, rpcMethods.pins.list, { after: seen.index, own }, { signal })
-    )
+    const rows = link.stream('list the pins', methods.list, () => ({ after: seen.index, own }), options)
     for await (const record of rows) {
       const id = readPinKey(record)
       if (id <= last) continue
@@ -124,7 +122,7 @@ export class RemotePins implements Pins {
     const { rpc, seen } = this.#parts
     const { pin } = await this.#write('pin', call, async (server, stamp, again, limits) => {
       try {
-        return await rpc.call(server, rpcMethods.pins.pin, { cid, options, stamp, again, after: seen.index }, limits)
+        return await rpc.call(server, methods.pin, { cid, options, stamp, again, after: seen.index }, limits)
       } catch (error) {
         // The server refuses before it looks whether an earlier attempt was applied.
         throw again && isRefusal(error) ? unknownOutcome(error) : error
@@ -141,7 +139,7 @@ export class RemotePins implements Pins {
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
       const { refusals } = await this.#write('pin', call, (server, stamp, _again, limits) =>
-        rpc.call(server, rpcMethods.pins.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
+        rpc.call(server, methods.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
       )
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
       results.push(...some.map((_, at) => errors.get(at)))
@@ -150,26 +148,25 @@ export class RemotePins implements Pins {
   }
 
   async search({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
-    const { link, rpc, seen } = this.#parts
-    const { pins, next } = await link.ask('search the pins', call, (server, signal) =>
-      rpc.call(server, rpcMethods.pins.search, { query, after: seen.index }, { signal })
+    const { link, seen } = this.#parts
+    const { pins, next } = await link.call(
+      'search the pins',
+      methods.search,
+      () => ({ query, after: seen.index }),
+      call
     )
     return { pins: pins.map((record) => decodePin(record).pin), next }
   }
 
   async plan(options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
-    const { link, rpc, seen } = this.#parts
-    const planned = await link.ask('plan a pin', call, (server, signal) =>
-      rpc.call(server, rpcMethods.pins.plan, { options, after: seen.index }, { signal })
-    )
+    const { link, seen } = this.#parts
+    const planned = await link.call('plan a pin', methods.plan, () => ({ options, after: seen.index }), call)
     return { ...options, ...planned, cid: '', type: 'pin', maxDepth: -1, reference: undefined, timestampMs: Date.now() }
   }
 
   async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
-    const { link, rpc, seen } = this.#parts
-    const { json } = await link.ask('read the claims', call, (server, signal) =>
-      rpc.call(server, rpcMethods.pins.claims, { cid, after: seen.index }, { signal })
-    )
+    const { link, seen } = this.#parts
+    const { json } = await link.call('read the claims', methods.claims, () => ({ cid, after: seen.index }), call)
     return pinClaimsCodec.decode(JSON.parse(json))
   }
 
@@ -177,7 +174,7 @@ export class RemotePins implements Pins {
     const isUpload = call.holder === UPLOAD
     const { rpc, seen } = this.#parts
     const { pin } = await this.#write('unpin', call, (server, stamp, _again, limits) =>
-      rpc.call(server, rpcMethods.pins.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)
+      rpc.call(server, methods.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)
     )
     return decodePin(pin).pin
   }
@@ -185,16 +182,19 @@ export class RemotePins implements Pins {
   async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
     const { pin } = await this.#write('protect', call, (server, stamp, _again, limits) =>
-      rpc.call(server, rpcMethods.pins.protect, { cid, protected: isProtected, stamp, after: seen.index }, limits)
+      rpc.call(server, methods.protect, { cid, protected: isProtected, stamp, after: seen.index }, limits)
     )
     return decodePin(pin).pin
   }
 
   async refresh(consistency: ReadConsistency, call: AbortOptions = {}): Promise<boolean> {
     if (consistency === 'local') return false
-    const { link, rpc, seen } = this.#parts
-    const { stale, index } = await link.ask('read the latest pins', call, (server, signal) =>
-      rpc.call(server, rpcMethods.pins.refresh, { consistency, after: seen.index }, { signal })
+    const { link, seen } = this.#parts
+    const { stale, index } = await link.call(
+      'read the latest pins',
+      methods.refresh,
+      () => ({ consistency, after: seen.index }),
+      call
     )
     seen.through(index)
     return stale

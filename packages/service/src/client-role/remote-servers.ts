@@ -4,63 +4,47 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, RaftPeer, RebalanceProgress } from '@quorate/client/api'
 import type { AdmissionRequest, Servers } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import type { ServerLink } from './server-link.ts'
+import type { ServerLink, Terms } from './server-link.ts'
 
 /** Garbage is collected first, and the IPFS nodes read every pin before that. */
 const REBALANCE_SILENCE_MS = 60 * 60 * 1_000
 
+const { servers } = rpcMethods
+
 export class RemoteServers implements Servers {
-  readonly #rpc: PeerRpc
   readonly #link: ServerLink
-  readonly #timeoutMs: number
+  readonly #terms: Terms
 
   /** @param timeoutMs - how long a server may take */
-  constructor(components: { readonly rpc: PeerRpc; readonly link: ServerLink }, timeoutMs: number) {
-    this.#rpc = components.rpc
-    this.#link = components.link
-    this.#timeoutMs = timeoutMs
+  constructor(link: ServerLink, timeoutMs: number) {
+    this.#link = link
+    this.#terms = { timeoutMs }
   }
 
   async add(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
-    await this.#link.ask('add a peer', options, (server, signal) =>
-      this.#rpc.call(server, rpcMethods.servers.add, { peer }, { signal, timeoutMs: this.#timeoutMs })
-    )
+    await this.#link.call('add a peer', servers.add, { peer }, options, this.#terms)
   }
 
   async admit({ peer, storing }: AdmissionRequest, options: AbortOptions = {}): Promise<void> {
-    const request = { ...(peer !== undefined && { peer }), ...(storing !== undefined && { storing }) }
-    await this.#link.ask('admit a peer', options, (server, signal) =>
-      this.#rpc.call(server, rpcMethods.servers.admit, request, { signal, timeoutMs: this.#timeoutMs })
-    )
+    await this.#link.call('admit a peer', servers.admit, { peer, storing }, options, this.#terms)
   }
 
   async remove(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
-    await this.#link.ask('remove a peer', options, (server, signal) =>
-      this.#rpc.call(server, rpcMethods.servers.remove, { peer }, { signal, timeoutMs: this.#timeoutMs })
-    )
+    await this.#link.call('remove a peer', servers.remove, { peer }, options, this.#terms)
   }
 
   async drain(peer: PeerIdString, draining: boolean, options: AbortOptions = {}): Promise<void> {
-    await this.#link.ask('drain a peer', options, (server, signal) =>
-      this.#rpc.call(server, rpcMethods.servers.drain, { peer, draining }, { signal, timeoutMs: this.#timeoutMs })
-    )
+    await this.#link.call('drain a peer', servers.drain, { peer, draining }, options, this.#terms)
   }
 
   async transfer(to: PeerIdString | undefined, options: AbortOptions = {}): Promise<PeerIdString> {
-    const request = to === undefined ? {} : { to }
-    const { leader } = await this.#link.ask('hand leadership over', options, (server, signal) =>
-      this.#rpc.call(server, rpcMethods.servers.transfer, request, { signal, timeoutMs: this.#timeoutMs })
-    )
+    const { leader } = await this.#link.call('hand leadership over', servers.transfer, { to }, options, this.#terms)
     return leader
   }
 
   async *status(options: AbortOptions = {}): AsyncIterable<RaftPeer> {
     const seen = new Set<PeerIdString>()
-    const rows = this.#link.stream('read the status of the servers', options, (server, signal) =>
-      this.#rpc.stream(server, rpcMethods.servers.status, null, { signal })
-    )
-    for await (const row of rows) {
+    for await (const row of this.#link.stream('read the status of the servers', servers.status, null, options)) {
       if (seen.has(row.id)) continue
       seen.add(row.id)
       yield row
@@ -69,8 +53,6 @@ export class RemoteServers implements Servers {
 
   /** If the server fails, the next one begins again with the disks as they are then. */
   rebalance(options: AbortOptions = {}): AsyncIterable<RebalanceProgress> {
-    return this.#link.stream('move pins', options, (server, signal) =>
-      this.#rpc.stream(server, rpcMethods.servers.rebalance, null, { signal, timeoutMs: REBALANCE_SILENCE_MS })
-    )
+    return this.#link.stream('move pins', servers.rebalance, null, options, { timeoutMs: REBALANCE_SILENCE_MS })
   }
 }

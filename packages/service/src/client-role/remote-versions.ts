@@ -1,54 +1,49 @@
 /** The versions of names and the follows on a client, which asks a server, and the server's side of these calls. */
 
 import type { AbortOptions } from '@quorate/base'
-import { ApiError, encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
+import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
 import type { SeriesParts } from '../ports.ts'
-import { rpcMethods } from '../rpc/methods.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
 import type { NameReceiver } from './followed-names.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'
+import type { Terms } from './server-link.ts'
 
 /** Longer than the lookup of a name and an election. */
 const TIMEOUT_MS = 120_000
 
 const { series } = rpcMethods
 
-export interface RemoteSeriesComponents extends Pick<RemotePinsComponents, 'rpc' | 'link' | 'seen'> {
+export interface RemoteSeriesComponents extends Pick<RemotePinsComponents, 'link' | 'seen'> {
   readonly received: Pick<NameReceiver, 'arrival'>
 }
 
-export function remoteSeries({ rpc, link, seen, received }: RemoteSeriesComponents): SeriesParts {
-  async function ask<T extends { index: number }>(
+const termsOf = (what: string): Terms => ({
+  timeoutMs: TIMEOUT_MS,
+  ifUnknown: `cannot ${what}: a server runs an older version`
+})
+
+export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): SeriesParts {
+  async function ask<M extends UnaryMethod>(
     what: string,
-    options: AbortOptions,
-    call: (server: string, options: { signal: AbortSignal; timeoutMs: number }) => Promise<T>
-  ): Promise<T> {
-    const answer = await link.ask(what, options, (server, signal) =>
-      call(server, { signal, timeoutMs: TIMEOUT_MS }).catch((cause: unknown) => {
-        if ((cause as { code?: unknown }).code !== 'unknown-method') throw cause
-        throw new ApiError('not-ready', `cannot ${what}: a server runs an older version`, { cause })
-      })
-    )
-    seen.through(answer.index)
+    method: M,
+    request: RpcRequest<M>,
+    options: AbortOptions
+  ): Promise<RpcResponse<M>> {
+    const answer = await link.call(what, method, request, options, termsOf(what))
+    seen.through((answer as { readonly index: number }).index)
     return answer
   }
   const versionsIn = ({ json }: { json: string }) => nameVersionsCodec.decode(parseJson(json, 'the versions'))
   const pinIn = ({ pin }: { pin: Uint8Array }) => decodePin(pin).pin
   return {
     versions: {
-      list: (which, options = {}) =>
-        ask('list the versions', options, (server, call) => rpc.call(server, series.list, { which }, call)).then(
-          versionsIn
-        ),
+      list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
       stage: (which, cid, pin, { by, ...options } = {}) =>
-        ask('pin a version', options, (server, call) =>
-          rpc.call(server, series.stage, { which, cid, options: pin, by }, call)
-        ).then(pinIn),
+        ask('pin a version', series.stage, { which, cid, options: pin, by }, options).then(pinIn),
       async switchTo(which, to, { by, ...options } = {}) {
-        const answer = await ask('switch a name', options, (server, call) =>
-          rpc.call(server, series.switchTo, { which, ...to, by }, call)
-        )
+        const answer = await ask('switch a name', series.switchTo, { which, ...to, by }, options)
         const versions = versionsIn(answer)
         // The gateway of this client must serve the new version when the caller gets the answer.
         await received.arrival(parsePeerId(versions.key), answer.revision)
@@ -57,18 +52,13 @@ export function remoteSeries({ rpc, link, seen, received }: RemoteSeriesComponen
     },
     follows: {
       async list(options = {}) {
-        const { rows } = await ask('list the follows', options, async (server, call) => ({
-          rows: await Array.fromAsync(rpc.stream(server, series.follows, null, call)),
-          index: 0
-        }))
+        const rows = await link.collect('list the follows', series.follows, null, options, termsOf('list the follows'))
         return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
       },
       add: (path, pin, { by, ...options } = {}) =>
-        ask('follow a name', options, (server, call) =>
-          rpc.call(server, series.follow, { path, options: pin, by }, call)
-        ).then(pinIn),
+        ask('follow a name', series.follow, { path, options: pin, by }, options).then(pinIn),
       async end(path, { by, ...options } = {}) {
-        await ask('end a follow', options, (server, call) => rpc.call(server, series.unfollow, { path, by }, call))
+        await ask('end a follow', series.unfollow, { path, by }, options)
       }
     }
   }
@@ -78,20 +68,14 @@ export interface AnsweringServer {
   readonly appliedIndex: () => number
   /** Of a name; 0 if it does not exist. */
   readonly revisionOf: (id: string) => number
-  /** Why this server cannot answer yet. */
-  readonly notReady: () => string | undefined
 }
 
+/** @param ready - throws if this server cannot answer yet */
 export function answerSeries(
   rpc: PeerRpc,
-  local: SeriesParts,
-  { appliedIndex, revisionOf, notReady }: AnsweringServer
+  ready: () => SeriesParts,
+  { appliedIndex, revisionOf }: AnsweringServer
 ): void {
-  const ready = (): SeriesParts => {
-    const reason = notReady()
-    if (reason !== undefined) throw new ApiError('not-ready', reason)
-    return local
-  }
   const withIndex = <T extends object>(answer: T) => ({ ...answer, index: appliedIndex() })
   rpc.handle(series.list, async ({ which }, { signal }) =>
     withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })

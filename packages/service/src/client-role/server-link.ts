@@ -1,12 +1,12 @@
 /**
  * Finds a server for each call of a client. The client stays with one server. When it fails, the calls to it end and are repeated at the next one.
- * So every call through this file must be safe to repeat. Used by `remote-pins.ts`, `remote-servers.ts` and `follower.ts`.
+ * So every call through this file must be safe to repeat. Used by the `remote-*.ts` files and `follower.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { Backoff, errorMessage } from '@quorate/base'
 import {
+  ApiError,
   ConsensusUnavailableError,
   createApiError,
   type ErrorCode,
@@ -14,6 +14,8 @@ import {
   type PeerIdString
 } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
+import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
 /** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
 const FIND_SERVER_MS = 10_000
@@ -21,12 +23,29 @@ const PAUSE_FIRST_MS = 20
 const PAUSE_LONGEST_MS = 500
 
 export interface ServerLinkComponents {
+  readonly rpc: Pick<PeerRpc, 'call' | 'stream'>
   /** The servers that the client knows. */
   readonly servers: () => readonly PeerIdString[]
   readonly logger: Logger
   /** In [0, 1). @default Math.random */
   readonly random?: () => number
 }
+
+export interface Terms {
+  /** For each attempt. */
+  readonly timeoutMs?: number
+  /** No attempt begins after this time. */
+  readonly findMs?: number
+  /** The message of the `not-ready` error if a server does not know the method. @default the next server is asked */
+  readonly ifUnknown?: string
+}
+
+type Ask<T> = (server: PeerIdString, signal: AbortSignal) => Promise<T>
+
+/** A request, or a function that creates one for each attempt. */
+type Asked<M extends UnaryMethod | StreamMethod> = RpcRequest<M> | (() => RpcRequest<M>)
+
+const requestOf = <Q>(asked: Q | (() => Q)): Q => (asked instanceof Function ? asked() : asked)
 
 /** The client uses another server now. The call may have been carried out. */
 class ServerChangedError extends Error {
@@ -66,10 +85,17 @@ export const asApiError = (code: string, message: string, cause?: unknown): Erro
     ? createApiError(code as ErrorCode, message, { cause })
     : new Error(message, { cause })
 
-const asThrownThere = (error: unknown): unknown =>
-  (error as { name?: unknown }).name === 'RpcRemoteError'
-    ? asApiError(String((error as { code?: unknown }).code), errorMessage(error), error)
-    : error
+/** Throws an error that no other server would avoid, as the server has thrown it. */
+function throwIfFinal(error: unknown, ifUnknown: string | undefined): void {
+  const { name, code } = error as { name?: unknown; code?: unknown }
+  if (ifUnknown !== undefined && code === 'unknown-method') throw new ApiError('not-ready', ifUnknown, { cause: error })
+  if (isOfServer(error)) return
+  throw name === 'RpcRemoteError' ? asApiError(String(code), errorMessage(error), error) : error
+}
+
+/** The answer of a server, such as the missing voters, says more than the silence of another. */
+const moreTelling = (earlier: unknown, latest: unknown): unknown =>
+  [latest, earlier].find((error) => (error as Error | undefined)?.name === 'RpcRemoteError') ?? latest
 
 export class ServerLink {
   readonly #parts: ServerLinkComponents
@@ -125,75 +151,107 @@ export class ServerLink {
     this.#inUse = new AbortController()
   }
 
+  /** Calls a method as `ask` does. */
+  call<M extends UnaryMethod>(
+    what: string,
+    method: M,
+    request: Asked<M>,
+    options: AbortOptions,
+    terms: Terms = {}
+  ): Promise<RpcResponse<M>> {
+    return this.ask(what, { ...options, ...terms }, (server, signal) =>
+      this.#parts.rpc.call(server, method, requestOf(request), { ...terms, signal })
+    )
+  }
+
+  /** Reads a whole stream from one server. If that server fails, the next one begins again. */
+  collect<M extends StreamMethod>(
+    what: string,
+    method: M,
+    request: RpcRequest<M>,
+    options: AbortOptions,
+    terms: Terms = {}
+  ): Promise<RpcResponse<M>[number][]> {
+    return this.ask(what, { ...options, ...terms }, (server, signal) =>
+      Array.fromAsync(this.#parts.rpc.stream(server, method, request, { ...terms, signal }))
+    )
+  }
+
   /**
    * Calls `ask` with the server in use. If that server fails, calls it again with the next one.
    *
    * @param what - for the error message, like `read the pins`
-   * @param options - `findMs`: no attempt begins after this time
    * @throws {ConsensusUnavailableError} when no server answers
    * @throws {ApiError} the error of a server that answered
    */
   async ask<T>(
     what: string,
-    { signal, findMs = FIND_SERVER_MS }: AbortOptions & { readonly findMs?: number },
-    ask: (server: PeerIdString, signal: AbortSignal) => Promise<T>
+    { signal, findMs = FIND_SERVER_MS, ifUnknown }: AbortOptions & Omit<Terms, 'timeoutMs'>,
+    ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
     let failure: unknown
     /** Servers that this call passes over. They answer, and could not carry it out, so other calls stay with them. */
     let passed = 0
-    for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_LONGEST_MS)) {
+    const backoff = new Backoff(PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
+    for (; ; await backoff.wait(signal)) {
       signal?.throwIfAborted()
       const current = this.server()
       const server = this.#order[passed % this.#order.length]
-      if (server !== undefined) {
-        const limits = [signal, server === current ? this.#inUse.signal : undefined].filter((one) => one !== undefined)
-        try {
-          const answer = await ask(server, AbortSignal.any(limits))
-          this.answered(server)
-          return answer
-        } catch (error) {
-          signal?.throwIfAborted()
-          if (!isOfServer(error)) throw asThrownThere(error)
-          const { name } = error as Error
-          // The answer of a server, such as the missing voters, says more than the silence of another.
-          if (name === 'RpcRemoteError' || (failure as Error | undefined)?.name !== 'RpcRemoteError') failure = error
-          if (name === 'RpcUnreachableError' && server === current) this.leave(server, error)
-          else if (name !== ServerChangedError.name) passed++
-        }
+      try {
+        if (server !== undefined) return await this.#attempt(server, signal, ask)
+      } catch (error) {
+        signal?.throwIfAborted()
+        throwIfFinal(error, ifUnknown)
+        failure = moreTelling(failure, error)
+        const { name } = error as Error
+        if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
+        else if (name !== ServerChangedError.name) passed++
       }
-      if (performance.now() + pauseMs > endMs) break
-      await delay(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => signal?.throwIfAborted())
+      if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure)
     }
+  }
+
+  /** A call to the server in use ends when the client changes to another one. */
+  async #attempt<T>(server: PeerIdString, signal: AbortSignal | undefined, ask: Ask<T>): Promise<T> {
+    const limits = [signal, server === this.#order[0] ? this.#inUse.signal : undefined]
+    const answer = await ask(server, AbortSignal.any(limits.filter((one) => one !== undefined)))
+    this.answered(server)
+    return answer
+  }
+
+  #unanswered(what: string, failure: unknown): ConsensusUnavailableError {
     const known = this.#parts.servers().length
     const reason =
       known === 0
         ? 'this client knows no servers yet'
         : `none of ${known} servers answers. The last one failed with: ${errorMessage(failure)}`
-    throw new ConsensusUnavailableError(`cannot ${what}: ${reason}`, { cause: failure })
+    return new ConsensusUnavailableError(`cannot ${what}: ${reason}`, { cause: failure })
   }
 
   /**
-   * Yields the items that a server answers. If the server fails, calls `open` again with the next one.
-   *
-   * @param open - has to continue after the last item that it has yielded
+   * Yields the rows that a server answers. If the server fails, the next one is asked. So the request has to continue after the last row, or the
+   * caller has to skip the rows that come again.
    */
-  async *stream<T>(
+  async *stream<M extends StreamMethod>(
     what: string,
-    { signal }: AbortOptions,
-    open: (server: PeerIdString, signal: AbortSignal) => AsyncIterable<T>
-  ): AsyncGenerator<T> {
+    method: M,
+    request: Asked<M>,
+    options: AbortOptions,
+    terms: Terms = {}
+  ): AsyncGenerator<RpcResponse<M>[number]> {
     for (;;) {
-      const { server, items, first } = await this.ask(what, { ...(signal && { signal }) }, async (server, inUse) => {
-        const items = open(server, inUse)[Symbol.asyncIterator]()
+      const { server, items, first } = await this.ask(what, { ...options, ...terms }, async (server, inUse) => {
+        const rows = this.#parts.rpc.stream(server, method, requestOf(request), { ...terms, signal: inUse })
+        const items = rows[Symbol.asyncIterator]()
         return { server, items, first: await items.next() }
       })
       try {
         for (let item = first; item.done !== true; item = await items.next()) yield item.value
         return
       } catch (error) {
-        signal?.throwIfAborted()
-        if (!isOfServer(error)) throw asThrownThere(error)
+        options.signal?.throwIfAborted()
+        throwIfFinal(error, terms.ifUnknown)
         this.leave(server, error)
       } finally {
         await items.return?.()

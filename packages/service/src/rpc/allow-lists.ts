@@ -3,7 +3,8 @@
  * refused, whatever `methods.ts` says of it. Used by `peer-rpc.ts`.
  */
 
-import { type RpcMethod, rpcMethods } from './methods.ts'
+import type { RpcMethod } from './method.ts'
+import { rpcMethods } from './methods.ts'
 
 /** `storing`: a member that only stores. `uninvited`: any other peer that knows the secret. */
 export type PeerLimit = 'storing' | 'uninvited'

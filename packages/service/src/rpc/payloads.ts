@@ -6,7 +6,8 @@
 import { errorMessage } from '@quorate/base'
 import { decode, encode, Tokenizer } from 'cborg'
 import type { z } from 'zod'
-import type { RpcMethod, RpcRequest, RpcResponse } from './methods.ts'
+import type { RpcMethod } from './method.ts'
+import type { RpcRequest, RpcResponse } from './methods.ts'
 
 /** A peer sent a request or an answer that does not match the schema of the method. */
 export class MalformedRpcError extends Error {

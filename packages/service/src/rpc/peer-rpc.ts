@@ -10,16 +10,11 @@ import { ApiError } from '@quorate/client/api'
 import { createRpc, type RpcEndpoint, RpcRefusedError } from '@quorate/wire'
 import { withPeerName } from '../peer-names.ts'
 import { CALLS_FROM, CALLS_TO, type PeerLimit } from './allow-lists.ts'
-import {
-  methodsByName,
-  type RpcRequest,
-  type RpcResponse,
-  type StreamMethod,
-  type TrustLevel,
-  type UnaryMethod
-} from './methods.ts'
+import type { TrustLevel } from './method.ts'
+import { methodsByName, type RpcRequest, type RpcResponse, type StreamMethod, type UnaryMethod } from './methods.ts'
 import { PassOn } from './pass-on.ts'
 import { readPayload, writePayload } from './payloads.ts'
+import { nothing } from './schemas.ts'
 import { checkStoringAnswer } from './storing-answers.ts'
 
 export const RPC_PROTOCOL = '/quorate/rpc/1'
@@ -36,6 +31,12 @@ export interface CallContext {
   readonly peer: string
   readonly signal: AbortSignal
 }
+
+/** The handler of a method that answers with `nothing` needs no result. */
+export type Handler<M extends UnaryMethod> = (
+  request: RpcRequest<M>,
+  context: CallContext
+) => Promise<RpcResponse<M> extends null ? unknown : RpcResponse<M>>
 
 export interface CallOptions extends AbortOptions {
   readonly timeoutMs?: number
@@ -88,13 +89,11 @@ export class PeerRpc {
   }
 
   /** Registers the handler of a method. To be called once for each method. */
-  handle<M extends UnaryMethod>(
-    method: M,
-    handler: (request: RpcRequest<M>, context: CallContext) => Promise<RpcResponse<M>>
-  ): void {
-    this.#endpoint.handle(method.name, async (bytes, { peer, signal }) =>
-      writePayload(await handler(readPayload(method, 'request', bytes, peer), { peer, signal }))
-    )
+  handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
+    this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {
+      const answer = await handler(readPayload(method, 'request', bytes, peer), { peer, signal })
+      return writePayload(method.response === nothing ? null : answer)
+    })
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The parts of the requests and answers in `methods.ts`, with their limits. */
 
 import {
+  contentStates,
   maxCidLength,
   type PeerInfo,
   type PinInfo,
@@ -342,3 +343,15 @@ export const proposeOutcome = z.union([
   z.object({ error: z.object({ name: z.string(), code: z.string(), message: z.string() }) })
 ])
 export type ProposeOutcome = z.infer<typeof proposeOutcome>
+
+/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
+export const after = count
+
+/** In one call of a backup, or for sizes. */
+export const MAX_CIDS = 1024
+/** In one call about the content of removed pins. */
+export const MAX_ROOTS = 512
+
+export const pinMode = z.enum(['recursive', 'direct'])
+export const roots = z.array(z.object({ cid, mode: pinMode })).max(MAX_ROOTS)
+export const contentState = z.enum(contentStates)

@@ -7,7 +7,7 @@ import { SessionClient } from '@quorate/raft'
 import { RemotePins, Seen } from '../../src/client-role/remote-pins.ts'
 import { ServerLink } from '../../src/client-role/server-link.ts'
 import { WriteSession } from '../../src/consensus/write-session.ts'
-import type { RpcMethod } from '../../src/rpc/methods.ts'
+import type { RpcMethod } from '../../src/rpc/method.ts'
 import { ChangeFeed } from '../../src/state/change-feed.ts'
 import { compareCids } from '../../src/state/cid-order.ts'
 import { encodePin } from '../../src/state/pin-codec.ts'
@@ -35,7 +35,7 @@ function setUp(answers: unknown[]) {
   })
   const seen = new Seen()
   let opened = 0
-  const link = new ServerLink({ servers: () => ['a', 'b'], logger: silent, random: () => 0 })
+  const link = new ServerLink({ rpc: rpc.asPeerRpc, servers: () => ['a', 'b'], logger: silent, random: () => 0 })
   const pins = new RemotePins(
     {
       rpc: rpc.asPeerRpc,

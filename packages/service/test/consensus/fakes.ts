@@ -11,7 +11,7 @@ import type {
   RaftEvents,
   RaftMetrics
 } from '@quorate/raft'
-import type { RpcMethod } from '../../src/rpc/methods.ts'
+import type { RpcMethod } from '../../src/rpc/method.ts'
 import type { PeerRpc } from '../../src/rpc/peer-rpc.ts'
 import { decodeOperation, type OpResult } from '../../src/state/ops.ts'
 

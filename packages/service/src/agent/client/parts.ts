@@ -72,13 +72,11 @@ export async function openClientParts(
   const seen = new Seen()
   const changes = new ChangeFeed(0)
   const pins = await openPins(init, { link, seen, changes })
-  const managed = new RemoteServers({ rpc, link }, writeTimeoutMs(config))
+  const managed = new RemoteServers(link, writeTimeoutMs(config))
   answerMembership(init, members)
 
   const report: ClusterHealth['report'] = (metric, options = {}) =>
-    link.ask('read the health of the cluster', options, (server, signal) =>
-      rpc.call(server, rpcMethods.health.report, metric === undefined ? {} : { metric }, { signal })
-    )
+    link.call('read the health of the cluster', rpcMethods.health.report, { metric }, options)
   const services = new FollowedServices(report, logger('services'))
   const leader = (): PeerIdString | undefined => seen.leader
   const migration = await openMigration({
@@ -91,7 +89,7 @@ export async function openClientParts(
   })
   let wasRemoved = false
   let hasStarted = false
-  let tokens: ReadonlyMap<string, StoredToken> | undefined
+  const tokens = remoteTokens(link)
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
   const names = new NameReceiver()
   const follower = new Follower({
@@ -103,9 +101,7 @@ export async function openClientParts(
     logger: logger('cluster'),
     onMembers,
     onInviteOnly: () => members.setInviteOnly(),
-    onTokens: (list) => {
-      tokens = new Map(list.map((token) => [token.id, token]))
-    },
+    onTokens: tokens.receive,
     onRefused: async (server, signal) => {
       wasRemoved ||= await isRemoved(init, server, signal)
       if (wasRemoved) init.onRemoved()
@@ -118,40 +114,25 @@ export async function openClientParts(
       servers: managed,
       isRemoved: () => wasRemoved,
       pins,
-      trash: new RemoteTrash({ rpc, link, seen }),
+      trash: new RemoteTrash({ link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: new RemoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
-      series: remoteSeries({ rpc, link, seen, received: names }),
+      series: remoteSeries({ link, seen, received: names }),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
       report,
       missingCopiesCount: () => undefined,
       leader,
       pausedFor: () => migration?.pausedFor(),
-      followPins: createFollowPins({ rpc, link }),
+      followPins: createFollowPins(link),
       mover: (options) => managed.rebalance(options)
     },
     api: {
       servicesOf: services.valueOf,
       refreshServices: services.refresh,
       asksServer: true,
-      tokens: new ClusterTokens({
-        records: () => tokens,
-        create: async (record, options) => {
-          await link.ask('create a token', options, (server, signal) =>
-            rpc.call(server, rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, { signal })
-          )
-          // The stream of the server repeats it within a second.
-          tokens &&= new Map(tokens).set(record.id, record)
-        },
-        revoke: async (id, options) => {
-          await link.ask('revoke a token', options, (server, signal) =>
-            rpc.call(server, rpcMethods.tokens.revoke, { id }, { signal })
-          )
-          tokens &&= new Map([...tokens].filter(([other]) => other !== id))
-        }
-      }),
+      tokens: tokens.api,
       notReady,
       refusal: notReady
     },
@@ -179,6 +160,28 @@ export async function openClientParts(
 
 const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
 
+/** The access tokens, which the stream of the server brings. */
+function remoteTokens(link: ServerLink): { api: ClusterTokens; receive(list: readonly StoredToken[]): void } {
+  let tokens: ReadonlyMap<string, StoredToken> | undefined
+  return {
+    receive(list) {
+      tokens = new Map(list.map((token) => [token.id, token]))
+    },
+    api: new ClusterTokens({
+      records: () => tokens,
+      create: async (record, options) => {
+        await link.call('create a token', rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, options)
+        // The stream of the server repeats it within a second.
+        tokens &&= new Map(tokens).set(record.id, record)
+      },
+      revoke: async (id, options) => {
+        await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
+        tokens &&= new Map([...tokens].filter(([other]) => other !== id))
+      }
+    })
+  }
+}
+
 /** Finds the servers, from the last run and by gossip, and stays connected to them. */
 async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDisposableStack) {
   const { config, network, pool, logger } = init
@@ -197,7 +200,7 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
   const servers = (): readonly PeerIdString[] => [
     ...new Set([...members.servers(), ...pool.serversIn(init.clusterId).map((server) => server.id)])
   ]
-  const link = new ServerLink({ servers, logger: logger('cluster') })
+  const link = new ServerLink({ rpc: network.rpc, servers, logger: logger('cluster') })
   const onGossip = pool.gossip.follow((peer, member) => {
     if (member?.role !== 'server') return
     if (member.status === 'alive') void addressBook.learn({ id: peer, addresses: member.addresses })

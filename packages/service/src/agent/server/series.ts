@@ -1,6 +1,7 @@
 /** Creates the versions of names and the follows of a server, with their worker. Called by `parts.ts`. */
 
 import { copiesOf } from '../../api/versions.ts'
+import { whenReady } from '../../client-role/answer-clients.ts'
 import { answerSeries } from '../../client-role/remote-versions.ts'
 import { FollowKeeper } from '../../names/follow/follow-keeper.ts'
 import { LocalFollows } from '../../names/follow/local-follows.ts'
@@ -25,10 +26,13 @@ export function createSeries(
     start(rpc, { api, workers }) {
       const server = {
         appliedIndex: () => raft.status().appliedIndex,
-        revisionOf: (id: string) => stored.names().get(id)?.revision ?? 0,
-        notReady: () => readiness.refusal()
+        revisionOf: (id: string) => stored.names().get(id)?.revision ?? 0
       }
-      answerSeries(rpc, { versions, follows }, server)
+      answerSeries(
+        rpc,
+        whenReady({ versions, follows }, () => readiness.refusal()),
+        server
+      )
       const counters = { pins, members, connector, status: api.pins.status.bind(api.pins) }
       return workers.run(
         new FollowKeeper({

@@ -212,7 +212,6 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
   rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
     await pins.refresh('linearizable', { signal })
     await tracker.releaseKept()
-    return null
   })
   const exchange = new MetricsExchange(
     {

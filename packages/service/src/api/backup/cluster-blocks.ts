@@ -11,8 +11,9 @@ import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../peer-names.ts'
 import type { Member, Members } from '../../ports.ts'
-import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../../rpc/schemas.ts'
 
 /** Long enough for the restart of a peer. Documented in `docs/reference/http-api.md`. */
 const ABSENCE_MS = 30_000

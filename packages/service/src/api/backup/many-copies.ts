@@ -6,8 +6,9 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { nameOfPeer } from '../../peer-names.ts'
 import { awaitCopies, copyStatusOf, holderIds, holdersOf, leastCopies } from '../../pins/upload/copies.ts'
 import type { Members, PinTracker } from '../../ports.ts'
-import { MAX_CIDS, rpcMethods } from '../../rpc/methods.ts'
+import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
+import { MAX_CIDS } from '../../rpc/schemas.ts'
 
 const FIRST_PAUSE_MS = 10
 const PAUSE_GROWTH = 1.25
