@@ -1,5 +1,5 @@
 /**
- * The protocol between the connector on the main thread (`embedded-connector.ts`) and the embedded node in its worker thread (`worker.ts`). It
+ * The protocol between the connector on the main thread (`node-thread.ts`) and the embedded node in its worker thread (`worker.ts`). It
  * provides calls over a `MessagePort`, with streams in both directions. Flow control limits the memory that a stream uses in the receiving
  * thread. An abort is passed to the other thread. When the worker ends, all pending calls fail with `IpfsUnavailableError`.
  *
@@ -7,6 +7,7 @@
  * finally one `result` or `error`. `abort` asks the other thread to stop. Its response is ignored.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import type { IpfsBlock } from '../../connector.ts'
 import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
 
@@ -245,22 +246,41 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   }
 }
 
-export interface CallOptions {
-  readonly signal?: AbortSignal | undefined
-  readonly onProgress?: ((value: unknown) => void) | undefined
-  /** A stream that is sent with the call. */
-  readonly upload?: AsyncIterable<unknown> | undefined
+export interface ServedCall<Upload = unknown, Progress = unknown> {
+  readonly id: number
+  readonly signal: AbortSignal
+  readonly progress: (value: Progress) => void
+  /** The stream that the caller sends, if any. */
+  readonly upload: AsyncIterable<Upload>
 }
+
+/** The parts of the type of a row in `calls.ts`. */
+export type ArgumentsOf<F> = F extends (call: never, ...args: infer Arguments) => unknown ? Readonly<Arguments> : never
+export type ResultOf<F> = F extends (...args: never[]) => Promise<infer Result> ? Result : never
+export type ItemOf<F> = F extends (...args: never[]) => AsyncIterable<infer Item> ? Item : never
+
+type ServedBy<F> = F extends (call: infer Call extends AnyCall, ...args: never[]) => unknown ? Call : never
+
+type AnyCall = ServedCall<unknown, never>
+
+interface CallOptions<Call extends AnyCall = AnyCall> {
+  readonly signal?: AbortSignal | undefined
+  readonly onProgress?: Call['progress'] | undefined
+  /** A stream that is sent with the call. */
+  readonly upload?: Call['upload'] | undefined
+}
+
+export type OptionsOf<F> = CallOptions<ServedBy<F>>
 
 interface PendingCall {
   readonly settle: (outcome: { value: unknown } | { error: unknown }) => void
-  readonly onProgress: ((value: unknown) => void) | undefined
+  readonly onProgress: ((value: never) => void) | undefined
   readonly sender: StreamSender | undefined
   readonly receiver: StreamReceiver | undefined
 }
 
 /** Sends calls. Used on the main thread. */
-export class Caller {
+export class Caller<Table> {
   readonly #port: Port
   readonly #pending = new Map<number, PendingCall>()
   #uploads = 0
@@ -271,9 +291,13 @@ export class Caller {
   }
 
   /** Makes a call with a single result. The ID of the call identifies resources that the call leaves in the worker, such as an upload. */
-  call(method: string, args: readonly unknown[], options: CallOptions = {}): { id: number; result: Promise<unknown> } {
+  call<Name extends keyof Table & string>(
+    method: Name,
+    args: ArgumentsOf<Table[Name]>,
+    options: OptionsOf<Table[Name]> = {}
+  ): { id: number; result: Promise<ResultOf<Table[Name]>> } {
     const id = this.#nextId++
-    return { id, result: this.#call(id, method, args, options) }
+    return { id, result: this.#call(id, method, args, options) as Promise<ResultOf<Table[Name]>> }
   }
 
   async #call(id: number, method: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
@@ -283,7 +307,6 @@ export class Caller {
     const sender = upload && new StreamSender(this.#port, id, false, () => windowBytes(this.#uploads))
     if (sender !== undefined) this.#uploads++
     let onAbort: (() => void) | undefined
-    let sending: Promise<void> | undefined
     try {
       return await new Promise<unknown>((resolve, reject) => {
         this.#pending.set(id, {
@@ -299,7 +322,7 @@ export class Caller {
         signal?.addEventListener('abort', onAbort)
         this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
         if (sender !== undefined && upload !== undefined && uploadEnd !== undefined) {
-          sending = sender.send(upload, uploadEnd.signal).then(
+          sender.send(upload, uploadEnd.signal).then(
             () => this.#port.postMessage({ type: 'end', id } satisfies Message),
             (error) => {
               // The source failed. The worker stops the call, and the caller gets the error of the source.
@@ -314,13 +337,15 @@ export class Caller {
       if (sender !== undefined) this.#uploads--
       if (onAbort !== undefined) signal?.removeEventListener('abort', onAbort)
       uploadEnd?.abort()
-      void sending
     }
   }
 
   /** Makes a call that returns a stream. Stopping the iteration also stops the call in the worker. */
-  async *stream(method: string, args: readonly unknown[], options: CallOptions = {}): AsyncGenerator<unknown> {
-    const { signal } = options
+  async *stream<Name extends keyof Table & string>(
+    method: Name,
+    args: ArgumentsOf<Table[Name]>,
+    { signal }: AbortOptions = {}
+  ): AsyncGenerator<ItemOf<Table[Name]>> {
     signal?.throwIfAborted()
     const id = this.#nextId++
     let finished = false
@@ -345,7 +370,7 @@ export class Caller {
     signal?.addEventListener('abort', onAbort)
     try {
       this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
-      yield* receiver
+      yield* receiver as AsyncIterable<ItemOf<Table[Name]>>
     } finally {
       abort()
       this.#pending.delete(id)
@@ -354,7 +379,7 @@ export class Caller {
   }
 
   /** Makes a call without waiting for a result. */
-  tell(method: string, args: readonly unknown[]): void {
+  tell<Name extends keyof Table & string>(method: Name, args: ArgumentsOf<Table[Name]>): void {
     this.#port.postMessage({ type: 'call', id: 0, method, args } satisfies Message)
   }
 
@@ -369,15 +394,13 @@ export class Caller {
         call.settle({ error: fromWireError(message.error) })
         return
       case 'progress':
-        call.onProgress?.(message.value)
+        call.onProgress?.(message.value as never)
         return
       case 'chunk':
         call.receiver?.push(message.items)
         return
       case 'credit':
         call.sender?.credit(message.bytes)
-        return
-      default:
         return
     }
   }
@@ -387,14 +410,6 @@ export class Caller {
     for (const call of [...this.#pending.values()]) call.settle({ error })
     this.#pending.clear()
   }
-}
-
-export interface ServedCall {
-  readonly id: number
-  readonly signal: AbortSignal
-  readonly progress: (value: unknown) => void
-  /** The stream that the caller sends, if any. */
-  readonly upload: AsyncIterable<unknown>
 }
 
 /** A function of the worker. It returns a promise or a stream. */
@@ -434,8 +449,6 @@ export class Answerer {
         return
       case 'credit':
         call.sender.credit(message.bytes)
-        return
-      default:
         return
     }
   }

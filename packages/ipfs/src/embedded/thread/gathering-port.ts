@@ -1,6 +1,6 @@
 /**
  * Sends the messages of one turn of the event loop to the other thread as one list. Each `postMessage` wakes up that thread, which costs more than most
- * calls. Used by `embedded-connector.ts` and `worker.ts` for the messages of `channel.ts`.
+ * calls. Used by `node-thread.ts` and `worker.ts` for the messages of `channel.ts`.
  */
 
 import type { Message, Port } from './channel.ts'

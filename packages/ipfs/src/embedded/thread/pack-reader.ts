@@ -1,5 +1,5 @@
 /**
- * Reads blocks from the packs in the thread pool. `embedded-connector.ts` uses it on the main thread, so that the bytes need no message. This reader
+ * Reads blocks from the packs in the thread pool. `node-thread.ts` uses it on the main thread, so that the bytes need no message. This reader
  * reports no damage: its caller asks the store for every block that it does not get.
  *
  * It remembers locations until the node removes any block. The node counts removals in shared memory before it reports them, so a deleted block is

@@ -4,14 +4,16 @@ import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { until } from '../../../../base/test/until.ts'
-import { Answerer, Caller, type Handler, type Message } from '../../../src/embedded/thread/channel.ts'
+import { Answerer, Caller, type Handler, type Message, type ServedCall } from '../../../src/embedded/thread/channel.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../../../src/errors.ts'
 import { collect, streamOf } from '../../blocks.ts'
 
 describe('Caller and Answerer', () => {
   let callerPort: MessagePort
   let answererPort: MessagePort
-  let caller: Caller
+  let caller: Caller<
+    Record<string, (call: ServedCall, ...args: unknown[]) => Promise<unknown> & AsyncIterable<unknown>>
+  >
 
   beforeEach(() => {
     const channel = new MessageChannel()

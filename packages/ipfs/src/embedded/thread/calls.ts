@@ -1,0 +1,67 @@
+/**
+ * The calls from the main thread to the embedded node, one in each row. `worker.ts` runs the rows, and `node-thread.ts` takes the types of their
+ * arguments, results and streams from them. Only the connector sends arguments, so they are not checked.
+ */
+
+import type { BlockCopies, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
+import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
+import type { EmbeddedNode, NodePinOptions } from '../node.ts'
+import type { Handler, ServedCall } from './channel.ts'
+
+/** The answer of the connector to `compare` is a stream of these: the missing pins, and at the end perhaps why they are not known. */
+export type ComparisonLine = PinRoot | { readonly error: string }
+
+/** The first argument of each row. */
+export interface NodeCall<Upload = never, Progress = unknown> extends ServedCall<Upload, Progress> {
+  readonly node: EmbeddedNode
+  readonly onCompared: (id: number, lines: AsyncIterable<ComparisonLine>) => Promise<void>
+}
+
+export type Row = (call: NodeCall, ...args: never[]) => ReturnType<Handler>
+
+/** Each row is also a method of the connector, which takes the same arguments and then `AbortOptions`. A row has no default or rest parameter. */
+export const directCalls = {
+  id: async ({ node }) => node.id(),
+  hasLostIndex: async ({ node }) => node.hasLostIndex,
+  pinLsCid: ({ node }, cid: CidString) => node.pinLsCid(cid),
+  resolve: ({ node, signal }, path: string) => node.resolve(path, signal),
+  repoStat: async ({ node }) => node.repoStat(),
+  disks: async ({ node }) => node.disks(),
+  getNameRecords: ({ node, signal }, name: string) => node.getNameRecords(name, signal),
+  putNameRecord: ({ node, signal }, name: string, record: Uint8Array) => node.putNameRecord(name, record, signal),
+  publicStatus: async ({ node }) => node.publicStatus(),
+  swarmPeers: async ({ node }) => node.swarmPeers()
+} satisfies Record<string, Row>
+
+/** For the other rows, the connector converts arguments, sets another time limit or handles a stream. */
+export const calls = {
+  ...directCalls,
+  pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
+    node.pin(cid, options, signal, progress),
+  unpin: ({ node }, cid: CidString) => node.unpin(cid),
+  pinLs: ({ node }) => node.pinLs(),
+  pinLsMany: async ({ node }, cids: string) => {
+    const modes = await node.pinLsMany(cids.split(' '))
+    return modes.map((mode) => mode?.[0] ?? '-').join('')
+  },
+  verifyPin: ({ node, signal }, pin: PinRoot) => node.verifyPin(pin, signal),
+  sizes: ({ node }, pins: readonly PinRoot[]) => node.sizes.get(pins),
+  largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
+  lacks: ({ node }, pins: readonly PinRoot[]) => node.lacks(pins),
+  compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
+  findNear: async ({ node }, cids: string) => (await node.findNear(cids.split(' '))).join(' '),
+  putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, copyTo?: BlockCopies) =>
+    node.putBlocks(upload, id, signal, copyTo),
+  release: async ({ node }, id: number) => node.release(id),
+  getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.getBlock(cid, isLocal, signal),
+  locate: async ({ node }, cids: readonly string[]) => node.locate(cids),
+  readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[]) => node.readFrom(peer, cids, signal),
+  cat: ({ node, signal }, cid: CidString) => node.cat(cid, signal),
+  repoGc: ({ node, signal }, collectsUnknown: boolean) => node.repoGc(signal, collectsUnknown),
+  setDisks: ({ node }, disks: readonly DiskInit[]) => node.setDisks(disks),
+  workers: async ({ node }) => node.workers(),
+  connectSwarm: ({ node, signal }, addresses: readonly MultiaddrString[], roles?: SwarmRoles) =>
+    node.connectSwarm(addresses, signal, roles)
+} satisfies Record<string, Row>
+
+export type Calls = typeof calls

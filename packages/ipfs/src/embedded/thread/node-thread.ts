@@ -1,0 +1,298 @@
+/**
+ * Runs the embedded IPFS node in a worker thread, so that hashing, disk access and block exchange do not delay the timers of the main thread. It
+ * starts the worker for `embedded-connector.ts`, forwards the calls of `calls.ts` to it, and restarts it after a crash.
+ */
+
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { Worker } from 'node:worker_threads'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
+import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
+import { ipfsDeadline } from '../../deadline.ts'
+import { IpfsUnavailableError } from '../../errors.ts'
+import type { MultiaddrString, PinRoot } from '../../types.ts'
+import type { EmbeddedNodeInit } from '../init.ts'
+import type { Calls, ComparisonLine } from './calls.ts'
+import { type ArgumentsOf, Caller, type ItemOf, type Message, type OptionsOf, type ResultOf } from './channel.ts'
+import { GatheringPort } from './gathering-port.ts'
+import { PackReader } from './pack-reader.ts'
+import type { WorkerData, WorkerEvent } from './worker.ts'
+
+const FIRST_RESTART_PAUSE_MS = 500
+const LONGEST_RESTART_PAUSE_MS = 30_000
+/** After this running time, a crash no longer increases the pause before the restart. */
+const STEADY_AFTER_MS = 60_000
+/**
+ * Blocks are in short-lived buffers. With V8's default of 16 MB, garbage is collected after about every third block, and a transfer takes 50 %
+ * longer.
+ */
+const YOUNG_GENERATION_MB = 64
+/** A worker that has not stopped after this time is terminated. Pinned content is on disk in both cases. */
+const STOP_TIMEOUT_MS = 5000
+
+/** A running worker thread. */
+interface Running {
+  readonly worker: Worker
+  readonly init: EmbeddedNodeInit
+  readonly caller: Caller<Calls>
+  readonly sinceMs: number
+  /** The result of `run`. It is replaced when pins are lost. */
+  run: object
+  /** Ends the latest comparison. */
+  comparing: AbortController | undefined
+  /** Why the thread has ended. */
+  cause: string
+  isReady: boolean
+  readonly started: PromiseWithResolvers<void>
+  /** Resolves when the thread has ended, normally or not. */
+  readonly ended: PromiseWithResolvers<void>
+}
+
+export class NodeThread {
+  readonly packs: PackReader
+  owner: PinOwner | undefined
+  announceStatus: AnnounceStatus | undefined
+  #init: EmbeddedNodeInit
+  readonly #logger: Logger
+  readonly #timeoutMs: number
+  readonly #removals = new Int32Array(new SharedArrayBuffer(4))
+  #running: Running | undefined
+  #stopping = false
+  #restart: NodeJS.Timeout | undefined
+  #restartPauseMs = FIRST_RESTART_PAUSE_MS
+  #lastFailure = 'it has not been started'
+  #swarm: ArgumentsOf<Calls['connectSwarm']> | undefined
+
+  /** @param timeoutMs - the default time limit of a call */
+  constructor(init: EmbeddedNodeInit, logger: Logger, timeoutMs: number) {
+    this.#init = init
+    this.#logger = logger
+    this.#timeoutMs = timeoutMs
+    this.packs = new PackReader(join(init.folder, 'packs'), (cids) => this.ask('locate', [cids]), this.#removals)
+  }
+
+  // --- start and stop -----------------------------------------------------------------------------------------------------------------
+
+  async start(): Promise<void> {
+    if (this.#running !== undefined) return
+    this.#stopping = false
+    try {
+      await this.#launch()
+    } catch (error) {
+      if (!this.#stopping) this.#scheduleRestart()
+      throw error
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping = true
+    clearTimeout(this.#restart)
+    const running = this.#running
+    this.#running = undefined
+    this.#lastFailure = 'it has been stopped'
+    if (running === undefined) return
+    running.worker.postMessage({ type: 'stop' })
+    const timeout = setTimeout(() => {
+      void running.worker.terminate()
+    }, STOP_TIMEOUT_MS)
+    const hasEnded = await Promise.race([
+      running.ended.promise.then(() => true),
+      delay(2 * STOP_TIMEOUT_MS, false, { ref: false })
+    ])
+    clearTimeout(timeout)
+    if (!hasEnded)
+      this.#logger.error(
+        'the IPFS node waits for a disk that hangs. The process ends when the disk answers, or by SIGKILL'
+      )
+    this.packs.close()
+  }
+
+  async #launch(): Promise<void> {
+    // The worker has the same extension as this file: .ts in the source, .js in the build.
+    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+    const init = this.#init
+    const worker = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
+      name: 'quorate-ipfs',
+      workerData: { init, removals: this.#removals } satisfies WorkerData,
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
+      stdout: false,
+      stderr: false
+    })
+    const running: Running = {
+      worker,
+      init,
+      caller: new Caller(new GatheringPort(worker)),
+      sinceMs: performance.now(),
+      run: {},
+      comparing: undefined,
+      cause: 'its thread has ended',
+      isReady: false,
+      started: Promise.withResolvers(),
+      ended: Promise.withResolvers()
+    }
+    worker.on('message', (message: Message[] | WorkerEvent) => {
+      if (Array.isArray(message)) for (const each of message) running.caller.receive(each)
+      else this.#onEvent(running, message)
+    })
+    worker.on('error', (error) => {
+      running.cause = error.message
+    })
+    worker.on('exit', () => this.#onExit(running))
+    await running.started.promise
+  }
+
+  #onEvent(running: Running, event: WorkerEvent): void {
+    if (event.type === 'log') this.#logger[event.level](event.fields, event.message)
+    else if (event.type === 'announced') this.announceStatus = event.status
+    else if (event.type === 'compare') void this.#compare(running, event.id)
+    else if (event.type === 'pins-lost') {
+      running.run = {}
+      if (running.isReady) this.owner?.onPinsLost()
+    } else if (event.type === 'ready') this.#onReady(running)
+    else if (event.type === 'failed') running.cause = event.error.message
+    // The node has stopped, but timers of its libraries would keep the thread running for another second.
+    else void running.worker.terminate()
+  }
+
+  #onReady(running: Running): void {
+    running.isReady = true
+    if (this.#stopping) running.worker.postMessage({ type: 'stop' })
+    this.#running = running
+    // The list of disks may have changed while the thread was starting.
+    if (running.init !== this.#init) {
+      this.setDisks(this.#init.disks ?? []).catch((error: unknown) =>
+        this.#logger.error({ error: errorMessage(error) }, 'cannot change the disks')
+      )
+    }
+    running.started.resolve()
+  }
+
+  #onExit(running: Running): void {
+    const { cause } = running
+    running.ended.resolve()
+    // The next thread may find another store.
+    Atomics.add(this.#removals, 0, 1)
+    running.comparing?.abort()
+    this.#lastFailure = cause
+    running.caller.failAll(notRunning(cause))
+    if (this.#running === running) this.#running = undefined
+    if (!running.isReady) {
+      const message = `cannot start the embedded IPFS node in ${this.#init.folder}: ${cause}`
+      running.started.reject(new IpfsUnavailableError(message))
+    } else if (!this.#stopping) this.#onCrash(running)
+  }
+
+  /** Answers the question of a garbage collection, as fast as it reads the answer. Never rejects. */
+  async #compare(running: Running, id: number): Promise<void> {
+    running.comparing?.abort()
+    const comparing = new AbortController()
+    running.comparing = comparing
+    const { signal } = comparing
+    const owner = this.owner
+    const lacking = (pins: readonly PinRoot[]) => running.caller.call('lacks', [pins], { signal }).result
+    async function* lines(): AsyncGenerator<ComparisonLine> {
+      try {
+        if (owner === undefined) throw new Error('this peer is still starting')
+        for await (const page of owner.missingPins(lacking, signal)) yield* page
+      } catch (error) {
+        yield { error: errorMessage(error) }
+      }
+    }
+    // The collection gets the error of a broken stream.
+    await running.caller.call('compared', [id], { signal, upload: lines() }).result.catch(() => undefined)
+    comparing.abort()
+  }
+
+  #onCrash({ sinceMs, cause }: Running): void {
+    if (performance.now() - sinceMs >= STEADY_AFTER_MS) this.#restartPauseMs = FIRST_RESTART_PAUSE_MS
+    this.#logger.error(
+      { error: cause, restartInMs: this.#restartPauseMs },
+      'the embedded IPFS node has crashed and is being restarted'
+    )
+    this.#scheduleRestart()
+  }
+
+  #scheduleRestart(): void {
+    const pauseMs = this.#restartPauseMs
+    this.#restartPauseMs = Math.min(pauseMs * 2, LONGEST_RESTART_PAUSE_MS)
+    this.#restart = setTimeout(() => {
+      this.#launch().then(
+        () => {
+          this.#logger.info('the embedded IPFS node is running again')
+          this.owner?.onPinsLost()
+          if (this.#swarm !== undefined) this.call('connectSwarm', this.#swarm).catch(() => undefined)
+        },
+        (error: Error) => {
+          if (this.#stopping) return
+          this.#logger.error(
+            { error: error.message, restartInMs: this.#restartPauseMs },
+            'cannot restart the embedded IPFS node, will try again'
+          )
+          this.#scheduleRestart()
+        }
+      )
+    }, pauseMs)
+  }
+
+  // --- calls --------------------------------------------------------------------------------------------------------------------------
+
+  get caller(): Caller<Calls> {
+    if (this.#running === undefined) throw notRunning(this.#lastFailure)
+    return this.#running.caller
+  }
+
+  /** Makes a call with a single result, without a time limit. */
+  async call<Name extends keyof Calls>(
+    method: Name,
+    args: ArgumentsOf<Calls[Name]>,
+    options?: OptionsOf<Calls[Name]>
+  ): Promise<ResultOf<Calls[Name]>> {
+    return this.caller.call(method, args, options).result
+  }
+
+  /** Makes a call with a single result, within a time limit. */
+  async ask<Name extends keyof Calls>(
+    method: Name,
+    args: ArgumentsOf<Calls[Name]>,
+    options?: AbortOptions,
+    timeoutMs = this.#timeoutMs
+  ): Promise<ResultOf<Calls[Name]>> {
+    using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
+    return await this.caller.call(method, args, { signal: deadline.signal }).result
+  }
+
+  /** Makes a call that returns a stream. It fails if the node sends nothing for too long. */
+  async *read<Name extends keyof Calls>(
+    method: Name,
+    args: ArgumentsOf<Calls[Name]>,
+    options?: AbortOptions,
+    timeoutMs = this.#timeoutMs
+  ): AsyncGenerator<ItemOf<Calls[Name]>> {
+    using deadline = ipfsDeadline(method, timeoutMs, options?.signal)
+    for await (const item of this.caller.stream(method, args, { signal: deadline.signal })) {
+      deadline.pause()
+      yield item
+      deadline.resume()
+    }
+  }
+
+  run(): object | undefined {
+    return this.#running?.run
+  }
+
+  async setDisks(disks: readonly DiskInit[], options?: AbortOptions): Promise<void> {
+    options?.signal?.throwIfAborted()
+    // Without the signal, because the next thread must get the list that this one has.
+    if (this.#running !== undefined) await this.ask('setDisks', [disks])
+    this.#init = { ...this.#init, disks }
+  }
+
+  /** A restarted thread gets the same call. */
+  connectSwarm(addresses: readonly MultiaddrString[], options?: SwarmOptions): Promise<void> {
+    this.#swarm = [addresses, options?.roles]
+    return this.call('connectSwarm', this.#swarm, { signal: options?.signal })
+  }
+}
+
+const notRunning = (cause: string): Error => new IpfsUnavailableError(`the embedded IPFS node is not running: ${cause}`)
