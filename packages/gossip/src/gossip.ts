@@ -5,7 +5,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { asError, errorMessage, MalformedError } from '@quorate/base'
+import { asError, errorMessage, Lock, MalformedError } from '@quorate/base'
 import { createLinks, type FrameLinks } from '@quorate/wire'
 import type { Gossip, GossipInit, JoinFailure, JoinResult, Member, MemberListener } from './api.ts'
 import { decodeMessage, encodeMessage, MAX_MESSAGE_BYTES } from './codec.ts'
@@ -102,9 +102,9 @@ class Libp2pGossip implements Gossip {
   readonly #paused = new Set<string>()
   #record: MemberRecord
   #members: readonly Member[] | undefined
-  #publishing: Promise<void> = Promise.resolve()
+  readonly #publishing = new Lock()
   #refuting = false
-  #linking: Promise<void> = Promise.resolve()
+  readonly #linking = new Lock()
   #linked: ReadonlySet<string> = new Set()
   /** Peers that were linked, and whose connections may still be open. */
   readonly #unlinked = new Set<string>()
@@ -310,13 +310,11 @@ class Libp2pGossip implements Gossip {
 
   /** Signs a new record with these changes, after those before it. */
   #publish(change: () => Partial<Statement>): Promise<void> {
-    const publish = this.#publishing.then(async () => {
+    return this.#publishing.run(async () => {
       const incarnation = Math.max(this.#core.nextIncarnation, Math.floor(now()))
       this.#record = await signRecord({ ...this.#record, ...change(), incarnation }, this.#init.privateKey)
       this.#step({ type: 'self', record: this.#record })
     })
-    this.#publishing = publish.catch(() => undefined)
-    return publish
   }
 
   /** The links try again by themselves, with the new name. */
@@ -421,7 +419,7 @@ class Libp2pGossip implements Gossip {
 
   /** Tells libp2p where the peers are, then opens and closes links. */
   #setLinks(peerIds: ReadonlySet<string>): void {
-    const run = async (): Promise<void> => {
+    void this.#linking.run(async () => {
       for (const peerId of peerIds) {
         const record = this.#core.entry(peerId)?.record
         if (record !== undefined && !this.#links.isUp(peerId)) await this.#learn(record)
@@ -431,8 +429,7 @@ class Libp2pGossip implements Gossip {
       for (const peerId of this.#linked) this.#unlinked.add(peerId)
       for (const peerId of peerIds) this.#unlinked.delete(peerId)
       this.#linked = peerIds
-    }
-    this.#linking = this.#linking.then(run)
+    })
   }
 
   /** libp2p keeps connections that no stream uses, and they would add up as neighbours change. */

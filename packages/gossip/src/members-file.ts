@@ -2,7 +2,7 @@
 
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Lock } from '@quorate/base'
 import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const NAME = 'members.json'
@@ -23,7 +23,7 @@ export class MembersFile {
   readonly path: string
   readonly #folder: string
   #written = ''
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writing = new Lock()
 
   constructor(folder: string) {
     this.#folder = folder
@@ -56,18 +56,16 @@ export class MembersFile {
   /** Replaces the file, if the peers are not those that it has. Calls are carried out in order. */
   async write(peers: readonly RememberedPeer[]): Promise<void> {
     const text = `${JSON.stringify(peers, undefined, 1)}\n`
-    const write = this.#writing.then(async () => {
+    await this.#writing.run(async () => {
       if (text === this.#written) return
       await mkdir(this.#folder, { recursive: true })
       await writeFileAtomically(nodeFileSystem, this.#folder, NAME, Buffer.from(text), `${NAME}.new`)
       this.#written = text
     })
-    this.#writing = write.catch(() => undefined)
-    await write
   }
 
   async remove(): Promise<void> {
-    await this.#writing
+    await this.#writing.idle()
     await rm(this.path, { force: true })
     this.#written = ''
   }

@@ -7,7 +7,7 @@
 
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, Lock, type Logger } from '@quorate/base'
 import { type BackupRecord, backupRecordsIn, backupsMetric, type PeerIdString } from '@quorate/client'
 import * as z from 'zod'
 import { type BackupSection, includedBy } from '../config/sections/backup.ts'
@@ -46,7 +46,7 @@ export class BackupRecords {
   #own: BackupRecord | undefined
   #others: readonly BackupRecord[] = []
   #saved = '[]'
-  #saving: Promise<void> = Promise.resolve()
+  readonly #saving = new Lock()
   #publish = (): void => undefined
 
   private constructor(components: RecordsComponents, init: RecordsInit) {
@@ -146,7 +146,7 @@ export class BackupRecords {
   }
 
   #save(): Promise<void> {
-    this.#saving = this.#saving.then(async () => {
+    return this.#saving.run(async () => {
       const records = JSON.stringify(this.#all())
       if (records === this.#saved) return
       this.#saved = records
@@ -156,6 +156,5 @@ export class BackupRecords {
           this.#parts.logger.warn({ error: errorMessage(error) }, 'cannot record the state of the backups')
       )
     })
-    return this.#saving
   }
 }

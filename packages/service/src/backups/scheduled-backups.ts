@@ -7,8 +7,7 @@
  * at once, at least one sees the other. A claim ends with the metric, so a server that fails blocks the others only for the metric's time to live.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { Activity, type BackgroundWorker, errorMessage, type Logger, retry, type WorkerStatus } from '@quorate/base'
+import { errorMessage, type Logger, LoopWorker, pause, retry, type WorkerStatus } from '@quorate/base'
 import {
   type BackupContent,
   type BackupFailure,
@@ -54,12 +53,9 @@ export interface ScheduledBackupsInit {
   readonly checkIntervalMs?: number
 }
 
-export class ScheduledBackups implements BackgroundWorker {
+export class ScheduledBackups extends LoopWorker {
   readonly #parts: ScheduledBackupsComponents
   readonly #init: ScheduledBackupsInit
-  readonly #activity = new Activity('backup')
-  readonly #stopping = new AbortController()
-  #loops: Promise<unknown> | undefined
   #progress: RunProgress | undefined
   /** Since when a backup is due and no server makes it, by the monotonic clock. */
   #dueSinceMs: number | undefined
@@ -68,18 +64,14 @@ export class ScheduledBackups implements BackgroundWorker {
   #run: AbortController | undefined
 
   constructor(components: ScheduledBackupsComponents, init: ScheduledBackupsInit) {
+    super('backup')
     this.#parts = components
     this.#init = init
   }
 
-  start(): void {
+  protected run(): Promise<unknown> {
     const hasSection = this.#parts.run !== undefined
-    this.#loops = Promise.all([this.#repeat(() => this.#watch()), hasSection && this.#repeat(() => this.#check())])
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#loops
+    return Promise.all([this.#repeat(() => this.#watch()), hasSection && this.#repeat(() => this.#check())])
   }
 
   /** As this server knows it. Undefined if no server has a schedule. */
@@ -87,8 +79,8 @@ export class ScheduledBackups implements BackgroundWorker {
     return backupScheduleIn(this.#parts.records.metrics(), Date.now())
   }
 
-  status(): WorkerStatus {
-    const status = { ...this.#activity.status(), ...(this.#progress && { progress: this.#progress }) }
+  override status(): WorkerStatus {
+    const status = { ...this.activity.status(), ...(this.#progress && { progress: this.#progress }) }
     const schedule = this.schedule()
     if (this.#parts.run === undefined || schedule === undefined)
       return { ...status, state: 'off', detail: 'this server has no section backup' }
@@ -101,7 +93,7 @@ export class ScheduledBackups implements BackgroundWorker {
   }
 
   async #repeat(step: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping
+    const { signal } = this.tasks
     while (!signal.aborted) {
       await step().catch((error: unknown) => {
         if (!signal.aborted)
@@ -109,7 +101,7 @@ export class ScheduledBackups implements BackgroundWorker {
       })
       // The random part keeps two servers from claiming at the same moment again.
       const pauseMs = (this.#init.checkIntervalMs ?? CHECK_INTERVAL_MS) * (0.5 + Math.random())
-      await delay(pauseMs, undefined, { signal, ref: false }).catch(() => undefined)
+      await pause(pauseMs, signal, { ref: false })
     }
   }
 
@@ -161,7 +153,7 @@ export class ScheduledBackups implements BackgroundWorker {
   async #hasTurn(): Promise<boolean> {
     const { records, metricsOfLeader } = this.#parts
     const { id, ttlMs } = this.#init
-    const { signal } = this.#stopping
+    const { signal } = this.tasks
     const { version } = records.own!
     const read = async () => {
       const metrics = await metricsOfLeader(signal)
@@ -180,7 +172,7 @@ export class ScheduledBackups implements BackgroundWorker {
     const { records, run, logger } = this.#parts
     const beganMs = Date.now()
     this.#run = new AbortController()
-    const signal = AbortSignal.any([this.#stopping.signal, this.#run.signal])
+    const signal = AbortSignal.any([this.tasks.signal, this.#run.signal])
     logger.info('making a backup')
     const onProgress = (progress: RunProgress): void => {
       this.#progress = progress
@@ -192,7 +184,7 @@ export class ScheduledBackups implements BackgroundWorker {
     for (const warning of outcome.warnings ?? []) logger.warn({ warning }, 'a backup has met a problem in its target')
     this.#run = undefined
     this.#dueSinceMs = undefined
-    if (!isGood && this.#stopping.signal.aborted) return
+    if (!isGood && this.tasks.signal.aborted) return
     await this.#publishNeeded(outcome.hasServices)
     const earlier = this.schedule()?.failures.find(({ peer, kind }) => peer === this.#init.id && kind !== 'prune')
     const count = (isGood ? 0 : (earlier?.count ?? 0)) + 1
@@ -205,7 +197,7 @@ export class ScheduledBackups implements BackgroundWorker {
       ...(failed && { failure: failed })
     }))
     if (isGood) {
-      this.#activity.finish()
+      this.activity.finish()
       logger.info({ ...summary, seconds: Math.round((Date.now() - beganMs) / 1000) }, 'made a backup')
       if (summary?.namesLeftOut !== undefined)
         logger.warn(
@@ -214,7 +206,7 @@ export class ScheduledBackups implements BackgroundWorker {
         )
     }
     if (failure === undefined) return
-    this.#activity.noteError(failure.message)
+    this.activity.noteError(failure.message)
     logger.error({ error: failure.message }, isGood ? 'cannot remove old backups' : 'the backup has failed, will retry')
   }
 }

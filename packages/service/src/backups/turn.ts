@@ -1,5 +1,6 @@
 /** When the next backup is due, and which server makes it. Pure. Called by `scheduled-backups.ts`. */
 
+import { backoffMs } from '@quorate/base'
 import type { BackupRecord, BackupSchedule, PeerIdString } from '@quorate/client'
 
 const FIRST_PAUSE_MS = 30_000
@@ -22,7 +23,7 @@ export function dueAtMs(schedule: BackupSchedule): number {
   // A server has restarted since the last failure.
   if (schedule.servers.some(({ failure, version }) => failure?.count === 0 && version >= last.atMs)) return 0
   const count = failures.reduce((sum, failure) => sum + failure.count, 0)
-  return last.atMs + Math.min(intervalMs, Math.min(FIRST_PAUSE_MS, intervalMs / 8) * 2 ** (count - 1))
+  return last.atMs + backoffMs(Math.min(FIRST_PAUSE_MS, intervalMs / 8), intervalMs, count - 1)
 }
 
 /**

@@ -16,8 +16,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Lock, type Logger } from '@quorate/base'
 import { type BootstrapPromise, type Proposal, readPromise, writePromise } from '../data-folder/group-file.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
@@ -67,7 +66,7 @@ export class BootstrapExpect {
   #clusterId: string | undefined
   #opinion: (voters: readonly string[]) => Opinion = () => 'later'
   /** One decision at a time, because each is written before the next. */
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #deciding = new Lock()
 
   private constructor(parts: BootstrapExpectComponents, folder: string, promise: BootstrapPromise) {
     this.#parts = parts
@@ -128,14 +127,14 @@ export class BootstrapExpect {
     )
     if (answers.some((answer) => answer?.answer === 'refused')) {
       const rounds = answers.flatMap((answer) => answer?.round ?? [])
-      await this.#enqueue(() => this.#write(drop(this.#promise, rounds)))
+      await this.#deciding.run(() => this.#write(drop(this.#promise, rounds)))
       return undefined
     }
     return others.filter((_, at) => answers[at]?.answer !== 'accepted')
   }
 
   #consider(proposal: Proposal): Promise<Answer> {
-    return this.#enqueue(async () => {
+    return this.#deciding.run(async () => {
       if (this.#clusterId !== undefined) return this.#clusterId === proposal.clusterId ? 'accepted' : 'refused'
       const { answer, promise } = decide(this.#promise, proposal, this.#opinion(proposal.voters))
       if (promise !== undefined) await this.#write(promise)
@@ -146,11 +145,5 @@ export class BootstrapExpect {
   async #write(promise: BootstrapPromise): Promise<void> {
     await writePromise(this.#folder, promise)
     this.#promise = promise
-  }
-
-  #enqueue<T>(run: () => Promise<T>): Promise<T> {
-    const done = this.#queue.then(run, run)
-    this.#queue = done.catch(() => undefined)
-    return done
   }
 }

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
+import { Backoff, type Logger } from '@quorate/base'
 import type { ServiceConfig } from '../config/schema.ts'
 import { readClientFile } from '../data-folder/client-file.ts'
 import { newIncarnation } from '../data-folder/group-file.ts'
@@ -44,7 +44,7 @@ export type RejoinOutcome = { readonly type: 'joined'; readonly answer: JoinAnsw
  */
 export async function rejoin(network: Network, init: RejoinInit): Promise<RejoinOutcome> {
   const { logger, signal } = init
-  let pauseMs = PAUSE_FIRST_MS
+  const backoff = new Backoff(PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
   let reportedMs = performance.now()
   for (;;) {
     const others = [...network.connected()].filter((peer) => peer !== network.id)
@@ -64,8 +64,7 @@ export async function rejoin(network: Network, init: RejoinInit): Promise<Rejoin
       reportedMs = now
       logger.warn({ clusterId: init.clusterId, reasons }, 'cannot rejoin the cluster yet, will keep trying')
     }
-    await delay(pauseMs, undefined, { signal })
-    pauseMs = Math.min(pauseMs * 2, PAUSE_LONGEST_MS)
+    await delay(backoff.next(), undefined, { signal })
   }
 }
 

@@ -6,7 +6,7 @@
  * stops, which deletes comments and the addresses of peers that were offline.
  */
 
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Lock } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { peerAddressFault } from '../config/addresses/peer-address.ts'
 import { lineEndOf, readTextFile } from '../config/files/text-file.ts'
@@ -25,7 +25,7 @@ export interface PeerstoreContents {
 /** One peerstore file. Concurrent writes run one after the other. */
 export class PeerstoreFile {
   readonly path: string
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writing = new Lock()
 
   /** @param path absolute; the file need not exist */
   constructor(path: string) {
@@ -66,7 +66,7 @@ export class PeerstoreFile {
   }
 
   #enqueue(change: (text: string) => readonly string[]): Promise<void> {
-    const write = this.#writing.then(async () => {
+    return this.#writing.run(async () => {
       const before = await this.#text()
       const lineEnd = lineEndOf(before ?? '')
       const after = change(before ?? '')
@@ -74,9 +74,6 @@ export class PeerstoreFile {
         .join('')
       if (after !== before) await replaceFile(this.path, after, { mode: 0o644, keepMode: true })
     })
-    // The caller gets the error. The next write must not fail because of it.
-    this.#writing = write.catch(() => {})
-    return write
   }
 
   /** Undefined if there is no file. */

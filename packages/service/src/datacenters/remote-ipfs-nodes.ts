@@ -5,7 +5,7 @@
  * - The nodes of the datacenters that may read here. A private node gives blocks only to them and to the members.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import type { Informer } from '../ports.ts'
@@ -70,7 +70,7 @@ export class RemoteIpfsNodes {
     while (!signal.aborted) {
       if (isLeader()) await this.#find(signal).catch(() => undefined)
       else this.#found = undefined
-      await delay(LOOK_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+      await pause(LOOK_INTERVAL_MS, signal, { ref: false })
     }
   }
 

@@ -3,9 +3,7 @@
  * while somebody reads the events (`event-hub.ts`).
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, pause } from '@quorate/base'
 import type {
   Alert,
   ClusterEvent,
@@ -88,8 +86,7 @@ export class ClusterWatch {
         if (!signal.aborted)
           this.#parts.logger.debug({ reason: errorMessage(error) }, 'cannot read the state of the cluster')
       }
-      const pauseMs = Math.max(0, beganMs + intervalMs - performance.now())
-      await delay(pauseMs, undefined, { signal, ref: false }).catch(() => undefined)
+      await pause(Math.max(0, beganMs + intervalMs - performance.now()), signal, { ref: false })
     }
   }
 
@@ -127,7 +124,7 @@ export class ClusterWatch {
     return async (signal) => {
       const [{ pins, copies, peerMap }, raft, disks] = await Promise.all([
         peer.pins.statusCount({ local: false }, { signal }),
-        listOf(peer.peers.raft({ signal })),
+        Array.fromAsync(peer.peers.raft({ signal })),
         this.#disks(signal)
       ])
       const now = { atMs: performance.now(), ...this.#changes }
@@ -178,12 +175,6 @@ export class ClusterWatch {
       })
     )
   }
-}
-
-async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const list: T[] = []
-  for await (const item of items) list.push(item)
-  return list
 }
 
 function membersNow(members: Members): Map<PeerIdString, EventMember> {

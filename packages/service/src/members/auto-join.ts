@@ -5,8 +5,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, Tasks } from '@quorate/base'
 import { BOOTSTRAP_MULTIADDRS } from '@quorate/ipfs'
 import type { ServiceConfig } from '../config/schema.ts'
 import { withPeerId } from '../network/address-book.ts'
@@ -36,9 +35,9 @@ export interface AutoJoinComponents {
 export function autoJoin({ config, network, pool, logger }: AutoJoinComponents): () => Promise<void> {
   const { secret, autoJoinName: name, autoJoinBootstrap } = config.cluster
   const { libp2p, privateKey } = network
-  const stopping = new AbortController()
-  const { signal } = stopping
-  const joining = new Map<string, Promise<void>>()
+  const tasks = new Tasks()
+  const { signal } = tasks
+  const joining = new Set<string>()
 
   const { ipfsConnector } = config
   const isPrivate = ipfsConnector.kind === 'embedded' && ipfsConnector.network === 'private'
@@ -76,10 +75,12 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
         if (joining.size >= MAX_JOINS || joining.has(peer) || pool.isAlive(peer) || addresses.length === 0) continue
         const found = addresses.map(({ multiaddr }) => withPeerId(multiaddr.toString(), peer))
         triedMs.set(peer, performance.now())
-        const run = joinIfSameName(id, found)
-          .catch(() => undefined)
-          .finally(() => joining.delete(peer))
-        joining.set(peer, run)
+        joining.add(peer)
+        tasks.run(() =>
+          joinIfSameName(id, found)
+            .catch(() => undefined)
+            .finally(() => joining.delete(peer))
+        )
       }
       await delay(FOUND_INTERVAL_MS, undefined, { signal })
     }
@@ -102,9 +103,6 @@ export function autoJoin({ config, network, pool, logger }: AutoJoinComponents):
       await delay(isSearching() ? SEARCH_INTERVAL_MS : ANNOUNCE_INTERVAL_MS, undefined, { signal })
     }
   }
-  const searching = [joinFound(), search()].map((run) => run.catch(() => undefined))
-  return async () => {
-    stopping.abort()
-    await Promise.all([...searching, ...joining.values()])
-  }
+  for (const run of [joinFound, search]) tasks.run(() => run().catch(() => undefined))
+  return () => tasks.stop()
 }

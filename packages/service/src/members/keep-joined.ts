@@ -4,8 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { isLookup, lookupLabel } from '../config/addresses/join-lookup.ts'
 import type { ClusterSection } from '../config/sections/cluster.ts'
@@ -49,8 +48,8 @@ export function keepJoined(
   isMember = false
 ): Joining {
   const failed = new AbortController()
-  const stopping = new AbortController()
-  const { signal } = stopping
+  const tasks = new Tasks()
+  const { signal } = tasks
   let addresses = retryJoin
 
   const mustStop = (outcome: JoinOutcome): boolean => !isMember || REFUSAL.test(reasons(outcome))
@@ -79,22 +78,16 @@ export function keepJoined(
       logger.warn(`join failed, retrying in ${Math.round(retryIntervalMs / 1_000)}s: ${reasons(outcome)}`)
     }
   }
-  const running = Promise.all(
-    [joinOnce, joinAgain].map((run) =>
-      run().catch((error: unknown) => {
-        if (!signal.aborted) failed.abort(error)
-      })
-    )
-  )
+  const fail = (error: unknown): void => {
+    if (!signal.aborted) failed.abort(error)
+  }
+  for (const run of [joinOnce, joinAgain]) tasks.run(() => run().catch(fail))
   return {
     failed: failed.signal,
     setRetryJoin: (next) => {
       addresses = next
     },
-    stop: async () => {
-      stopping.abort()
-      await running
-    }
+    stop: () => tasks.stop()
   }
 }
 
@@ -129,28 +122,29 @@ export interface MeetComponents {
 
 /** Lets members that know each other only through consensus find each other by gossip too. @returns stops it */
 export function keepMeeting({ pool, members, connected, addressesOf, logger }: MeetComponents): () => Promise<void> {
-  const stopping = new AbortController()
-  const { signal } = stopping
+  const tasks = new Tasks()
+  const { signal } = tasks
   const notBeforeMs = new Map<PeerIdString, number>()
-  const run = async (): Promise<void> => {
-    for (;;) {
-      const reachable = connected()
-      const ids = members()
-      for (const peer of notBeforeMs.keys()) if (!ids.includes(peer)) notBeforeMs.delete(peer)
-      for (const peer of ids) {
-        const nowMs = performance.now()
-        if (pool.isAlive(peer) || !reachable.has(peer) || nowMs < (notBeforeMs.get(peer) ?? 0)) continue
-        notBeforeMs.set(peer, nowMs + MEET_PAUSE_MS)
-        for (const address of await addressesOf(peer)) if ((await pool.join([address], { signal })).joined > 0) break
-      }
-      await delay(MEET_INTERVAL_MS, undefined, { signal })
+  const meet = async (peer: PeerIdString): Promise<void> => {
+    notBeforeMs.set(peer, performance.now() + MEET_PAUSE_MS)
+    for (const address of await addressesOf(peer)) if ((await pool.join([address], { signal })).joined > 0) break
+  }
+  const meetAll = async (): Promise<void> => {
+    const reachable = connected()
+    const ids = members()
+    for (const peer of notBeforeMs.keys()) if (!ids.includes(peer)) notBeforeMs.delete(peer)
+    for (const peer of ids) {
+      if (!pool.isAlive(peer) && reachable.has(peer) && performance.now() >= (notBeforeMs.get(peer) ?? 0))
+        await meet(peer)
     }
   }
-  const running = run().catch((error: unknown) => {
-    if (!signal.aborted) logger.error({ error: errorMessage(error) }, 'cannot find the members by gossip')
+  tasks.run(async () => {
+    try {
+      do await meetAll()
+      while (await pause(MEET_INTERVAL_MS, signal))
+    } catch (error) {
+      if (!signal.aborted) logger.error({ error: errorMessage(error) }, 'cannot find the members by gossip')
+    }
   })
-  return async () => {
-    stopping.abort()
-    await running
-  }
+  return () => tasks.stop()
 }

@@ -6,8 +6,7 @@
  */
 
 import { join } from 'node:path'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, pause } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { notInvited } from '../access/trust.ts'
@@ -215,17 +214,10 @@ export class Pool {
   /** Resolves after the next change of a member, or after some time. Rejects when the signal aborts. */
   async changed(timeoutMs: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
-    await new Promise<void>((resolve) => {
-      const finish = (): void => {
-        clearTimeout(timer)
-        unfollow()
-        signal.removeEventListener('abort', finish)
-        resolve()
-      }
-      const timer = setTimeout(finish, timeoutMs)
-      const unfollow = this.gossip.follow(finish)
-      signal.addEventListener('abort', finish)
-    })
+    const changed = new AbortController()
+    const unfollow = this.gossip.follow(() => changed.abort())
+    await pause(timeoutMs, AbortSignal.any([signal, changed.signal]))
+    unfollow()
     signal.throwIfAborted()
   }
 

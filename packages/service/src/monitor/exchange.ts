@@ -6,9 +6,7 @@
  * `agent/shared/peer.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger, Startable } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, pause, type Startable, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer } from '../ports.ts'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
@@ -34,13 +32,12 @@ export interface ExchangeComponents {
 export class MetricsExchange implements Startable {
   readonly #components: ExchangeComponents
   readonly #id: PeerIdString
-  readonly #stopping = new AbortController()
+  readonly #tasks = new Tasks()
   readonly #latest = new Map<string, { readonly metric: PushedMetric; readonly expireAtMs: number }>()
   /** Connected members that have been sent all current metrics. */
   readonly #informed = new Set<PeerIdString>()
   /** Ends the wait of an informer early. */
   readonly #waiting = new Map<string, AbortController>()
-  readonly #loops: Promise<void>[] = []
 
   constructor(components: ExchangeComponents, id: PeerIdString) {
     this.#components = components
@@ -56,13 +53,12 @@ export class MetricsExchange implements Startable {
   }
 
   async start(): Promise<void> {
-    for (const informer of this.#components.informers) this.#loops.push(this.#measureLoop(informer))
-    this.#loops.push(this.#newcomerLoop())
+    for (const informer of this.#components.informers) this.#tasks.run((signal) => this.#measureLoop(informer, signal))
+    this.#tasks.run((signal) => this.#newcomerLoop(signal))
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await Promise.allSettled(this.#loops)
+  stop(): Promise<void> {
+    return this.#tasks.stop()
   }
 
   /** Runs an informer immediately and sends the result to all members, because its value has changed. */
@@ -70,8 +66,7 @@ export class MetricsExchange implements Startable {
     this.#waiting.get(informer)?.abort()
   }
 
-  async #measureLoop(informer: Informer): Promise<void> {
-    const { signal } = this.#stopping
+  async #measureLoop(informer: Informer, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       let failed = false
       try {
@@ -94,21 +89,17 @@ export class MetricsExchange implements Startable {
       }
       const woken = new AbortController()
       this.#waiting.set(informer.name, woken)
-      await delay(informer.ttlMs / (failed ? 4 : 2), undefined, {
-        signal: AbortSignal.any([signal, woken.signal]),
-        ref: false
-      }).catch(() => undefined)
+      await pause(informer.ttlMs / (failed ? 4 : 2), AbortSignal.any([signal, woken.signal]), { ref: false })
     }
   }
 
   /** Sends all current metrics to each member that connects or reconnects. */
-  async #newcomerLoop(): Promise<void> {
-    const { signal } = this.#stopping
+  async #newcomerLoop(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const here = this.#components.connected()
       for (const peer of this.#informed) if (!here.has(peer)) this.#informed.delete(peer)
       for (const peer of this.#components.servers()) if (here.has(peer)) this.#inform(peer)
-      await delay(NEWCOMER_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+      await pause(NEWCOMER_INTERVAL_MS, signal, { ref: false })
     }
   }
 
@@ -136,7 +127,7 @@ export class MetricsExchange implements Startable {
 
   #push(peer: PeerIdString, metrics: PushedMetric[]): void {
     this.#components.rpc
-      .call(peer, rpcMethods.monitor.push, { metrics }, { signal: this.#stopping.signal, timeoutMs: PUSH_TIMEOUT_MS })
+      .call(peer, rpcMethods.monitor.push, { metrics }, { signal: this.#tasks.signal, timeoutMs: PUSH_TIMEOUT_MS })
       .catch((error: unknown) => {
         this.#informed.delete(peer)
         this.#components.logger.debug({ peer, error: errorMessage(error) }, 'cannot send metrics to a member')

@@ -8,7 +8,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
-import { errorMessage } from '@quorate/base'
+import { Backoff, errorMessage } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { PinSource, SourcePin } from './pin-source.ts'
 import { Spool } from './spool.ts'
@@ -165,7 +165,7 @@ class CopyRun implements Disposable {
     let waiting = first
     let progressAtMs = performance.now()
     try {
-      for (let pauseMs = FIRST_PAUSE_MS; waiting.length > 0; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+      for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); waiting.length > 0; ) {
         const isLast = performance.now() - progressAtMs >= this.#init.waitMs
         const current = waiting
         // The caller owns the first list.
@@ -180,7 +180,7 @@ class CopyRun implements Disposable {
         })
         this.#progress = () => `waiting for the content of ${rest.length} pins`
         if (rest.length > 0)
-          await delay(Math.max(0, Math.min(pauseMs, progressAtMs + this.#init.waitMs - performance.now())))
+          await delay(Math.max(0, Math.min(backoff.next(), progressAtMs + this.#init.waitMs - performance.now())))
       }
     } finally {
       this.#progress = undefined

@@ -1,7 +1,7 @@
 /** The requests to a pinning service and to a gateway. They wait and try again while the other side is busy, and keep the token at its host. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, backoffMs, errorMessage } from '@quorate/base'
 import { SourceError } from './pin-source.ts'
 
 const MAX_REDIRECTS = 5
@@ -41,7 +41,7 @@ export async function get(url: URL, init: GetInit): Promise<Response> {
     const status = failure instanceof StatusError ? failure.status : 503
     if (retries >= (status === 429 ? RETRIES.limited : status >= 500 ? RETRIES.failed : 0)) throw failure
     const askedMs = response instanceof Response ? retryAfterMs(response) : 0
-    const pauseMs = Math.max(askedMs, Math.min(FIRST_PAUSE_MS * 2 ** retries, LONGEST_PAUSE_MS))
+    const pauseMs = Math.max(askedMs, backoffMs(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, retries))
     const seconds = Math.ceil(pauseMs / 1000)
     if (pauseMs > LONGEST_RETRY_AFTER_MS) throw new SourceError(`${failure.message}. It asks to wait for ${seconds} s`)
     say(`${failure.message}. Trying again in ${seconds} s`)

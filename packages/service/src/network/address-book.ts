@@ -8,12 +8,10 @@
  * keeps the connections to members.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@quorate/base'
-import { errorMessage, machineAddresses } from '@quorate/base'
+import { Backoff, errorMessage, Lock, type Logger, machineAddresses, pause, Tasks } from '@quorate/base'
 import { isLoopbackAddress } from '@quorate/wire/hosts'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
 import type { ClusterHost } from './host.ts'
@@ -66,14 +64,13 @@ export class AddressBook {
   readonly #libp2p: ClusterHost
   readonly #logger: Logger
   readonly #save: (addresses: readonly string[]) => Promise<void>
-  readonly #stopping = new AbortController()
-  readonly #keepers = new Set<Promise<void>>()
+  readonly #keepers = new Tasks()
   /** By peer ID. */
   readonly #fromOperator = new Map<string, PeerAddresses>()
   /** The members that the file lists, as JSON; undefined if the last write failed. */
   #saved: string | undefined = '[]'
   #saveFails = false
-  #saving: Promise<void> = Promise.resolve()
+  readonly #saving = new Lock()
 
   constructor(init: AddressBookInit) {
     this.#libp2p = init.libp2p
@@ -132,8 +129,7 @@ export class AddressBook {
       preferNames(withLoopback(member.addresses)).map((address) => withPeerId(address, member.id))
     )
     for (const member of others) await this.learn(member)
-    this.#saving = this.#saving.then(() => this.#write(lines))
-    await this.#saving
+    await this.#saving.run(() => this.#write(lines))
   }
 
   /** Never rejects. A failure is logged once, and the next call of `setMembers` tries again. */
@@ -157,45 +153,42 @@ export class AddressBook {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort()
-    await Promise.allSettled([...this.#keepers, this.#saving])
+    await Promise.all([this.#keepers.stop(), this.#saving.idle()])
   }
 
   /** Keeps a connection to a peer whose addresses are known, until the signal aborts. */
   keepConnected(id: string, signal: AbortSignal): void {
-    this.#keep(peerIdFromString(id), id, AbortSignal.any([signal, this.#stopping.signal]))
+    this.#keep(peerIdFromString(id), id, AbortSignal.any([signal, this.#keepers.signal]))
+  }
+
+  #keep(target: PeerId | Multiaddr, name: string, signal = this.#keepers.signal): void {
+    this.#keepers.run(() => this.#redial(target, name, signal))
   }
 
   /** The pause between failed attempts doubles each time. */
-  #keep(target: PeerId | Multiaddr, name: string, signal = this.#stopping.signal): void {
-    const run = async (): Promise<void> => {
-      let delayMs = KEEPER_FIRST_MS
-      let reported = false
-      while (!signal.aborted) {
-        try {
-          const connection = await this.#libp2p.dial(target, { signal })
-          if (reported) this.#logger.info({ peer: name }, 'reached a peer of the peerstore')
-          reported = false
-          delayMs = KEEPER_FIRST_MS
-          await closed(connection, signal)
-        } catch (error) {
-          if (signal.aborted) return
-          if (!reported)
-            this.#logger.warn(
-              { peer: name, reason: dialFailure(error) },
-              'cannot reach a peer of the peerstore, will keep trying'
-            )
-          reported = true
-        }
-        await delay(delayMs, undefined, { signal, ref: false }).catch(() => undefined)
-        delayMs = Math.min(delayMs * 2, KEEPER_LONGEST_MS)
-        // On each connection, identify replaces the addresses of a peer by those that it announces. That drops the operator's names for it.
-        const given = this.#fromOperator.get(name)
-        if (given !== undefined && !signal.aborted) await this.learn(given)
+  async #redial(target: PeerId | Multiaddr, name: string, signal: AbortSignal): Promise<void> {
+    const backoff = new Backoff(KEEPER_FIRST_MS, KEEPER_LONGEST_MS)
+    let reported = false
+    while (!signal.aborted) {
+      try {
+        const connection = await this.#libp2p.dial(target, { signal })
+        if (reported) this.#logger.info({ peer: name }, 'reached a peer of the peerstore')
+        reported = false
+        backoff.reset()
+        await closed(connection, signal)
+      } catch (error) {
+        if (!reported && !signal.aborted)
+          this.#logger.warn(
+            { peer: name, reason: dialFailure(error) },
+            'cannot reach a peer of the peerstore, will keep trying'
+          )
+        reported = true
       }
+      if (!(await pause(backoff.next(), signal, { ref: false }))) return
+      // On each connection, identify replaces the addresses of a peer by those that it announces. That drops the operator's names for it.
+      const given = this.#fromOperator.get(name)
+      if (given !== undefined) await this.learn(given)
     }
-    const keeper = run().finally(() => this.#keepers.delete(keeper))
-    this.#keepers.add(keeper)
   }
 }
 

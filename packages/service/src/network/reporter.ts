@@ -1,6 +1,6 @@
 /** Logs why peers cannot connect or are refused. They try again and again, so the same problem is not logged each time. */
 
-import type { Logger } from '@quorate/base'
+import { BoundedMap, type Logger } from '@quorate/base'
 
 /** Pause before the same problem with the same peer is logged again. */
 const REPORT_INTERVAL_MS = 30_000
@@ -12,18 +12,13 @@ export function createReporter(
   logger: Logger,
   intervalMs = REPORT_INTERVAL_MS
 ): (problem: string, address: string, message: string) => void {
-  const reportedAtMs = new Map<string, number>()
+  const reportedAtMs = new BoundedMap<string, number>(MAX_REPORTED)
   return (problem, address, message) => {
     // Without the port, because each incoming connection has a different one.
     const key = `${problem} ${address.replace(/\/tcp\/\d+.*/, '')}`
     const now = performance.now()
     if (now - (reportedAtMs.get(key) ?? Number.NEGATIVE_INFINITY) < intervalMs) return
-    reportedAtMs.delete(key)
     reportedAtMs.set(key, now)
-    for (const oldest of reportedAtMs.keys()) {
-      if (reportedAtMs.size <= MAX_REPORTED) break
-      reportedAtMs.delete(oldest)
-    }
     logger.warn({ address }, message)
   }
 }

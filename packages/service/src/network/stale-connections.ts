@@ -5,8 +5,8 @@
  * A peer may also be silent because it is busy. Its connections stay: they are closed only if a new connection works and the old one still does not.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerId } from '@libp2p/interface'
+import { pause } from '@quorate/base'
 import type { ClusterHost } from './host.ts'
 
 const times = {
@@ -49,7 +49,7 @@ export class StaleConnections {
           this.silent.delete(peer.toString())
         })
       }
-      await this.#wait(this.#times.pauseMs + peers.length * this.#times.pausePerPeerMs, signal)
+      await pause(this.#times.pauseMs + peers.length * this.#times.pausePerPeerMs, signal, { ref: false })
     }
   }
 
@@ -61,20 +61,16 @@ export class StaleConnections {
     const { signal } = ended
     const end = () => ended.abort()
     this.#libp2p.services.ping.ping(peer, { signal: this.#stopping.signal }).then(end, end)
-    await this.#wait(patienceMs, signal)
+    await pause(patienceMs, signal, { ref: false })
     if (!signal.aborted) this.silent.add(peer.toString())
     while (!signal.aborted) {
       const dialling = AbortSignal.any([signal, AbortSignal.timeout(dialMs)])
       const fresh = await this.#libp2p.dial(peer, { force: true, signal: dialling }).catch(() => undefined)
-      await this.#wait(patienceMs, signal)
+      await pause(patienceMs, signal, { ref: false })
       if (fresh === undefined) continue
       for (const connection of signal.aborted ? [fresh] : old)
         connection.abort(new Error('the connection was replaced by one that answers'))
       return
     }
-  }
-
-  async #wait(ms: number, signal: AbortSignal): Promise<void> {
-    await delay(ms, undefined, { signal, ref: false }).catch(() => undefined)
   }
 }

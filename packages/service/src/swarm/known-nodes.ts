@@ -4,8 +4,7 @@
  */
 
 import { join } from 'node:path'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Lock, type Logger } from '@quorate/base'
 import * as z from 'zod'
 import { readChecked, writeChecked } from '../data-folder/group-file.ts'
 
@@ -25,7 +24,7 @@ export class KnownNodesFile {
   readonly #logger: Logger
   /** The content of the file. */
   #saved = JSON.stringify({ members: {} })
-  #saving = Promise.resolve()
+  readonly #saving = new Lock()
   #isFailing = false
 
   constructor(folder: string, logger: Logger) {
@@ -48,7 +47,7 @@ export class KnownNodesFile {
 
   /** Writes the nodes if they have changed. Never rejects: a failure is logged once, and the next call tries again. */
   write(nodes: KnownNodes): Promise<void> {
-    this.#saving = this.#saving.then(async () => {
+    return this.#saving.run(async () => {
       const text = JSON.stringify(nodes)
       if (text === this.#saved) return
       try {
@@ -60,11 +59,10 @@ export class KnownNodesFile {
         this.#isFailing = true
       }
     })
-    return this.#saving
   }
 
   /** Resolves when no write is running. */
   settled(): Promise<void> {
-    return this.#saving
+    return this.#saving.idle()
   }
 }

@@ -5,8 +5,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, pause, retry } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
@@ -130,7 +129,7 @@ export class Mirror {
       }
       const wasLong = performance.now() - beganMs > PAUSE_LONGEST_MS
       pauseMs = wasLong ? PAUSE_FIRST_MS : Math.min(2 * pauseMs + PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
-      await delay(pauseMs, undefined, { signal }).catch(() => undefined)
+      await pause(pauseMs, signal)
     }
     for (const stop of unfollow) stop()
   }
@@ -157,10 +156,7 @@ export class Mirror {
       const [refusal] = await ours.pinMany([request], { signal })
       if (refusal !== undefined) logger.error({ cid: pin.cid, reason: errorMessage(refusal) }, 'a pin became a copy')
     }
-    const repeat = (): void => {
-      attempt().catch(() => delay(PAUSE_FIRST_MS, undefined, { signal }).then(repeat, () => undefined))
-    }
-    repeat()
+    retry(attempt, { firstPauseMs: PAUSE_FIRST_MS, signal }).catch(() => undefined)
   }
 
   async #mirror(signal: AbortSignal): Promise<void> {
@@ -354,7 +350,7 @@ export class Mirror {
       } catch {
         this.#behindSinceMs ??= atMs
       }
-      await delay(PROBE_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+      await pause(PROBE_INTERVAL_MS, signal, { ref: false })
     }
   }
 

@@ -3,7 +3,7 @@
  * the next leader continues there, and every server can tell. Called by `agent/server/parts.ts`.
  */
 
-import { Activity, type BackgroundWorker, type Logger, type WorkerStatus } from '@quorate/base'
+import { Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
 import type { Datacenters, Informer, Members, PeerMonitor } from '../../ports.ts'
@@ -29,7 +29,7 @@ export class Mirrors implements BackgroundWorker {
   readonly #activity = new Activity('mirrors')
   readonly #stopping = new AbortController()
   #mirrors: readonly Mirror[] = []
-  #running: Promise<void> = Promise.resolve()
+  readonly #running = new Lock()
   #leading: AbortController | undefined
   #off = (): void => undefined
 
@@ -47,7 +47,7 @@ export class Mirrors implements BackgroundWorker {
     this.#off()
     this.#stopping.abort()
     this.#leading?.abort()
-    await this.#running
+    await this.#running.idle()
   }
 
   /** All mirrors together. They follow without an end, so there is no run that finishes. */
@@ -74,7 +74,7 @@ export class Mirrors implements BackgroundWorker {
     this.#leading = isLeader ? new AbortController() : undefined
     const signal = this.#leading?.signal
     // The mirrors of an earlier term end first.
-    if (signal !== undefined) this.#running = this.#running.then(() => this.#lead(signal))
+    if (signal !== undefined) void this.#running.run(() => this.#lead(signal))
   }
 
   async #lead(signal: AbortSignal): Promise<void> {

@@ -3,8 +3,7 @@
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { BoundedMap, errorMessage, type Logger } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
@@ -40,7 +39,7 @@ const nodes = z.array(
 export class OtherCatalogs implements OtherCatalogReader {
   readonly #datacenters: HttpDatacenters
   readonly #logger: Logger
-  readonly #known = new Map<string, { readonly catalog: OtherCatalog; readonly atMs: number }>()
+  readonly #known = new BoundedMap<string, { readonly catalog: OtherCatalog; readonly atMs: number }>(MAX_CATALOGS)
   readonly #loading = new Map<string, Promise<void>>()
 
   constructor(datacenters: HttpDatacenters, logger: Logger) {
@@ -84,9 +83,6 @@ export class OtherCatalogs implements OtherCatalogReader {
       catalog = (error as { code?: unknown }).code === 'unknown-datacenter' ? snapshotOf([], '') : 'unreachable'
       this.#logger.debug({ datacenter, error: errorMessage(error) }, 'cannot read the catalog of a datacenter')
     }
-    const [oldest] = this.#known.keys()
-    if (oldest !== undefined && this.#known.size >= MAX_CATALOGS) this.#known.delete(oldest)
-    this.#known.delete(datacenter)
     this.#known.set(datacenter, { catalog, atMs: performance.now() })
   }
 }

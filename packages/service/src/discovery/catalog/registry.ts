@@ -6,8 +6,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Logger, Startable } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Lock, type Logger, type Startable } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type {
   Check,
@@ -54,7 +53,7 @@ export class ServiceRegistry implements LocalServices, Startable {
   readonly #running = new Map<string, RunningCheck>()
   readonly #listeners = new Set<() => void>()
   #current: NodeServices | undefined
-  #writing: Promise<void> = Promise.resolve()
+  readonly #writing = new Lock()
   #ownTimer: NodeJS.Timeout | undefined
   #isStarted = false
 
@@ -77,7 +76,7 @@ export class ServiceRegistry implements LocalServices, Startable {
     clearInterval(this.#ownTimer)
     for (const check of this.#running.values()) check.stop()
     this.#running.clear()
-    await this.#writing
+    await this.#writing.idle()
   }
 
   current(): NodeServices {
@@ -221,7 +220,7 @@ export class ServiceRegistry implements LocalServices, Startable {
 
   /** One change after the other, each on disk before it has an effect. */
   async #store(change: (registered: Definitions) => Definitions): Promise<void> {
-    const stored = this.#writing.then(async () => {
+    await this.#writing.run(async () => {
       if (!this.#isStarted) throw new RegistryError('invalid', 'this node is starting or stopping')
       const next = change(this.#registered)
       const size = this.#size(next)
@@ -232,8 +231,6 @@ export class ServiceRegistry implements LocalServices, Startable {
       this.#registered = next
       if (this.#isStarted) this.#update()
     })
-    this.#writing = stored.catch(() => undefined)
-    await stored
   }
 
   #size(registered: Definitions): number {

@@ -6,9 +6,7 @@
  * A peer that does not know the progress stays paused.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, Lock, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import {
@@ -62,20 +60,20 @@ export async function openMigration(components: MigrationComponents): Promise<Mi
 const isTrusted = ({ trusted }: MigrationRecord, peer: string): boolean =>
   trusted.includes('*') || trusted.includes(peer)
 
-export class Migration implements BackgroundWorker {
+export class Migration extends LoopWorker {
   readonly #parts: MigrationComponents
-  readonly #activity = new Activity('migration')
-  readonly #stopping = new AbortController()
   /** Always as it is on disk. */
   #record: MigrationRecord
-  #saving: Promise<unknown> = Promise.resolve()
-  #uniting: Promise<unknown> = Promise.resolve()
+  readonly #saving = new Lock()
+  readonly #uniting = new Lock()
   #waiting = 0
   #logged = 0
   #oldPins: StateStore | undefined
-  #running: Promise<void> | undefined
+  /** Why the pins could not be sent, as it was last logged. */
+  #failure = ''
 
   constructor(components: MigrationComponents, record: MigrationRecord) {
+    super('migration')
     this.#parts = components
     this.#record = record
   }
@@ -89,20 +87,14 @@ export class Migration implements BackgroundWorker {
     return `the migration from IPFS Cluster waits for ${names}${more}. To go on without them, run \`quorate-service migrate finish\` on a server`
   }
 
-  start(): void {
-    if (this.#parts.pinset !== undefined) this.#answer()
-    this.#running = this.#run()
-  }
-
-  status(): WorkerStatus {
-    const status = this.#activity.status()
+  override status(): WorkerStatus {
+    const status = this.activity.status()
     return status.state === 'idle' ? { ...status, detail: this.pausedFor() ?? 'finished' } : status
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-    await Promise.all([this.#uniting, this.#saving])
+  override async stop(): Promise<void> {
+    await super.stop()
+    await Promise.all([this.#uniting.idle(), this.#saving.idle()])
     await this.#oldPins?.close()
   }
 
@@ -113,7 +105,7 @@ export class Migration implements BackgroundWorker {
   #answer(): void {
     const { rpc } = this.#parts
     const check = (peer: PeerIdString): void => {
-      if (this.#stopping.signal.aborted) throw new ApiError('not-ready', 'this peer is stopping')
+      if (this.tasks.signal.aborted) throw new ApiError('not-ready', 'this peer is stopping')
       if (isTrusted(this.#record, peer)) return
       throw new ApiError(
         'bad-request',
@@ -134,39 +126,41 @@ export class Migration implements BackgroundWorker {
           'not-ready',
           `${nameOfPeer(this.#record.id)} does not lead, or has not added its own pins yet`
         )
-      return await this.#unite(pins, peer, AbortSignal.any([signal, this.#stopping.signal]))
+      return await this.#unite(pins, peer, AbortSignal.any([signal, this.tasks.signal]))
     })
   }
 
-  async #run(): Promise<void> {
-    const { logger } = this.#parts
-    const { signal } = this.#stopping
+  protected async run(signal: AbortSignal): Promise<void> {
+    const { pinset, leader, logger } = this.#parts
+    if (pinset !== undefined) this.#answer()
     const reason = this.pausedFor()
     if (reason !== undefined) logger.info(`no copy is moved or removed, because ${reason}`)
-    let logged = ''
     let isDone = false
-    while (!signal.aborted) {
-      try {
-        if (!this.#hasJoined() && this.#parts.leader() !== undefined) await this.#sendPins(signal)
-      } catch (error) {
-        if (signal.aborted) return
-        this.#activity.fail(error)
-        const message = `the pins of IPFS Cluster are not in the pinset yet, will retry: ${errorMessage(error)}`
-        if (message !== logged) logger[(error as ApiError).code === 'not-ready' ? 'info' : 'warn'](message)
-        logged = message
-      }
+    do {
+      if (!this.#hasJoined() && leader() !== undefined)
+        await this.#sendPins(signal).catch((error: unknown) => this.#reportUnsent(error))
       try {
         if (!isDone) await this.#exchange(signal)
-        if (this.#parts.pinset !== undefined) await this.#look()
+        if (pinset !== undefined) await this.#look()
       } catch (error) {
-        this.#activity.noteError(error)
+        this.activity.noteError(error)
       }
       isDone = this.#hasJoined() && this.#record.isFinished
-      // Other late peers report to the servers by themselves.
-      const awaitsFollowers = awaitedPeers(this.#record).some(({ role }) => role === 'follower')
-      if (isDone && (this.#parts.pinset === undefined || !awaitsFollowers)) return
-      await delay(INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
-    }
+    } while ((!isDone || this.#awaitsFollowers()) && (await pause(INTERVAL_MS, signal, { ref: false })))
+  }
+
+  /** Other late peers report to the servers by themselves. */
+  #awaitsFollowers(): boolean {
+    return this.#parts.pinset !== undefined && awaitedPeers(this.#record).some(({ role }) => role === 'follower')
+  }
+
+  #reportUnsent(error: unknown): void {
+    this.tasks.signal.throwIfAborted()
+    this.activity.fail(error)
+    const message = `the pins of IPFS Cluster are not in the pinset yet, will retry: ${errorMessage(error)}`
+    if (message !== this.#failure)
+      this.#parts.logger[(error as ApiError).code === 'not-ready' ? 'info' : 'warn'](message)
+    this.#failure = message
   }
 
   /** Begins with the first pin each time. The leader skips the pins that it has. */
@@ -177,7 +171,7 @@ export class Migration implements BackgroundWorker {
     async function* records(): AsyncGenerator<Uint8Array> {
       for await (const [, record] of scan(store, PIN_PREFIX, { signal })) yield record
     }
-    this.#activity.begin('pins sent')
+    this.activity.begin('pins sent')
     const totals = { pins: 0, added: 0, replaced: 0 }
     for await (const pins of inBatches(records())) {
       const to = leader()
@@ -189,10 +183,10 @@ export class Migration implements BackgroundWorker {
       totals.pins += pins.length
       totals.added += added
       totals.replaced += replaced
-      this.#activity.advance(pins.length)
+      this.activity.advance(pins.length)
     }
     await this.#learn({ peers: [], joined: [id], isFinished: false })
-    this.#activity.finish()
+    this.activity.finish()
     logger.info(totals, 'the pins that this peer had in IPFS Cluster are in the pinset')
   }
 
@@ -210,15 +204,14 @@ export class Migration implements BackgroundWorker {
     if (pinset === undefined || this.#waiting >= MAX_WAITING)
       throw new ApiError('not-ready', `${nameOfPeer(this.#record.id)} cannot take pins at the moment`)
     this.#waiting++
-    const uniting = this.#uniting.then(async () => {
+    const uniting = this.#uniting.run(async () => {
       await pinset.caughtUp({ signal })
       const { store } = await this.#openOldPins()
       const wasUnited = async (cidBytes: Uint8Array): Promise<boolean> =>
         from !== this.#record.id && (await readKey(store, pinKey(cidBytes))) !== undefined
       return await unite(pins, { ...pinset, wasUnited }, { signal })
     })
-    this.#uniting = uniting.catch(() => undefined).finally(() => this.#waiting--)
-    const { added, replaced } = await uniting
+    const { added, replaced } = await uniting.finally(() => this.#waiting--)
     for (const cid of replaced)
       if (this.#logged++ < MAX_LOGGED) logger.info({ cid }, `took the options that ${nameOfPeer(from)} has for a pin`)
     return { added, replaced: replaced.length }
@@ -251,7 +244,7 @@ export class Migration implements BackgroundWorker {
   /** Adds to the record, and syncs it before it has any effect. */
   #learn(news: MigrationProgress): Promise<void> {
     const { folder, pinset, logger } = this.#parts
-    const saving = this.#saving.then(async () => {
+    return this.#saving.run(async () => {
       const before = this.#record
       const known = new Set(before.peers.map(({ id }) => id))
       const peers = [...before.peers, ...news.peers.filter(({ id }) => !known.has(id) && known.add(id))]
@@ -266,7 +259,5 @@ export class Migration implements BackgroundWorker {
       if (isFinished && !before.isFinished)
         logger.info({ without: awaited.map(({ id }) => id) }, 'the migration from IPFS Cluster is finished')
     })
-    this.#saving = saving.catch(() => undefined)
-    return saving
   }
 }

@@ -1,6 +1,6 @@
 /** The worker `follows`: on the leader, it keeps the pins that follow a name up to date. All progress is in the state, so the next leader continues. */
 
-import { type AbortOptions, Activity, type BackgroundWorker, errorMessage, type WorkerStatus } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
 import type { FollowSeries, LocalFollows } from './local-follows.ts'
@@ -26,35 +26,27 @@ export interface FollowKeeperComponents {
 interface Schedule {
   lookUpAtMs: number
   checkAtMs: number
-  retryMs: number
+  readonly backoff: Backoff
   lookUpError: string
 }
 
-export class FollowKeeper implements BackgroundWorker {
+export class FollowKeeper extends LoopWorker {
   readonly #parts: FollowKeeperComponents
-  readonly #stopping = new AbortController()
-  readonly #activity = new Activity('follows')
   /** By the ID of the follow. The empty ID is that of `tidy`. */
-  readonly #running = new Map<string, Promise<void>>()
+  readonly #running = new Set<string>()
   #schedules = new Map<string, Schedule>()
-  #timer: NodeJS.Timeout | undefined
 
   constructor(components: FollowKeeperComponents) {
+    super('follows')
     this.#parts = components
   }
 
-  start(): void {
-    this.#timer = setInterval(() => this.#tick(), TICK_MS).unref()
+  protected async run(signal: AbortSignal): Promise<void> {
+    while (await pause(TICK_MS, signal, { ref: false })) this.#tick()
   }
 
-  async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#stopping.abort()
-    await Promise.all(this.#running.values())
-  }
-
-  status(): WorkerStatus {
-    const status = this.#activity.status()
+  override status(): WorkerStatus {
+    const status = this.activity.status()
     if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
     const all = this.#parts.follows.all()
     const failing = all.filter(({ follow }) => follow.error !== '')
@@ -72,7 +64,12 @@ export class FollowKeeper implements BackgroundWorker {
       return
     }
     this.#run('', (call) => this.#parts.tidy(call))
-    const fresh = (): Schedule => ({ lookUpAtMs: 0, checkAtMs: 0, retryMs: SHORTEST_PAUSE_MS, lookUpError: '' })
+    const fresh = (): Schedule => ({
+      lookUpAtMs: 0,
+      checkAtMs: 0,
+      backoff: new Backoff(SHORTEST_PAUSE_MS, LONGEST_PAUSE_MS),
+      lookUpError: ''
+    })
     const all = this.#parts.follows
       .all()
       .map((series) => ({ series, schedule: this.#schedules.get(series.id) ?? fresh() }))
@@ -88,31 +85,31 @@ export class FollowKeeper implements BackgroundWorker {
 
   #run(id: string, work: (call: AbortOptions) => Promise<void>): void {
     if (this.#running.has(id)) return
-    const running = work({ signal: this.#stopping.signal }).catch((error: unknown) => this.#activity.noteError(error))
-    this.#running.set(
-      id,
-      running.finally(() => this.#running.delete(id))
-    )
+    this.#running.add(id)
+    this.tasks.run(async (signal) => {
+      await work({ signal }).catch((error: unknown) => this.activity.noteError(error))
+      this.#running.delete(id)
+    })
   }
 
   async #check(series: FollowSeries, schedule: Schedule, call: AbortOptions): Promise<void> {
     if (schedule.lookUpAtMs <= Date.now()) await this.#lookUp(series, schedule, call)
     const problem = (await this.#awaitSuccessor(series.id, schedule, call).catch(errorMessage)) || schedule.lookUpError
     if (call.signal?.aborted === true || !this.#parts.isLeader()) return
-    if (problem === '') this.#activity.finish()
-    else this.#activity.noteError(`${series.follow.path}: ${problem}`)
+    if (problem === '') this.activity.finish()
+    else this.activity.noteError(`${series.follow.path}: ${problem}`)
     await this.#parts.follows.report(series.id, problem, call)
   }
 
   async #lookUp(series: FollowSeries, schedule: Schedule, call: AbortOptions): Promise<void> {
-    let pauseMs = schedule.retryMs
+    let pauseMs: number
     try {
       pauseMs = await this.#parts.follows.update(series, call)
       schedule.lookUpError = ''
-      schedule.retryMs = SHORTEST_PAUSE_MS
+      schedule.backoff.reset()
     } catch (error) {
       schedule.lookUpError = errorMessage(error)
-      schedule.retryMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)
+      pauseMs = schedule.backoff.next()
     }
     schedule.lookUpAtMs = Date.now() + Math.min(Math.max(pauseMs, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
   }

@@ -3,7 +3,7 @@
  * in its memory, so a new leader announces everything.
  */
 
-import { Activity, type BackgroundWorker, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
+import { Activity, type BackgroundWorker, backoffMs, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Announcement } from '../../ports.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -181,7 +181,7 @@ export class Republisher implements BackgroundWorker {
       if (signal.aborted) return
       task.error = errorMessage(error)
       this.#report(id, task.error, task.failures === 0)
-      task.dueMs = Date.now() + Math.min(RETRY_FIRST_MS * 2 ** task.failures++, RETRY_LONGEST_MS)
+      task.dueMs = Date.now() + backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, task.failures++)
     }
     // Nodes ignore a record that is older than theirs, often without an error.
     const found = await networkRecord(routing, id, signal)

@@ -3,7 +3,7 @@
  * names, known names and the API each have their own limit. A flood of new names therefore stops neither a site that is in use nor a pin.
  */
 
-import { Deadline, errorMessage } from '@quorate/base'
+import { BoundedMap, Deadline, errorMessage } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { ResolveOptions } from '../../ports.ts'
 
@@ -36,9 +36,9 @@ export interface LookupCacheInit<Value> {
 export class LookupCache<Value> {
   readonly #init: LookupCacheInit<Value>
   /** The least recently used entry is first. */
-  readonly #answers = new Map<string, Answer<Value>>()
+  readonly #answers = new BoundedMap<string, Answer<Value>>(MAX_ANSWERS)
   /** Apart from the answers, so that names that do not exist cannot push those out. */
-  readonly #failures = new Map<string, { readonly error: ApiError; readonly untilMs: number }>()
+  readonly #failures = new BoundedMap<string, { readonly error: ApiError; readonly untilMs: number }>(MAX_FAILURES)
   readonly #running = new Map<string, Promise<Answer<Value>>>()
   readonly #runningCounts = { new: 0, known: 0, fresh: 0 }
   /** When the allowance for new names is complete again, by `performance.now`. */
@@ -56,14 +56,14 @@ export class LookupCache<Value> {
 
   set(name: string, answer: Answer<Value>): void {
     this.#failures.delete(name)
-    setNewest(this.#answers, name, answer, MAX_ANSWERS)
+    this.#answers.set(name, answer)
   }
 
   /** Callers of the same name share one lookup, which continues if they leave. */
   async get(name: string, { signal, isFresh = false }: ResolveOptions): Promise<Answer<Value>> {
     signal?.throwIfAborted()
     const known = this.#answers.get(name)
-    if (known !== undefined) setNewest(this.#answers, name, known, MAX_ANSWERS)
+    if (known !== undefined) this.#answers.set(name, known)
     if (!isFresh && known !== undefined && Date.now() < known.freshUntilMs) return known
     try {
       const failure = this.#failures.get(name)
@@ -114,15 +114,10 @@ export class LookupCache<Value> {
           ? cause
           : new ApiError('ipfs-timeout', `cannot resolve ${name}: ${errorMessage(cause)}`, { cause })
       if (error.code === 'content-not-found') this.#answers.delete(name)
-      setNewest(this.#failures, name, { error, untilMs: Date.now() + FAILURE_MS }, MAX_FAILURES)
+      this.#failures.set(name, { error, untilMs: Date.now() + FAILURE_MS })
       throw error
     }
   }
-}
-
-function setNewest<Entry>(entries: Map<string, Entry>, name: string, entry: Entry, maxCount: number): void {
-  if (!entries.delete(name) && entries.size >= maxCount) entries.delete(entries.keys().next().value!)
-  entries.set(name, entry)
 }
 
 function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
