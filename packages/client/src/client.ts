@@ -1,4 +1,4 @@
-/** The typed client, with one method for each route of `api/routes.ts`. Used by the command line, the dashboard and applications. */
+/** The typed client, with `call` for the routes of `api/routes.ts`, and methods that make them convenient. Used by the command line, the dashboard and applications. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
@@ -31,7 +31,9 @@ import { ndjsonType } from './api/ndjson.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
-import type { AdmitQuery, InviteStoringQuery, LogQuery, PinManyQuery } from './api/route-parameters.ts'
+import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
+import type { AdmitQuery, InviteStoringQuery, LogQuery } from './api/routes/agent.ts'
+import type { PinManyQuery } from './api/routes/pins.ts'
 import { routes } from './api/routes.ts'
 import type { RemovedPin, TrashOutcome, TrashSelection } from './api/trash-codec.ts'
 import type {
@@ -75,6 +77,19 @@ export interface StatusAllOptions extends LocalOptions {
   readonly cids?: readonly string[]
 }
 
+/** A part of a request can be left out if it has nothing that is required. */
+type Part<Name extends string, T> = undefined extends T
+  ? Partial<Record<Name, T>>
+  : Record<never, never> extends T
+    ? Partial<Record<Name, T>>
+    : Record<Name, T>
+
+/** The path parameters, the query and the JSON body of a request, as its route declares them. */
+export type RouteRequest<Params, Query, Body> = AbortOptions &
+  Part<'params', Params> &
+  Part<'query', Query> &
+  Part<'body', Body>
+
 /** The pause before `events` connects again. It doubles with each failure. */
 const eventsPauseMs = 200
 const maxEventsPauseMs = 5_000
@@ -106,6 +121,22 @@ export class QuorateClient {
     this.follows = new FollowCalls(this.#send)
     this.backup = new BackupCalls(this.#send)
     this.names = new NameCalls(this.#send)
+  }
+
+  /**
+   * Calls a route that answers with one object, a stream of objects, or nothing. Routes whose body is a stream have their own methods.
+   *
+   * @example
+   * ```ts
+   * const { pins } = await client.call(routes.largestPins, { query: { limit: 10 } })
+   * ```
+   * @throws {TypeError} for any other route
+   */
+  call<P, Q, B, T>(route: Route<P, Q, B, ObjectAnswer<T>>, request: NoInfer<RouteRequest<P, Q, B>>): Promise<T>
+  call<P, Q, B, T>(route: Route<P, Q, B, StreamAnswer<T>>, request: NoInfer<RouteRequest<P, Q, B>>): AsyncGenerator<T>
+  call<P, Q, B>(route: Route<P, Q, B, NoAnswer>, request: NoInfer<RouteRequest<P, Q, B>>): Promise<void>
+  call(route: Route<unknown, unknown, unknown, Answer>, request: RouteRequest<unknown, unknown, unknown>): unknown {
+    return this.#send.call(route, request.params ?? {}, request.query ?? {}, request, request.body)
   }
 
   /** Returns the identity of the peer, and the peers that it knows. */

@@ -23,6 +23,6 @@ const table: present.Routes = {
 }
 
 /** Every route of the HTTP API. */
-export const routes = Object.fromEntries(
+export const routes = Object.fromEntries<unknown>(
   Object.entries(table).map(([name, route]) => [name, { ...route, open: route.role === 'none' }])
 ) as Routes

@@ -10,6 +10,7 @@ export * from './backup-schedule.ts'
 export {
   type LocalOptions,
   QuorateClient,
+  type RouteRequest,
   type StatusAllOptions
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'

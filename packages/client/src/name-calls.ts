@@ -2,8 +2,8 @@
 
 import { BadRequestError } from './api/errors.ts'
 import { type ClusterName, type KeyFileFormat, keyFormats, type NewKey, type RecordTimes } from './api/name-codec.ts'
-import { nameRoutes } from './api/name-routes.ts'
-import type { NameParams } from './api/route-parameters.ts'
+import { nameRoutes } from './api/routes/names.ts'
+import type { NameParams } from './api/routes/parameters.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
 /** @throws {BadRequestError} for a text that would make the request reach another route */

@@ -11,7 +11,7 @@ import {
 import { errorCodes } from './api/error-codes.ts'
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
-import { type Route, routeTarget } from './api/route.ts'
+import { type Answer, type Route, routeTarget } from './api/route.ts'
 import { routes } from './api/routes.ts'
 import { jsonPayload, type Payload } from './payloads.ts'
 import { type BodyPart, type Endpoint, RequestTimeoutError, type Transport, TransportError } from './transport.ts'
@@ -46,38 +46,53 @@ export class Requester {
     this.#init = init
   }
 
-  async object<Params, Query, Body, T>(
+  object<Params, Query, Body, T>(
     route: Route<Params, Query, Body, { readonly kind: 'object'; readonly codec: Codec<T> }>,
     params: Params,
     query: Query,
     options: AbortOptions,
     body?: Body
   ): Promise<T> {
-    const payload = route.bodyCodec === undefined || body === undefined ? undefined : jsonPayload(route.bodyCodec, body)
-    return await readObjectAnswer(await this.exchange(route, params, query, options, payload), route.answer.codec)
+    return this.call(route, params, query, options, body) as Promise<T>
   }
 
-  async nothing<Params, Query>(
+  nothing<Params, Query>(
     route: Route<Params, Query, undefined, { readonly kind: 'none' }>,
     params: Params,
     query: Query,
     options: AbortOptions
   ): Promise<void> {
-    const exchange = await this.exchange(route, params, query, options)
-    try {
-      await readText(exchange.response, maxErrorBytes)
-    } finally {
-      exchange.close()
-    }
+    return this.call(route, params, query, options) as Promise<void>
   }
 
-  async *stream<Query, T>(
+  stream<Query, T>(
     route: Route<Record<never, never>, Query, undefined, { readonly kind: 'stream'; readonly codec: Codec<T> }>,
     params: Record<never, never>,
     query: Query,
     options: AbortOptions
   ): AsyncGenerator<T> {
-    yield* readStreamAnswer(await this.exchange(route, params, query, options), route.answer.codec)
+    return this.call(route, params, query, options) as AsyncGenerator<T>
+  }
+
+  /** Returns a promise or a generator, by the kind of the answer. See `QuorateClient.call`. */
+  call<Params, Query, Body>(
+    route: Route<Params, Query, Body, Answer>,
+    params: Params,
+    query: Query,
+    options: AbortOptions,
+    body?: Body
+  ): unknown {
+    const { answer, bodyCodec } = route
+    const send = async (): Promise<Exchange> => {
+      const payload = bodyCodec === undefined || body === undefined ? undefined : jsonPayload(bodyCodec, body)
+      return await this.exchange(route, params, query, options, payload)
+    }
+    if (route.body === 'none' || route.body === 'json') {
+      if (answer.kind === 'object') return send().then((exchange) => readObjectAnswer(exchange, answer.codec))
+      if (answer.kind === 'none') return send().then(readNoAnswer)
+      if (answer.kind === 'stream') return sendAndStream(send, answer.codec)
+    }
+    throw new TypeError(`cannot call ${route.method} ${route.path}: its body or its answer needs a method of its own`)
   }
 
   /** Sends a request. Resolves with the response, unless this is an error. */
@@ -133,6 +148,15 @@ export class Requester {
       throw error
     }
   }
+}
+
+/** Sends the request when the iteration starts. */
+async function* sendAndStream<T>(send: () => Promise<Exchange>, codec: Codec<T>): AsyncGenerator<T> {
+  yield* readStreamAnswer(await send(), codec)
+}
+
+async function readNoAnswer({ response, close }: Exchange): Promise<void> {
+  await readText(response, maxErrorBytes).finally(close)
 }
 
 const START_PAUSE_MS = 1_000

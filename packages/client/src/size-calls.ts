@@ -1,8 +1,8 @@
 /** The methods of `QuorateClient.sizes`. */
 
 import { parseCid } from './api/identifiers.ts'
+import type { LargestPins, SizedPin, SizesQuery } from './api/routes/sizes.ts'
 import { routes } from './api/routes.ts'
-import type { LargestPins, SizedPin, SizesQuery } from './api/size-routes.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
 export class SizeCalls {

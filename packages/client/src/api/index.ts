@@ -42,25 +42,26 @@ export * from './raft-codec.ts'
 export * from './route.ts'
 export {
   type AdmitQuery,
-  type AllocationsQuery,
-  type CidParams,
-  type ConsistencyQuery,
   type EventsQuery,
   type InviteQuery,
   type InviteStoringQuery,
   type JoinQuery,
-  type LocalQuery,
   type LogQuery,
   logLevels,
   type MembersQuery,
-  type NameParams,
-  type PathParams,
-  type PeerParams,
-  type PinManyQuery,
-  type PruneQuery,
-  type StatusQuery,
-  type TransferQuery
-} from './route-parameters.ts'
+  type PruneQuery
+} from './routes/agent.ts'
+export type {
+  AllocationsQuery,
+  CidParams,
+  ConsistencyQuery,
+  LocalQuery,
+  NameParams,
+  PathParams,
+  PeerParams
+} from './routes/parameters.ts'
+export type { TransferQuery } from './routes/peers.ts'
+export type { PinManyQuery, StatusQuery } from './routes/pins.ts'
 export {
   type LargestPins,
   type SizedPin,
@@ -68,7 +69,7 @@ export {
   type SizesQuery,
   sizedPinCodec,
   sizeLimits
-} from './size-routes.ts'
+} from './routes/sizes.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './text-encoding.ts'

@@ -9,39 +9,23 @@ import { blockFramesType } from '../api/block-frames.ts'
 import type { Codec, JsonValue } from '../api/json.ts'
 import { ndjsonType } from '../api/ndjson.ts'
 import type { Answer } from '../api/route.ts'
+import { type RouteNotes, typesOf } from '../api/routes/declare.ts'
 import { type Routes, routes } from '../api/routes.ts'
-import { examples } from './examples.ts'
-import { routeNotes } from './route-notes.ts'
+
+/** The description of each route, and the names of the parameters of its query. */
+export const routeNotes = Object.fromEntries(
+  Object.entries(routes).map(([name, { meaning, parameters }]) => [name, { meaning, parameters }])
+) as Readonly<Record<keyof Routes, RouteNotes>>
 
 type Json = { readonly [key: string]: unknown }
 
-/** The parameters that are not text. */
-const parameterSchemas: Readonly<Record<string, Json>> = {
-  ...Object.fromEntries(
-    ['replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'].map((name) => [
-      name,
-      { type: 'integer' }
-    ])
-  ),
-  ...Object.fromEntries(
-    [
-      'allow-incomplete',
-      'all',
-      'collect-unknown',
-      'local',
-      'merge',
-      'partial',
-      'protected',
-      'prune',
-      'wan',
-      'raw-leaves',
-      'wrap-with-directory',
-      'progress',
-      'stream-channels',
-      'no-pin',
-      'shard'
-    ].map((name) => [name, { type: 'boolean' }])
-  )
+const ofType = (type: string, ...names: string[]) => Object.fromEntries(names.map((name) => [name, type]))
+
+/** The parameters that are not text, in the queries that `queryOf` has not made. */
+const parameterTypes: Readonly<Record<string, string>> = {
+  ...ofType('integer', 'replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'),
+  ...ofType('boolean', 'allow-incomplete', 'all', 'collect-unknown', 'local', 'partial', 'protected'),
+  ...ofType('boolean', 'raw-leaves', 'wrap-with-directory', 'progress', 'stream-channels', 'no-pin', 'shard')
 }
 
 /** Removes the links of Markdown, which lead to pages of the manual. */
@@ -60,11 +44,10 @@ function schemaOf(value: JsonValue | undefined): Json {
   return { type: 'object', properties: Object.fromEntries(properties) }
 }
 
-function responseOf(name: keyof Routes, answer: Answer): Json {
+function responseOf(answer: Answer, example: unknown): Json {
   if (answer.kind === 'none') return { '204': { description: 'Done' } }
   if (answer.kind === 'bytes')
     return { '200': { description: 'The content', content: { 'application/octet-stream': {} } } }
-  const example = Object.hasOwn(examples, name) ? (examples as Readonly<Record<string, unknown>>)[name] : undefined
   const schema = example === undefined ? {} : schemaOf((answer.codec as Codec<unknown>).encode(example))
   const [type, description] = {
     object: ['application/json', 'One object'],
@@ -84,8 +67,8 @@ const bodies = {
 } as const
 
 function operationOf(name: keyof Routes): Json {
-  const { path, body, answer, role } = routes[name]
-  const { meaning, parameters } = routeNotes[name]
+  const { path, query, body, answer, role, meaning, parameters, example } = routes[name]
+  const typeOf = (parameter: string): string => typesOf(query)[parameter] ?? parameterTypes[parameter] ?? 'string'
   const inPath = [...path.matchAll(/:(\w+)|\*/g)].map(([, parameter = 'path']) => ({
     name: parameter,
     in: 'path',
@@ -95,7 +78,7 @@ function operationOf(name: keyof Routes): Json {
   const inQuery = parameters.map((parameter) =>
     parameter === 'meta-<key>'
       ? { name: 'meta', in: 'query', description: 'Each parameter is `meta-<key>=<value>`', schema: { type: 'string' } }
-      : { name: parameter, in: 'query', schema: parameterSchemas[parameter] ?? { type: 'string' } }
+      : { name: parameter, in: 'query', schema: { type: typeOf(parameter) } }
   )
   const type = bodies[body]
   return {
@@ -105,7 +88,7 @@ function operationOf(name: keyof Routes): Json {
     ...(role === 'none' && { security: [] }),
     ...(inPath.length + inQuery.length > 0 && { parameters: [...inPath, ...inQuery] }),
     ...(type !== undefined && { requestBody: { required: true, content: { [type]: {} } } }),
-    responses: { ...responseOf(name, answer), default: { $ref: '#/components/responses/Error' } }
+    responses: { ...responseOf(answer, example), default: { $ref: '#/components/responses/Error' } }
   }
 }
 

@@ -4,5 +4,5 @@
  * @packageDocumentation
  */
 
-export { openApiDocument } from './document.ts'
-export { addParameters, pinParameters, routeNotes } from './route-notes.ts'
+export { addParameters, pinParameters } from '../api/routes/parameters.ts'
+export { openApiDocument, routeNotes } from './document.ts'

@@ -1,0 +1,217 @@
+/** This node, the nodes around it, and the events. IPFS Cluster's API has none of these routes. Those below `/agent` also work while the node does not belong to a cluster. */
+
+import { invitationCodec } from '../access-codec.ts'
+import {
+  agentInfoCodec,
+  datacenterCodec,
+  groupMemberCodec,
+  joinOutcomeCodec,
+  logLineCodec,
+  reloadOutcomeCodec,
+  serverReachCodec
+} from '../agent-codec.ts'
+import { nodeCheckCodec } from '../check-codec.ts'
+import { parseDuration } from '../durations.ts'
+import { BadRequestError } from '../errors.ts'
+import { clusterEventCodec, type EventType, eventTypes } from '../event-codec.ts'
+import { integerParameter, listParameter } from '../query.ts'
+import type { StoringCopies } from '../types.ts'
+import { eventsOf, nothing, objectOf, route, streamOf } from './declare.ts'
+import { cid, pin } from './examples.ts'
+import { localQuery, nameParams, peerParams } from './parameters.ts'
+import { type Parameter, queryChoice, queryFlag, queryOf, queryText, wordOf } from './query-of.ts'
+
+export interface JoinQuery {
+  /** Host names, IP addresses or multiaddresses. At least one. */
+  readonly addresses: readonly string[]
+  /** Whether these are servers of other datacenters. */
+  readonly wan: boolean
+}
+const joinQuery = queryOf<JoinQuery>({
+  addresses: {
+    name: 'addresses',
+    type: 'string',
+    read: (query) => {
+      const addresses = listParameter(query, 'addresses', 'error decoding address', (text) => text)
+      if (addresses.length > 64)
+        throw new BadRequestError(`parameter addresses invalid: ${addresses.length} are too many`)
+      return addresses
+    },
+    write: (addresses) => addresses.join(',')
+  },
+  wan: queryFlag('wan')
+})
+
+export interface MembersQuery {
+  /** The members of the wide-area pool: the servers of all datacenters. */
+  readonly wan: boolean
+}
+const membersQuery = queryOf<MembersQuery>({ wan: queryFlag('wan') })
+
+export interface InviteQuery {
+  /** How long the invitation is valid. */
+  readonly expireInMs: number
+}
+const expireInMs = queryText(
+  'expire-in',
+  'expire-in cannot be parsed',
+  (text) => parseDuration(text || '15m'),
+  (ms) => `${ms}ms`
+)
+const inviteQuery = queryOf<InviteQuery>({ expireInMs })
+
+export interface AdmitQuery {
+  /** Undefined: the peer may join as a server or a client. */
+  readonly storing: StoringCopies | undefined
+}
+const storing: Parameter<StoringCopies | undefined> = {
+  name: 'storing',
+  type: 'string',
+  read: (query) => {
+    const text = query.get('storing') ?? undefined
+    if (text === undefined || text === 'counted' || text === 'uncounted') return text
+    throw new BadRequestError(`parameter storing invalid: ${JSON.stringify(text)} is neither counted nor uncounted`)
+  },
+  write: (value) => value
+}
+const admitQuery = queryOf<AdmitQuery>({ storing })
+
+export interface InviteStoringQuery extends InviteQuery {
+  readonly storing: StoringCopies
+}
+const inviteStoringQuery = queryOf<InviteStoringQuery>({
+  expireInMs,
+  storing: { ...storing, read: (query) => storing.read(query) ?? 'uncounted' }
+})
+
+export interface PruneQuery {
+  /** Also remove the node from the list. */
+  readonly prune: boolean
+}
+const pruneQuery = queryOf<PruneQuery>({ prune: queryFlag('prune') })
+
+export const logLevels = ['debug', 'info', 'warn', 'error'] as const
+export interface LogQuery {
+  /** Lines below this level are omitted. */
+  readonly level: (typeof logLevels)[number]
+}
+const logQuery = queryOf<LogQuery>({ level: queryChoice('level', logLevels, 'info') })
+
+export interface EventsQuery {
+  /** Undefined for all types. `restored` is always sent. */
+  readonly types: ReadonlySet<EventType> | undefined
+  /** Changes of the pinset after this log index, which `id` of an event names. Undefined for those from now on. */
+  readonly after: number | undefined
+}
+const eventsQuery = queryOf<EventsQuery>({
+  types: {
+    name: 'types',
+    type: 'string',
+    read: (query) => {
+      const names = listParameter(query, 'types', 'parameter types invalid', (text) => wordOf(eventTypes, text))
+      return names.length === 0 ? undefined : new Set(names as EventType[])
+    },
+    write: (types) => types && [...types].join(',')
+  },
+  after: {
+    name: 'after',
+    type: 'string',
+    read: (query) => {
+      const after = integerParameter(query, 'after', -1)
+      if (after < -1) throw new BadRequestError(`parameter after invalid: ${after} is below 0`)
+      return after === -1 ? undefined : after
+    },
+    write: (after) => after?.toString()
+  }
+})
+
+export const agentRoutes = {
+  agent: route('GET', '/agent', {
+    role: 'read',
+    answer: objectOf(agentInfoCodec),
+    meaning: 'The name and the cluster of this node, and what it waits for.'
+  }),
+  members: route('GET', '/agent/members', {
+    role: 'read',
+    query: membersQuery,
+    answer: streamOf(groupMemberCodec),
+    meaning:
+      'All servers and clients, including those that have left or failed. With `wan=true` the servers of all datacenters.'
+  }),
+  join: route('POST', '/agent/join', {
+    role: 'admin',
+    query: joinQuery,
+    answer: objectOf(joinOutcomeCodec),
+    meaning:
+      'Connects this node with the nodes at these addresses, and with all nodes that they know. With `wan=true` they are servers of other datacenters.'
+  }),
+  datacenters: route('GET', '/datacenters', {
+    role: 'read',
+    answer: streamOf(datacenterCodec),
+    meaning: 'The known datacenters, the nearest first.'
+  }),
+  healthReachability: route('GET', '/health/reachability', {
+    role: 'read',
+    answer: streamOf(serverReachCodec),
+    meaning: 'Whether this server reaches the servers of all datacenters. It asks each of them.'
+  }),
+  healthChecks: route('GET', '/health/checks', {
+    role: 'read',
+    query: localQuery,
+    answer: streamOf(nodeCheckCodec),
+    meaning:
+      'Lets the nodes open new connections to each other, and returns which ports each of them reaches, and which of its pins get no blocks. Takes up to 16 s.'
+  }),
+  leave: route('POST', '/agent/leave', {
+    role: 'admin',
+    answer: nothing,
+    meaning: 'Lets this node leave permanently, and stops it.'
+  }),
+  forceLeave: route('POST', '/agent/force-leave/:name', {
+    role: 'admin',
+    params: nameParams,
+    query: pruneQuery,
+    answer: nothing,
+    meaning: 'Removes a failed node permanently.'
+  }),
+  invite: route('POST', '/agent/invite', {
+    role: 'admin',
+    query: inviteQuery,
+    answer: objectOf(invitationCodec),
+    meaning: 'Returns a token with which one new machine [can join](../secure/cluster.md#invite-a-machine) the cluster.'
+  }),
+  // A route of its own, because an older release would ignore a parameter and invite a full member.
+  inviteStoring: route('POST', '/agent/invite/store-only', {
+    role: 'admin',
+    query: inviteStoringQuery,
+    answer: objectOf(invitationCodec),
+    meaning:
+      'The same for a machine that [only stores](../secure/storing-members.md). The cluster then admits by invitation only, permanently.'
+  }),
+  admit: route('POST', '/agent/admit/:peer', {
+    role: 'admin',
+    params: peerParams,
+    query: admitQuery,
+    answer: nothing,
+    meaning:
+      'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).'
+  }),
+  log: route('GET', '/agent/log', {
+    role: 'admin',
+    query: logQuery,
+    answer: streamOf(logLineCodec),
+    meaning: 'New log lines of this node.'
+  }),
+  reload: route('POST', '/agent/reload', {
+    role: 'admin',
+    answer: objectOf(reloadOutcomeCodec),
+    meaning: 'Reloads the configuration and lists the changed keys.'
+  }),
+  events: route('GET', '/events', {
+    role: 'read',
+    query: eventsQuery,
+    answer: eventsOf(clusterEventCodec),
+    example: { type: 'unpin', cid, name: pin.name },
+    meaning: '[What happens in the cluster](#events), as server-sent events. Not part of IPFS Cluster’s API.'
+  })
+}

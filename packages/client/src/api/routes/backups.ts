@@ -1,0 +1,90 @@
+/** What a backup reads and restores. IPFS Cluster's API has none of these routes. */
+
+import {
+  backupLimits,
+  extraCodec,
+  extraParams,
+  notesCodec,
+  partialQuery,
+  pinsetHeadCodec,
+  restoredPinCodec,
+  restoreQuery,
+  storedCodec
+} from '../backup-codec.ts'
+import { bytes, objectOf, route, streamOf } from './declare.ts'
+
+export const backupRoutes = {
+  backupNames: route('POST', '/backup/names/export', {
+    role: 'admin',
+    answer: objectOf(extraCodec),
+    meaning: 'All names with their private keys, for a backup.'
+  }),
+  backupRestoreNames: route('POST', '/backup/names/import', {
+    role: 'admin',
+    body: extraCodec,
+    maxBodyBytes: backupLimits.extraBytes,
+    answer: objectOf(notesCodec),
+    example: ['what was left out'],
+    meaning: 'Adds the names of the body that are missing.'
+  }),
+  backupSeries: route('GET', '/backup/series', {
+    role: 'read',
+    answer: streamOf(extraCodec),
+    meaning: 'Each list of versions and each follow, for a backup.'
+  }),
+  backupRestoreSeries: route('POST', '/backup/series', {
+    role: 'admin',
+    query: partialQuery,
+    parameters: ['partial'],
+    body: extraCodec,
+    maxBodyBytes: backupLimits.seriesBytes,
+    answer: objectOf(notesCodec),
+    example: ['what was left out'],
+    meaning: 'Restores the list of versions or the follow in the body.'
+  }),
+  // The head of the pinset, then a line for each pin.
+  backupPins: route('GET', '/backup/pins', {
+    role: 'read',
+    answer: streamOf(pinsetHeadCodec),
+    example: { cluster: '5f0c1e9a7b3d4c62a8e1f04b9d7c3a25', index: 42, count: 1, version: 'a hash of the pins' },
+    meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.'
+  }),
+  backupBlocks: route('POST', '/backup/blocks', {
+    role: 'read',
+    body: 'frames',
+    answer: bytes,
+    meaning: 'The blocks of the CIDs in the body, from whichever peer has them.'
+  }),
+  backupStored: route('POST', '/backup/stored', {
+    role: 'admin',
+    body: 'frames',
+    answer: objectOf(storedCodec),
+    example: [true],
+    meaning: 'Which CIDs of the body are pinned and have a copy.'
+  }),
+  // It sets what the role `pin` cannot, such as the time and the type of a pin.
+  backupRestore: route('POST', '/backup/pins', {
+    role: 'admin',
+    query: restoreQuery,
+    parameters: ['allow-incomplete'],
+    body: 'frames',
+    answer: streamOf(restoredPinCodec),
+    example: { outcome: 'refused', note: 'the reason' },
+    meaning: 'Stores the blocks of the body, restores its pins, and waits for their copies.'
+  }),
+  backupExtra: route('GET', '/backup/extras/:kind', {
+    role: 'admin',
+    params: extraParams,
+    answer: objectOf(extraCodec),
+    meaning: 'The registered `services` of all nodes, or the hashes of the `tokens`.'
+  }),
+  backupRestoreExtra: route('POST', '/backup/extras/:kind', {
+    role: 'admin',
+    params: extraParams,
+    body: extraCodec,
+    maxBodyBytes: backupLimits.extraBytes,
+    answer: objectOf(notesCodec),
+    example: ['what was left out'],
+    meaning: 'Adds the `services` or `tokens` of the body that are missing.'
+  })
+}

@@ -1,0 +1,75 @@
+/** The health of the cluster, its metrics and its background work. */
+
+import { alertsCodec, bandwidthCodec, connectGraphCodec, metricNamesCodec, peerMetricsCodec } from '../health-codec.ts'
+import { mirrorCodec } from '../mirror-codec.ts'
+import { workerCodec } from '../worker-codec.ts'
+import { objectOf, route, streamOf } from './declare.ts'
+import { peer, timestampMs } from './examples.ts'
+import { nameParams } from './parameters.ts'
+
+export const healthRoutes = {
+  healthGraph: route('GET', '/health/graph', {
+    role: 'read',
+    answer: objectOf(connectGraphCodec),
+    meaning: 'The connections between peers and IPFS nodes.'
+  }),
+  healthAlerts: route('GET', '/health/alerts', {
+    role: 'read',
+    answer: objectOf(alertsCodec),
+    example: [
+      {
+        name: 'ping',
+        peer,
+        value: 'the peer does not answer',
+        weight: 0,
+        partitionable: false,
+        valid: false,
+        receivedAtMs: timestampMs,
+        expireAtMs: timestampMs,
+        triggeredAtMs: timestampMs
+      }
+    ],
+    meaning: 'The current problems, newest first. `value` explains each of them.'
+  }),
+  healthBandwidth: route('GET', '/health/bandwidth', {
+    role: 'read',
+    answer: objectOf(bandwidthCodec),
+    meaning: 'The traffic of this peer in the cluster network, by protocol.'
+  }),
+  metricNames: route('GET', '/monitor/metrics', {
+    role: 'read',
+    answer: objectOf(metricNamesCodec),
+    meaning: 'The names of all metrics.'
+  }),
+  // The answer is empty if no member has this metric.
+  metrics: route('GET', '/monitor/metrics/:name', {
+    role: 'read',
+    params: nameParams,
+    answer: objectOf(peerMetricsCodec),
+    meaning: 'The latest value of a metric on each member.'
+  }),
+  mirrors: route('GET', '/mirrors', {
+    role: 'read',
+    answer: streamOf(mirrorCodec),
+    meaning:
+      'How far this datacenter has [copied the pins of others](../operate/datacenters.md#mirrors). Not part of IPFS Cluster’s API.'
+  }),
+  // Like the log, the errors may contain paths and addresses.
+  workers: route('GET', '/workers', {
+    role: 'admin',
+    answer: streamOf(workerCodec),
+    example: {
+      name: 'repair',
+      state: 'idle',
+      detail: '3 moved',
+      progress: { done: 1200, total: 1200, unit: 'pins checked' },
+      finishedAtMs: Date.UTC(2026, 0, 1, 12, 1),
+      lastError: {
+        message: 'not enough peers are available. Pins with too few copies: 3',
+        atMs: Date.UTC(2026, 0, 1, 12)
+      }
+    },
+    meaning:
+      'The [background work](../operate/monitoring.md#background-work) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.'
+  })
+}

@@ -1,0 +1,130 @@
+/**
+ * The path parameters and the queries that several subjects share. Invalid ones cause a {@link BadRequestError} with the message of IPFS Cluster,
+ * before anything is changed.
+ */
+
+import { formatContentPath, parseCid, parseContentPath, parsePeerId } from '../identifiers.ts'
+import { parseParameter, type QueryCodec, textParameter } from '../query.ts'
+import type { ParamsCodec } from '../route.ts'
+import { formatPinTypeFilter, parsePinTypeFilter } from '../status.ts'
+import type { CidString, Consistency, PeerIdString, PinType } from '../types.ts'
+import { type Parameter, queryChoice, queryFlag, queryOf } from './query-of.ts'
+
+// --- parameters -------------------------------------------------------------------------------------------------------------
+
+export type None = Record<never, never>
+export const noParams: ParamsCodec<None> = { read: () => ({}), write: () => ({}) }
+export const noQuery = queryOf<None>({})
+
+export interface CidParams {
+  readonly cid: CidString
+}
+export const cidParams: ParamsCodec<CidParams> = {
+  read: (raw) => ({ cid: parseParameter(raw.cid ?? '', 'error decoding Cid', parseCid) }),
+  write: ({ cid }) => ({ cid })
+}
+
+export interface PeerParams {
+  readonly peer: PeerIdString
+}
+export const peerParams: ParamsCodec<PeerParams> = {
+  read: (raw) => ({ peer: parseParameter(raw.peer ?? '', 'error decoding Peer ID', parsePeerId) }),
+  write: ({ peer }) => ({ peer })
+}
+
+export interface NameParams {
+  readonly name: string
+}
+export const nameParams: ParamsCodec<NameParams> = {
+  read: (raw) => ({ name: raw.name ?? '' }),
+  write: ({ name }) => ({ name })
+}
+
+export interface PathParams {
+  /** The canonical path: `/ipfs/<cid>/a/b`, `/ipns/…` or `/ipld/…`. */
+  readonly path: string
+}
+
+/** There is one route for each namespace, because a router matches fixed words before parameters. */
+export function pathParams(namespace: 'ipfs' | 'ipns' | 'ipld'): ParamsCodec<PathParams> {
+  return {
+    read: (raw) => ({
+      path: parseParameter(`/${namespace}/${raw['*'] ?? ''}`, 'error parsing path', (text) =>
+        formatContentPath(parseContentPath(text))
+      )
+    }),
+    write: ({ path }) => ({ '*': path.slice(namespace.length + 2) })
+  }
+}
+
+// --- queries ----------------------------------------------------------------------------------------------------------------
+
+export interface LocalQuery {
+  /** Ask only this peer. Only the exact word `true` enables this. */
+  readonly local: boolean
+}
+export const localQuery = queryOf<LocalQuery>({
+  local: { ...queryFlag('local'), read: (query) => textParameter(query, 'local') === 'true' }
+})
+
+export interface ConsistencyQuery {
+  readonly consistency: Consistency
+}
+const consistency: Parameter<Consistency> = {
+  ...queryChoice('consistency', ['default', 'linearizable', 'local'], 'default'),
+  write: (value) => (value === 'default' ? undefined : value)
+}
+export const consistencyQuery = queryOf<ConsistencyQuery>({ consistency })
+
+export interface AllocationsQuery {
+  /** Undefined for all types. */
+  readonly filter: ReadonlySet<PinType> | undefined
+  /** `local` by default, because the list is long and rarely needs the latest write. */
+  readonly consistency: Consistency
+}
+export const allocationsQuery: QueryCodec<AllocationsQuery> = {
+  read: (query) => ({
+    filter: parsePinTypeFilter(textParameter(query, 'filter')),
+    consistency: textParameter(query, 'consistency') === '' ? 'local' : consistency.read(query)
+  }),
+  write: ({ filter, consistency }) => {
+    const query = new URLSearchParams({ filter: formatPinTypeFilter(filter) })
+    if (consistency !== 'local') query.set('consistency', consistency)
+    return query
+  }
+}
+
+/** The parameters of a pin. */
+export const pinParameters: readonly string[] = [
+  'name',
+  'mode',
+  'replication',
+  'replication-min',
+  'replication-max',
+  'user-allocations',
+  'expire-at',
+  'expire-in',
+  'origins',
+  'pin-update',
+  'meta-<key>',
+  'protected'
+]
+
+/** The parameters of `/add`. */
+export const addParameters: readonly string[] = [
+  ...pinParameters.filter((name) => name !== 'mode' && name !== 'pin-update'),
+  'profile',
+  'layout',
+  'chunker',
+  'hash',
+  'format',
+  'cid-version',
+  'raw-leaves',
+  'wrap-with-directory',
+  'progress',
+  'stream-channels',
+  'no-pin',
+  'local',
+  'shard',
+  'shard-size'
+]

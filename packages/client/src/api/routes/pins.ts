@@ -1,0 +1,267 @@
+/** The pinset and the status of its copies. The routes for sizes, versions and the trash stand among them, as in the table of `http-api.md`. */
+
+import { globalRepoGcCodec } from '../add-codec.ts'
+import { addOptionsQuery } from '../add-options.ts'
+import { pinClaimsCodec } from '../claims-codec.ts'
+import { BadRequestError } from '../errors.ts'
+import { parseCid } from '../identifiers.ts'
+import { pinCodec } from '../pin-codec.ts'
+import { pinAnswerCodec } from '../pin-many-codec.ts'
+import { pinOptionsQuery } from '../pin-options.ts'
+import { pinPageCodec, pinSearchQuery } from '../pin-search.ts'
+import { booleanParameter, integerParameter, listParameter, type QueryCodec, textParameter } from '../query.ts'
+import { formatStatusFilter, parseStatusFilter } from '../status.ts'
+import { globalPinInfoCodec, globalStatusCountCodec } from '../status-codec.ts'
+import type { CidString, GlobalPinInfo, PinInfoShort, TrackerStatus } from '../types.ts'
+import { addedEntries, objectOf, route, streamOf } from './declare.ts'
+import { added, address, cid, peer, pin, timestampMs } from './examples.ts'
+import {
+  addParameters,
+  allocationsQuery,
+  cidParams,
+  consistencyQuery,
+  type LocalQuery,
+  localQuery,
+  pathParams,
+  pinParameters
+} from './parameters.ts'
+import { queryFlag, queryOf } from './query-of.ts'
+import { sizeRoutes } from './sizes.ts'
+import { trashRoutes } from './trash.ts'
+import { versionRoutes } from './versions.ts'
+
+export interface RepoGcQuery extends LocalQuery {
+  /** The most keys that the answer lists, of all peers together. It counts the others. @default all */
+  readonly maxKeys?: number | undefined
+  /** Also delete the unpinned blocks of unknown origin that this peer has found. It needs `local`. @default false */
+  readonly collectUnknown?: boolean | undefined
+}
+const repoGcQuery: QueryCodec<RepoGcQuery> = {
+  read: (query) => {
+    const isAccepted = booleanParameter(query, 'collect-unknown', false)
+    const scope = { ...localQuery.read(query), ...(isAccepted && { collectUnknown: true }) }
+    if (textParameter(query, 'max-keys') === '') return scope
+    const maxKeys = integerParameter(query, 'max-keys', 0)
+    if (maxKeys < 0) throw new BadRequestError(`parameter max-keys invalid: ${maxKeys} is negative`)
+    return { ...scope, maxKeys }
+  },
+  write: ({ local, maxKeys, collectUnknown }) => {
+    const query = localQuery.write({ local })
+    if (maxKeys !== undefined) query.set('max-keys', String(maxKeys))
+    if (collectUnknown === true) query.set('collect-unknown', 'true')
+    return query
+  }
+}
+
+export interface PinManyQuery {
+  /** A pin that exists keeps the options that its line does not state. Otherwise, a line with options replaces all of them. @default false */
+  readonly merge?: boolean
+}
+const pinManyQuery = queryOf<PinManyQuery>({ merge: queryFlag('merge') })
+
+export interface StatusQuery extends LocalQuery {
+  /** Undefined for all statuses. Ignored if `cids` is not empty. */
+  readonly filter: ReadonlySet<TrackerStatus> | undefined
+  /** The answer has one item for each CID, even for repeated ones. Empty for the whole pinset. */
+  readonly cids: readonly CidString[]
+}
+const statusQuery: QueryCodec<StatusQuery> = {
+  read: (query) => {
+    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
+    return {
+      ...localQuery.read(query),
+      filter: cids.length > 0 ? undefined : parseStatusFilter(textParameter(query, 'filter')),
+      cids
+    }
+  },
+  write: ({ local, filter, cids }) => {
+    const query = localQuery.write({ local })
+    if (filter !== undefined) query.set('filter', formatStatusFilter(filter))
+    if (cids.length > 0) query.set('cids', cids.join(','))
+    return query
+  }
+}
+
+const copy: PinInfoShort = {
+  peername: 'machine1',
+  ipfsPeerId: peer,
+  ipfsPeerAddresses: [address],
+  status: 'pinned',
+  timestampMs,
+  error: '',
+  next: '',
+  attemptCount: 0,
+  priorityPin: false
+}
+
+const status: GlobalPinInfo = {
+  cid,
+  name: pin.name,
+  allocations: [peer],
+  origins: pin.origins,
+  createdMs: timestampMs,
+  metadata: pin.metadata,
+  peerMap: { [peer]: copy }
+}
+
+type Namespace = 'ipfs' | 'ipns' | 'ipld'
+
+const pinPath = (namespace: Namespace, meaning: string) =>
+  route('POST', `/pins/${namespace}/*`, {
+    role: 'pin',
+    params: pathParams(namespace),
+    query: pinOptionsQuery,
+    parameters: pinParameters,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning
+  })
+
+const unpinPath = (namespace: Namespace, meaning: string) =>
+  route('DELETE', `/pins/${namespace}/*`, {
+    role: 'pin',
+    params: pathParams(namespace),
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning
+  })
+
+export const pinRoutes = {
+  add: route('POST', '/add', {
+    role: 'pin',
+    query: addOptionsQuery,
+    parameters: addParameters,
+    body: 'multipart',
+    answer: addedEntries,
+    example: added,
+    meaning: 'Adds the files and directories of a multipart form, and pins the root.'
+  }),
+  allocations: route('GET', '/allocations', {
+    role: 'read',
+    query: allocationsQuery,
+    parameters: ['filter', 'consistency'],
+    answer: streamOf(pinCodec),
+    example: pin,
+    meaning: 'The pinset.'
+  }),
+  allocation: route('GET', '/allocations/:cid', {
+    role: 'read',
+    params: cidParams,
+    query: consistencyQuery,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning: 'One pin of the pinset.'
+  }),
+  statusAll: route('GET', '/pins', {
+    role: 'read',
+    query: statusQuery,
+    parameters: ['filter', 'cids', 'local'],
+    answer: streamOf(globalPinInfoCodec),
+    example: status,
+    meaning: 'The status of the copies of all pins, or of some.'
+  }),
+  statusCount: route('GET', '/pins/count', {
+    role: 'read',
+    query: localQuery,
+    answer: objectOf(globalStatusCountCodec),
+    example: {
+      pins: 1,
+      copies: { pinned: 2 },
+      peerMap: { [peer]: { peername: 'machine1', copies: { pinned: 1 }, error: '' } }
+    },
+    meaning: 'The number of copies in each state. Fast even with many pins. Not part of IPFS Cluster’s API.'
+  }),
+  search: route('GET', '/pins/search', {
+    role: 'read',
+    query: pinSearchQuery,
+    parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after'],
+    answer: objectOf(pinPageCodec),
+    example: { pins: [pin], next: cid },
+    meaning: '[Finds pins](#search) by name, metadata and status. Not part of IPFS Cluster’s API.'
+  }),
+  ...sizeRoutes,
+  status: route('GET', '/pins/:cid', {
+    role: 'read',
+    params: cidParams,
+    query: localQuery,
+    answer: objectOf(globalPinInfoCodec),
+    example: status,
+    meaning: 'The status of the copies of one CID.'
+  }),
+  pin: route('POST', '/pins/:cid', {
+    role: 'pin',
+    params: cidParams,
+    query: pinOptionsQuery,
+    parameters: pinParameters,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning: 'Pins a CID.'
+  }),
+  pinMany: route('POST', '/pins', {
+    role: 'pin',
+    query: pinManyQuery,
+    body: 'ndjson',
+    answer: streamOf(pinAnswerCodec),
+    example: { line: 1, cid, error: 'the reason, if the pin was refused' },
+    meaning:
+      'Pins the CID in each line of the body, and [returns one line for each](#many-pins). Not part of IPFS Cluster’s API.'
+  }),
+  pinIpfs: pinPath('ipfs', 'Resolves a path and pins the content.'),
+  pinIpns: pinPath('ipns', 'The same for a path below `/ipns/`. The name is a key or a domain.'),
+  pinIpld: pinPath('ipld', 'The same for a path below `/ipld/`.'),
+  unpin: route('DELETE', '/pins/:cid', {
+    role: 'pin',
+    params: cidParams,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning: 'Unpins a CID and returns the removed pin.'
+  }),
+  pinClaims: route('GET', '/pins/:cid/claims', {
+    role: 'read',
+    params: cidParams,
+    answer: objectOf(pinClaimsCodec),
+    example: { cid: pin.cid, claims: [{ holder: 'version', id: 'www', pin }], names: ['www'] },
+    meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
+  }),
+  protect: route('POST', '/pins/:cid/protection', {
+    role: 'pin',
+    params: cidParams,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning: '[Protects](#protected-pins) a pin against removal. Not part of IPFS Cluster’s API.'
+  }),
+  unprotect: route('DELETE', '/pins/:cid/protection', {
+    role: 'admin',
+    params: cidParams,
+    answer: objectOf(pinCodec),
+    example: pin,
+    meaning: 'Removes the protection. Not part of IPFS Cluster’s API.'
+  }),
+  ...versionRoutes,
+  ...trashRoutes,
+  unpinIpfs: unpinPath('ipfs', 'Resolves a path and unpins the content.'),
+  unpinIpns: unpinPath('ipns', 'The same for a path below `/ipns/`. The name is a key or a domain.'),
+  unpinIpld: unpinPath('ipld', 'The same for a path below `/ipld/`.'),
+  recover: route('POST', '/pins/:cid/recover', {
+    role: 'pin',
+    params: cidParams,
+    query: localQuery,
+    answer: objectOf(globalPinInfoCodec),
+    example: status,
+    meaning: 'Retries the failed pins and unpins of this CID immediately.'
+  }),
+  recoverAll: route('POST', '/pins/recover', {
+    role: 'pin',
+    query: localQuery,
+    answer: streamOf(globalPinInfoCodec),
+    example: status,
+    meaning: 'Retries all failed pins and unpins immediately.'
+  }),
+  repoGc: route('POST', '/ipfs/gc', {
+    role: 'admin',
+    query: repoGcQuery,
+    parameters: ['local', 'max-keys', 'collect-unknown'],
+    answer: objectOf(globalRepoGcCodec),
+    meaning: 'Deletes unpinned blocks from the IPFS nodes.'
+  })
+}

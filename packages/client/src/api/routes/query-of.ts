@@ -1,0 +1,77 @@
+/** Declares a query by its parameters. Its codec, and its names and types for the documentation, follow from them. */
+
+import { BadRequestError } from '../errors.ts'
+import { booleanParameter, integerParameter, parseParameter, type QueryCodec, textParameter } from '../query.ts'
+
+/** One parameter of a query. */
+export interface Parameter<T> {
+  readonly name: string
+  /** As OpenAPI states it. */
+  readonly type: 'string' | 'integer' | 'boolean'
+  /** @throws {BadRequestError} when the parameter is invalid */
+  read(query: URLSearchParams): T
+  /** Undefined leaves the parameter out. */
+  write(value: T): string | undefined
+}
+
+export interface DeclaredQuery<T> extends QueryCodec<T> {
+  /** The type of each parameter, by its name. */
+  readonly types: Readonly<Record<string, string>>
+}
+
+/** Reads and writes the parameters in the order of their declaration. */
+export function queryOf<T>(parameters: { readonly [Key in keyof T]: Parameter<T[Key]> }): DeclaredQuery<T> {
+  const entries = Object.entries<Parameter<unknown>>(parameters)
+  return {
+    types: Object.fromEntries(entries.map(([, { name, type }]) => [name, type])),
+    read: (query) => Object.fromEntries(entries.map(([key, parameter]) => [key, parameter.read(query)])) as T,
+    write: (value) => {
+      const query = new URLSearchParams()
+      for (const [key, parameter] of entries) {
+        const text = parameter.write(value[key as keyof T])
+        if (text !== undefined) query.set(parameter.name, text)
+      }
+      return query
+    }
+  }
+}
+
+/** False if it is absent. */
+export const queryFlag = (name: string): Parameter<boolean> => ({
+  name,
+  type: 'boolean',
+  read: (query) => booleanParameter(query, name, false),
+  write: (value) => (value ? 'true' : undefined)
+})
+
+export const queryInteger = (name: string, fallback: number, min: number, max: number): Parameter<number> => ({
+  name,
+  type: 'integer',
+  read: (query) => {
+    const value = integerParameter(query, name, fallback)
+    if (value >= min && value <= max) return value
+    throw new BadRequestError(`parameter ${name} invalid: ${value} is not from ${min} to ${max}`)
+  },
+  write: String
+})
+
+/** @param prefix - begins the message if `parse` throws. `parse` gets the empty text if the parameter is absent */
+export function queryText<T>(
+  name: string,
+  prefix: string,
+  parse: (text: string) => T,
+  write: (value: T) => string | undefined
+): Parameter<T> {
+  return { name, type: 'string', read: (query) => parseParameter(textParameter(query, name), prefix, parse), write }
+}
+
+export function queryChoice<T extends string>(name: string, words: readonly T[], fallback: T): Parameter<T> {
+  return queryText(name, `parameter ${name} invalid`, (text) => wordOf(words, text || fallback), String)
+}
+
+/** @throws {SyntaxError} */
+export function wordOf<T extends string>(words: readonly T[], text: string): T {
+  const word = words.find((known) => known === text)
+  if (word !== undefined) return word
+  throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is none of ${words.join(', ')}`)
+}

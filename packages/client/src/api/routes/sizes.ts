@@ -1,0 +1,95 @@
+/** The sizes of pins. IPFS Cluster's API has none of these routes. */
+
+import { BadRequestError } from '../errors.ts'
+import { parseCid } from '../identifiers.ts'
+import type { Codec } from '../json.ts'
+import { pinCodec } from '../pin-codec.ts'
+import { listParameter, type QueryCodec } from '../query.ts'
+import { integer, list, named, nullable, object, omissible, orUndefined, peerId, text, unlessBlank } from '../shape.ts'
+import type { CidString, PeerIdString, Pin } from '../types.ts'
+import { objectOf, route, streamOf } from './declare.ts'
+import { peer, pin } from './examples.ts'
+import { type AllocationsQuery, allocationsQuery } from './parameters.ts'
+import { queryInteger, queryOf } from './query-of.ts'
+
+export interface SizedPin {
+  readonly pin: Pin
+  /** Of one copy: the sum over the distinct blocks of the pin. Undefined if no holder knows it. */
+  readonly bytes: number | undefined
+  /** Set if the size is only the word of this member that only stores. */
+  readonly reportedBy?: PeerIdString | undefined
+}
+
+/** A member whose pins may be missing from the largest ones. */
+export interface SizeGap {
+  readonly peer: PeerIdString
+  readonly peername: string
+  readonly reason: string
+}
+
+export interface LargestPins {
+  /** The largest first. Members with full rights have measured them. */
+  readonly pins: readonly SizedPin[]
+  /** The largest pins whose holders all only store. They are apart, because their sizes cannot be checked. */
+  readonly reported: readonly SizedPin[]
+  readonly gaps: readonly SizeGap[]
+}
+
+export interface SizesQuery extends Pick<AllocationsQuery, 'filter'> {
+  /** Empty: all pins. */
+  readonly cids: readonly CidString[]
+}
+
+/** `cids` in one query, and pins in the list of the largest. */
+export const sizeLimits = { cids: 100, largest: 1000 } as const
+const DEFAULT_LARGEST = 20
+
+const sizesQuery: QueryCodec<SizesQuery> = {
+  read: (query) => {
+    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
+    if (cids.length > sizeLimits.cids)
+      throw new BadRequestError(
+        `parameter cids invalid: it has ${cids.length} CIDs, and ${sizeLimits.cids} are allowed`
+      )
+    return { cids, filter: allocationsQuery.read(query).filter }
+  },
+  write: ({ cids, filter }) => {
+    const query = allocationsQuery.write({ filter, consistency: 'local' })
+    if (cids.length > 0) query.set('cids', cids.join(','))
+    return query
+  }
+}
+
+const largestQuery = queryOf({ limit: queryInteger('limit', DEFAULT_LARGEST, 1, sizeLimits.largest) })
+
+export const sizedPinCodec: Codec<SizedPin> = object('sized pin', {
+  pin: pinCodec,
+  bytes: named('size', nullable(orUndefined(integer))),
+  reportedBy: omissible(unlessBlank(peerId))
+})
+
+const largestPinsCodec: Codec<LargestPins> = object('largest pins', {
+  pins: list(sizedPinCodec),
+  reported: list(sizedPinCodec),
+  gaps: list(object('gap', { peer: peerId, peername: text, reason: text }))
+})
+
+const sized = { pin, bytes: 1024, reportedBy: peer }
+
+export const sizeRoutes = {
+  sizes: route('GET', '/sizes', {
+    role: 'read',
+    query: sizesQuery,
+    parameters: ['cids', 'filter'],
+    answer: streamOf(sizedPinCodec),
+    example: sized,
+    meaning: 'The pins with [their sizes](#sizes). Not part of IPFS Cluster’s API.'
+  }),
+  largestPins: route('GET', '/sizes/largest', {
+    role: 'read',
+    query: largestQuery,
+    answer: objectOf(largestPinsCodec),
+    example: { pins: [sized], reported: [sized], gaps: [{ peer, peername: 'peer1', reason: 'it is down' }] },
+    meaning: 'The [largest pins](#sizes). Not part of IPFS Cluster’s API.'
+  })
+}

@@ -1,0 +1,34 @@
+/** The removed pins. IPFS Cluster's API has none of these routes. */
+
+import { removedPinCodec, trashOutcomeCodec, trashQuery } from '../trash-codec.ts'
+import { route, streamOf } from './declare.ts'
+import { pin, timestampMs } from './examples.ts'
+
+const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
+
+export const trashRoutes = {
+  removedPins: route('GET', '/trash', {
+    role: 'read',
+    query: trashQuery,
+    parameters: ['cids', 'since', 'by', 'all'],
+    answer: streamOf(removedPinCodec),
+    example: removed,
+    meaning: 'The pins in the [trash](#trash). Not part of IPFS Cluster’s API.'
+  }),
+  restorePins: route('POST', '/trash/restore', {
+    role: 'pin',
+    query: trashQuery,
+    parameters: ['cids', 'since', 'by', 'all'],
+    answer: streamOf(trashOutcomeCodec),
+    example: { cid: pin.cid, name: pin.name, content: 'present', hadExpired: false, error: 'it is not in the trash' },
+    meaning: 'Restores the selected pins of the trash.'
+  }),
+  purgePins: route('DELETE', '/trash', {
+    role: 'admin',
+    query: trashQuery,
+    parameters: ['cids', 'since', 'by', 'all'],
+    answer: streamOf(removedPinCodec),
+    example: removed,
+    meaning: 'Deletes the selected pins from the trash, and releases their content.'
+  })
+}
