@@ -1,6 +1,6 @@
 /**
  * ChaCha20-Poly1305 and scrypt from `node:crypto`, with the interfaces of `@noble`. `build.ts` gives them to `age-encryption`, which has no option for
- * them (`docs/decisions/0055-native-cipher-for-age.md`).
+ * them (`docs/decisions/0026-one-bundle.md`).
  */
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, scryptSync } from 'node:crypto'

@@ -2,7 +2,7 @@
  * The script `prepare` of the repository. For `npm install -g <git URL>`, it builds the programs into `dist` of npm's clone, which npm then packs and
  * installs. For `npm ci` in a checkout it does nothing. Plain JavaScript, because npm may run on an older Node.
  *
- * Decision 0041 explains the two faults of npm that this works around.
+ * Decision 0026 explains the two faults of npm that this works around.
  */
 
 import { spawnSync } from 'node:child_process'

@@ -50,7 +50,7 @@ function kindOf(backup: Dated, nowMs: number): string {
  * Returns the IDs to keep. Without any rule, these are all. The rules apply to each cluster and each kind of backup separately.
  *
  * @param backups - the oldest first
- * @see docs/decisions/0063-backups-on-the-worst-day.md
+ * @see docs/decisions/0050-backups-are-car-files.md
  */
 export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: number = Date.now()): Set<string> {
   checkRules(rules)

@@ -2,7 +2,7 @@
  * Chooses the backup of a restore that names none. The newest one may be the wrong one: after the loss of a cluster, the schedule of the new cluster writes
  * to the same target.
  *
- * @see docs/decisions/0063-backups-on-the-worst-day.md
+ * @see docs/decisions/0050-backups-are-car-files.md
  */
 
 import { cidToBytes } from '@quorate/client/api'

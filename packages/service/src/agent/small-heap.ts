@@ -1,6 +1,6 @@
 /**
- * Restarts the daemon process with settings that keep its memory small and its later starts fast. `docs/decisions/0024-a-small-heap.md` has the reasons,
- * and decision 0045 the measurements.
+ * Restarts the daemon process with settings that keep its memory small and its later starts fast. `docs/decisions/0024-a-small-heap.md` has the reasons
+ * and the measurements.
  *
  * V8 and the C library read these settings only when a process begins, and a script cannot set them in its first line on all systems. So the process
  * replaces itself, with the same process ID, before it opens or loads anything. Called by `bin.ts`.

@@ -2,7 +2,7 @@
  * Gives the state a digest again after a migration from data format 1. Called by `agent/server/replicated-state.ts`.
  *
  * That release computed the digest from other commands, so a peer that applies the same log today gets another one. A state of that release therefore
- * has no digest, and is not compared. A leader without a digest proposes a command at which all peers begin a new one (decision 0040).
+ * has no digest, and is not compared. A leader without a digest proposes a command at which all peers begin a new one (decision 0020).
  */
 
 import type { Logger } from '@quorate/base'

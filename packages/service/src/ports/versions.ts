@@ -1,4 +1,4 @@
-/** The versions of a name, and pins that follow a name (decision 0056). */
+/** The versions of a name, and pins that follow a name (decision 0060). */
 
 import type { AbortOptions } from '@quorate/base'
 import type {

@@ -4,7 +4,7 @@
  * `bitswap-client.ts`. On both, `@helia/bitswap` answers the requests of other nodes. Created by `network.ts`, and called by `node.ts`.
  *
  * `@helia/bitswap` expects a Helia node. This file passes it only the few parts that it uses, because `import('helia')` also loads WebRTC,
- * UPnP and more (decision 0010). This file also works around five limitations of `@helia/bitswap` 4.0.19:
+ * UPnP and more (decision 0066). This file also works around five limitations of `@helia/bitswap` 4.0.19:
  *
  * - If a block is requested while the first message to a new peer is being sent, that peer does not get the request
  *   (`WantList.peerConnected`).

@@ -5,7 +5,7 @@
  * A block counts as stored only while its pack is long enough. The store reports each loss, and `upkeep.ts` withdraws the pins that needed the block.
  *
  * Why packs: with one file for each block, each block needs its own fsync
- * (`docs/decisions/0025-blocks-in-packs.md`).
+ * (`docs/design/ipfs-node.md`).
  *
  * **Writing.** New blocks wait in memory while the previous group is written. The store appends a group to the newest pack and syncs the
  * pack. Then one synced LevelDB batch adds the locations and the other changes given to `commit`, such as pins. A pin is therefore never on

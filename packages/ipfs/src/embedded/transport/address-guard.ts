@@ -2,7 +2,7 @@
  * Decides to which IP addresses a public node connects, so that an address from a stranger cannot make it send requests into its own network.
  * The check applies to the address that the socket connects to: a name is resolved once, by the `lookup` of that socket.
  *
- * @see docs/decisions/0054-addresses-of-strangers.md
+ * @see docs/decisions/0064-being-reached.md
  */
 
 import { lookup } from 'node:dns'
