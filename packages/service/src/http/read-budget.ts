@@ -24,9 +24,9 @@ const PROVEN_BYTES = 8 * MIB
 const STALLED_MS = 2000
 /** A large request that has not begun is refused, unless another one has waited for its client for this long. */
 const PATIENCE_MS = 50
-/** The requests for one root are a crowd if they hold this part of the budget. They count as slower by `CROWD_MS`, so that other content is still sent. */
+/** The requests for one root are a crowd if they hold this part of the budget. Their waste counts `CROWD_FACTOR` times, so that other content is still sent. */
 const CROWD_PART = 1 / 4
-const CROWD_MS = 500
+const CROWD_FACTOR = 10
 const SWEEP_INTERVAL_MS = 1000
 
 /** Work is counted in bytes, and each byte of the answer pays for one. A request with more debt is costly. A quarter of it suffices in a shortage. */
@@ -135,8 +135,8 @@ export class ReadBudget {
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
       const isSpared =
         share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
-      const crowdMs = isCrowd(share) ? CROWD_MS : 0
-      return { share, waitedMs, isSpared, waste: share.heldBytes * (waitedMs + crowdMs + PATIENCE_MS) }
+      const waste = share.heldBytes * (waitedMs + PATIENCE_MS) * (isCrowd(share) ? CROWD_FACTOR : 1)
+      return { share, waitedMs, isSpared, waste }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)
     const reason = `its memory for readers is in use (cluster.read_memory is ${this.maxBytes} bytes)`
     // A request that cannot fit must not push the others out.

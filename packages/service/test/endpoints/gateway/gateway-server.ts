@@ -97,6 +97,8 @@ export async function serveFiles(
   async function get(path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<Answer> {
     const sent = httpRequest({ host: '127.0.0.1', port, path, method, headers }).end()
     const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    // A reset fails the body too.
+    sent.on('error', () => undefined)
     const parts: Buffer[] = []
     for await (const part of response) parts.push(part as Buffer)
     return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }
