@@ -2,6 +2,8 @@
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
+import type { AddedOutput, GlobalRepoGc } from './api/add-codec.ts'
+import type { AddOptions } from './api/add-options.ts'
 import type {
   AgentInfo,
   DatacenterInfo,
@@ -28,31 +30,20 @@ import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './ap
 import { DecodeError } from './api/json.ts'
 import type { MirrorStatus } from './api/mirror-codec.ts'
 import { ndjsonType } from './api/ndjson.ts'
+import type { PeerInfo } from './api/peer-codec.ts'
+import type { Pin, PinOptions } from './api/pin-codec.ts'
+import type { PinAnswer } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
+import type { PinPage, PinSearch } from './api/pin-search.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { RaftPeer } from './api/raft-codec.ts'
 import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
 import type { AdmitQuery, InviteStoringQuery, LogQuery } from './api/routes/agent.ts'
 import type { PinManyQuery } from './api/routes/pins.ts'
 import { routes } from './api/routes.ts'
+import type { GlobalPinInfo, GlobalStatusCount } from './api/status-codec.ts'
 import type { RemovedPin, TrashOutcome, TrashSelection } from './api/trash-codec.ts'
-import type {
-  AddedOutput,
-  AddOptions,
-  Consistency,
-  GlobalPinInfo,
-  GlobalRepoGc,
-  GlobalStatusCount,
-  PeerIdString,
-  PeerInfo,
-  Pin,
-  PinAnswer,
-  PinOptions,
-  PinPage,
-  PinSearch,
-  PinType,
-  TrackerStatus
-} from './api/types.ts'
+import type { Consistency, PeerIdString, PinType, TrackerStatus } from './api/types.ts'
 import type { WorkerStatus } from './api/worker-codec.ts'
 import { BackupCalls } from './backup-calls.ts'
 import type { AddSource } from './multipart.ts'

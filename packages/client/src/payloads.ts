@@ -3,9 +3,9 @@
 import { parseCid } from './api/identifiers.ts'
 import { type Codec, encodeJson } from './api/json.ts'
 import { encodeLine } from './api/ndjson.ts'
+import type { PinOptions } from './api/pin-codec.ts'
 import { pinOptionNames, pinRequestCodec } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
-import type { PinOptions } from './api/types.ts'
 import type { BodyPart, TransportRequest } from './transport.ts'
 
 /** One pin of `QuorateClient.pinMany`. Options that are missing have their default. An item without any leaves a pin that exists as it is. */

@@ -1,9 +1,10 @@
 /** Sends files to a route that imports them. Called by `client.ts` and `version-calls.ts`. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
+import type { AddedOutput } from './api/add-codec.ts'
+import type { AddOptions } from './api/add-options.ts'
 import { addDefaultsOf } from './api/add-options.ts'
 import type { AddAnswer, Route } from './api/route.ts'
-import type { AddedOutput, AddOptions } from './api/types.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 

@@ -1,10 +1,12 @@
 /** The methods of `QuorateClient.versions` and `QuorateClient.follows`. */
 
+import type { AddedOutput } from './api/add-codec.ts'
+import type { AddOptions } from './api/add-options.ts'
 import { BadRequestError } from './api/errors.ts'
 import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
+import type { Pin, PinOptions } from './api/pin-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { routes } from './api/routes.ts'
-import type { AddedOutput, AddOptions, Pin, PinOptions } from './api/types.ts'
 import type { Follow, NameVersions } from './api/version-codec.ts'
 import type { AddSource } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'

@@ -6,7 +6,8 @@
  */
 
 import { parseCid } from './api/identifiers.ts'
-import type { GlobalPinInfo, PinInfoShort, TrackerStatus } from './api/types.ts'
+import type { GlobalPinInfo, PinInfoShort } from './api/status-codec.ts'
+import type { TrackerStatus } from './api/types.ts'
 import type { QuorateClient } from './client.ts'
 
 /** Statuses that do not change without another request. */

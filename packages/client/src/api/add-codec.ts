@@ -1,105 +1,76 @@
-/**
- * The JSON of the answers of `/add` and of garbage collection.
- *
- * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#AddedOutput
- * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#GlobalRepoGC
- */
-
-import { parseCid, parsePeerId } from './identifiers.ts'
+import type { Codec } from './json.ts'
 import {
-  type Codec,
-  DecodeError,
-  mapToJson,
+  cid,
+  documentOf,
+  integer,
+  list,
+  map,
+  nullable,
+  object,
   omitEmpty,
-  readInteger,
-  readList,
-  readMap,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
-import type { AddedOutput, GlobalRepoGc, RepoGc, RepoGcKey, Shortfall } from './types.ts'
+  optional,
+  peerId,
+  type Shape,
+  strings,
+  text,
+  unlessBlank
+} from './shape.ts'
 
-export const addedOutputCodec: Codec<AddedOutput> = {
-  encode: (output) => ({
-    name: output.name,
-    cid: output.cid ?? null,
-    bytes: output.bytes === 0 ? undefined : output.bytes,
-    size: output.size === 0 ? undefined : output.size,
-    allocations: output.allocations.length === 0 ? undefined : output.allocations,
-    ...(output.shortfall && { shortfall: { ...output.shortfall } })
-  }),
-  decode: (value) => {
-    const at = 'added'
-    const json = readObject(value, at)
-    return {
-      name: readString(json, 'name', at),
-      cid: readOptional(json, 'cid', at, parseCid),
-      bytes: readInteger(json, 'bytes', at),
-      size: readInteger(json, 'size', at),
-      allocations: readStrings(json, 'allocations', at, parsePeerId),
-      ...(json.shortfall !== undefined && { shortfall: decodeShortfall(json.shortfall) })
-    }
-  }
+const shortfall = {
+  /** The copies that are confirmed to be on disk. */
+  copies: integer,
+  /** The number of peers that should hold a copy. */
+  wanted: integer,
+  /** One sentence for each peer that has no copy; for a few of them if there are many. */
+  causes: strings()
 }
-
-function decodeShortfall(value: unknown): Shortfall {
-  const at = 'added.shortfall'
-  const json = readObject(value, at)
-  return {
-    copies: readInteger(json, 'copies', at),
-    wanted: readInteger(json, 'wanted', at),
-    causes: readStrings(json, 'causes', at, (cause) => cause)
-  }
-}
+/** The copies that added content lacks. */
+export interface Shortfall extends Shape<typeof shortfall> {}
+const shortfallCodec: Codec<Shortfall> = object('added.shortfall', shortfall)
 
 /** Says how many copies added content has, and why the others are missing. */
 export const describeShortfall = ({ copies, wanted, causes }: Shortfall): string =>
   `${copies} of ${wanted} copies ${copies === 1 ? 'is' : 'are'} confirmed: ${causes.join('; ')}`
 
+const addedOutput = {
+  name: text,
+  /** Undefined for a progress report. */
+  cid: nullable(unlessBlank(cid)),
+  bytes: omitEmpty(integer),
+  size: omitEmpty(integer),
+  allocations: omitEmpty(strings(peerId)),
+  /** Only on the root, if the upload has ended with fewer copies than it should have. The peers go on trying. */
+  shortfall: optional(shortfallCodec)
+}
+export interface AddedOutput extends Shape<typeof addedOutput> {}
+export const addedOutputCodec: Codec<AddedOutput> = object('added', addedOutput)
+
 /** The answer with `stream-channels=false` is one array, or null if nothing was added. */
-export const addedOutputsCodec: Codec<readonly AddedOutput[]> = {
-  encode: (outputs) => (outputs.length === 0 ? null : outputs.map(addedOutputCodec.encode)),
-  decode: (value) => {
-    if (value === null) return []
-    if (!Array.isArray(value)) throw new DecodeError('added', 'expected an array')
-    return value.map(addedOutputCodec.decode)
-  }
-}
+export const addedOutputsCodec: Codec<readonly AddedOutput[]> = documentOf('added', nullable(list(addedOutputCodec)))
 
-const repoGcKeyCodec: Codec<RepoGcKey> = {
-  encode: (key) => ({ key: key.key ?? null, error: omitEmpty(key.error) }),
-  decode: (value) => {
-    const at = 'gc.keys'
-    const json = readObject(value, at)
-    return { key: readOptional(json, 'key', at, parseCid), error: readString(json, 'error', at) }
-  }
+const repoGcKey = {
+  /** Undefined if the error does not concern a single key. */
+  key: nullable(unlessBlank(cid)),
+  /** Why the key could not be removed. Otherwise empty. */
+  error: omitEmpty(text)
 }
+/** A key that a garbage collection removed or failed to remove. */
+export interface RepoGcKey extends Shape<typeof repoGcKey> {}
+const repoGcKeyCodec: Codec<RepoGcKey> = object('gc.keys', repoGcKey)
 
-const repoGcCodec: Codec<RepoGc> = {
-  encode: (gc) => ({
-    peer: gc.peer,
-    peername: gc.peername,
-    keys: gc.keys.map(repoGcKeyCodec.encode),
-    omitted_keys: gc.omittedKeys,
-    error: omitEmpty(gc.error)
-  }),
-  decode: (value) => {
-    const at = 'gc'
-    const json = readObject(value, at)
-    return {
-      peer: readRequired(json, 'peer', at, parsePeerId),
-      peername: readString(json, 'peername', at),
-      keys: readList(json, 'keys', at, repoGcKeyCodec.decode),
-      ...(json.omitted_keys !== undefined && { omittedKeys: readInteger(json, 'omitted_keys', at) }),
-      error: readString(json, 'error', at)
-    }
-  }
+const repoGc = {
+  peer: peerId,
+  peername: text,
+  keys: list(repoGcKeyCodec),
+  /** The number of further keys that were removed, beyond `maxKeys`. Absent if there are none. */
+  omittedKeys: optional(integer),
+  /** Why the whole garbage collection failed. Otherwise empty. */
+  error: omitEmpty(text)
 }
+/** The result of the garbage collection of one peer. */
+export interface RepoGc extends Shape<typeof repoGc> {}
+const repoGcCodec: Codec<RepoGc> = object('gc', repoGc)
 
-export const globalRepoGcCodec: Codec<GlobalRepoGc> = {
-  encode: (gc) => ({ peer_map: mapToJson(gc.peerMap, repoGcCodec.encode) }),
-  decode: (value) => ({ peerMap: readMap(readObject(value, 'gc'), 'peer_map', 'gc', repoGcCodec.decode) })
-}
+const globalRepoGc = { peerMap: map(repoGcCodec) }
+export interface GlobalRepoGc extends Shape<typeof globalRepoGc> {}
+export const globalRepoGcCodec: Codec<GlobalRepoGc> = object('gc', globalRepoGc)

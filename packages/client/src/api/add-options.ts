@@ -4,9 +4,32 @@
  */
 
 import { BadRequestError } from './errors.ts'
+import type { PinOptions } from './pin-codec.ts'
 import { defaultPinOptions, readPinOptions, writePinOptions } from './pin-options.ts'
 import { booleanParameter, integerParameter, type QueryCodec, textParameter } from './query.ts'
-import type { AddOptions } from './types.ts'
+
+/** The options of `/add`, including those of the pin. */
+export interface AddOptions extends PinOptions {
+  readonly layout: 'balanced' | 'trickle'
+  /** `size-<bytes>` or `rabin-<min>-<avg>-<max>`. */
+  readonly chunker: string
+  /** The name of a multihash function. */
+  readonly hash: string
+  readonly format: 'unixfs' | 'car'
+  readonly local: boolean
+  readonly recursive: boolean
+  readonly hidden: boolean
+  readonly wrapWithDirectory: boolean
+  readonly shard: boolean
+  readonly progress: boolean
+  readonly cidVersion: 0 | 1
+  readonly rawLeaves: boolean
+  readonly streamChannels: boolean
+  readonly nocopy: boolean
+  readonly noPin: boolean
+  /** A set of options of IPIP-499. It gives other options their defaults, and decides the shape of large files and directories. @default 'unixfs-v0-2015' */
+  readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
+}
 
 /** The options of a request without parameters. */
 export const defaultAddOptions: AddOptions = {

@@ -1,21 +1,10 @@
 /** The JSON and the parameters of the routes through which a backup reads and restores a cluster. `block-frames.ts` has their binary bodies. */
 
 import { BadRequestError } from './errors.ts'
-import {
-  type Codec,
-  DecodeError,
-  type JsonValue,
-  omitEmpty,
-  readBoolean,
-  readInteger,
-  readList,
-  readObject,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
+import type { Codec, JsonValue } from './json.ts'
 import { booleanParameter, type QueryCodec } from './query.ts'
 import type { ParamsCodec } from './route.ts'
+import { boolean, integer, list, object, omitEmpty, oneOf, type Shape, strings, text, wrapped } from './shape.ts'
 
 export const backupLimits = {
   /** In one request for blocks, or for the state of pins. */
@@ -30,60 +19,31 @@ export const backupLimits = {
   seriesBytes: 256 * 1024
 } as const
 
-/** The first line of the pinset. */
-export interface PinsetHead {
-  readonly cluster: string
+const pinsetHead = {
+  cluster: text,
   /** The log index at which the pinset was read. */
-  readonly index: number
+  index: integer,
   /** The number of pins that follow. */
-  readonly count: number
+  count: integer,
   /** A hash of all pins with their options and allocations. */
-  readonly version: string
+  version: text
 }
-
-export const pinsetHeadCodec: Codec<PinsetHead> = {
-  encode: ({ cluster, index, count, version }) => ({ cluster, index, count, version }),
-  decode: (value) => {
-    const at = 'the head of the pinset'
-    const json = readObject(value, at)
-    return {
-      cluster: readString(json, 'cluster', at),
-      index: readInteger(json, 'index', at),
-      count: readInteger(json, 'count', at),
-      version: readRequired(json, 'version', at, String)
-    }
-  }
-}
+/** The first line of the pinset. */
+export interface PinsetHead extends Shape<typeof pinsetHead> {}
+export const pinsetHeadCodec: Codec<PinsetHead> = object('the head of the pinset', pinsetHead)
 
 /** For each CID of the request, whether it is pinned and a peer has all of its content. */
-export const storedCodec: Codec<readonly boolean[]> = {
-  encode: (stored) => ({ stored }),
-  decode: (value) =>
-    readList(readObject(value, 'the answer'), 'stored', 'the answer', (stored) =>
-      readBoolean({ stored }, 'stored', 'the answer')
-    )
-}
+export const storedCodec: Codec<readonly boolean[]> = wrapped('the answer', 'stored', list(boolean))
 
-const outcomes = ['restored', 'present', 'refused'] as const
-
-/** What has become of one pin of a restore. */
-export interface RestoredPin {
+const restoredPin = {
   /** `present`: the cluster had the pin, and has kept its options. */
-  readonly outcome: (typeof outcomes)[number]
+  outcome: oneOf(['restored', 'present', 'refused']),
   /** Why the pin was refused, or what it lacks. Otherwise empty. */
-  readonly note: string
+  note: omitEmpty(text)
 }
-
-export const restoredPinCodec: Codec<RestoredPin> = {
-  encode: ({ outcome, note }) => ({ outcome, note: omitEmpty(note) }),
-  decode: (value) => {
-    const at = 'a restored pin'
-    const json = readObject(value, at)
-    const outcome = outcomes.find((known) => known === json.outcome)
-    if (outcome === undefined) throw new DecodeError(`${at}.outcome`, `expected one of ${outcomes.join(', ')}`)
-    return { outcome, note: readString(json, 'note', at) }
-  }
-}
+/** What has become of one pin of a restore. */
+export interface RestoredPin extends Shape<typeof restoredPin> {}
+export const restoredPinCodec: Codec<RestoredPin> = object('a restored pin', restoredPin)
 
 export interface RestoreQuery {
   /** Also pin what lacks blocks, and do not wait for its copies. */
@@ -120,7 +80,4 @@ export const extraParams: ParamsCodec<ExtraParams> = {
 export const extraCodec: Codec<unknown> = { encode: (value) => value as JsonValue, decode: (value) => value }
 
 /** A sentence for each thing that was left out, or that needs attention. */
-export const notesCodec: Codec<readonly string[]> = {
-  encode: (notes) => ({ notes }),
-  decode: (value) => readStrings(readObject(value, 'the answer'), 'notes', 'the answer', String)
-}
+export const notesCodec: Codec<readonly string[]> = wrapped('the answer', 'notes', strings())

@@ -1,31 +1,26 @@
-/** The JSON of `/health/checks`: which ports of the other nodes each node reaches, and which of its pins make no progress. */
-
-import { parseCid, parsePeerId } from './identifiers.ts'
+import type { Codec } from './json.ts'
 import {
-  type Codec,
-  DecodeError,
-  type JsonObject,
+  cid,
+  integer,
+  list,
+  object,
   omitEmpty,
-  readInteger,
-  readList,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
-import type { CidString, PeerIdString } from './types.ts'
+  oneOf,
+  peerId,
+  type Shape,
+  strings,
+  text,
+  unlessBlank
+} from './shape.ts'
 
 export const portNetworks = ['cluster', 'ipfs', 'wan'] as const
 export const portStates = ['open', 'closed', 'unconnected', 'dial-out', 'unknown'] as const
-const nodeStates = ['checked', 'silent', 'unsupported'] as const
 
-/** The result of opening a new connection to one node, in one of its networks. */
-export interface PortCheck {
+const portCheck = {
   /** The node that was dialled. */
-  readonly peer: PeerIdString
-  readonly name: string
-  readonly network: (typeof portNetworks)[number]
+  peer: peerId,
+  name: text,
+  network: oneOf(portNetworks),
   /**
    * - `open`: one of its addresses accepts connections.
    * - `closed`: none does.
@@ -33,32 +28,39 @@ export interface PortCheck {
    * - `dial-out`: none does, and none has to, because the node is a client that opens its connections itself.
    * - `unknown`: no TCP address of the node is known.
    */
-  readonly state: (typeof portStates)[number]
+  state: oneOf(portStates),
   /** Host and port: the address that has accepted the connection, or all that have not. */
-  readonly addresses: readonly string[]
+  addresses: strings(),
   /** Why the connections have failed. */
-  readonly error: string
+  error: omitEmpty(text)
 }
+/** The result of opening a new connection to one node, in one of its networks. */
+export interface PortCheck extends Shape<typeof portCheck> {}
+const portCheckCodec: Codec<PortCheck> = object('check.ports', portCheck)
 
-/** A running attempt to pin that gets no blocks. */
-export interface StalledPin {
-  readonly cid: CidString
+const stalledPin = {
+  cid,
   /** The time since its last block, or since its start. */
-  readonly idleMs: number
+  idleMs: integer
 }
+/** A running attempt to pin that gets no blocks. */
+export interface StalledPin extends Shape<typeof stalledPin> {}
+const stalledPinCodec: Codec<StalledPin> = object('check.stalled_pins', stalledPin)
 
-/** What one node has observed. */
-export interface NodeCheck {
+const nodeCheck = {
   /** Undefined for another datacenter of which no server has answered. */
-  readonly id: PeerIdString | undefined
-  readonly name: string
+  id: unlessBlank(peerId),
+  name: text,
   /** `silent`: the node did not answer. `unsupported`: its release has no checks, or its datacenter does not permit them. */
-  readonly state: (typeof nodeStates)[number]
+  state: oneOf(['checked', 'silent', 'unsupported']),
   /** Why the node has checked nothing. */
-  readonly error: string
-  readonly ports: readonly PortCheck[]
-  readonly stalledPins: readonly StalledPin[]
+  error: omitEmpty(text),
+  ports: list(portCheckCodec),
+  stalledPins: list(stalledPinCodec)
 }
+/** What one node has observed. */
+export interface NodeCheck extends Shape<typeof nodeCheck> {}
+export const nodeCheckCodec: Codec<NodeCheck> = object('check', nodeCheck)
 
 const networkNames: Readonly<Record<PortCheck['network'], string>> = {
   cluster: 'the cluster port',
@@ -72,47 +74,4 @@ export function describePortCheck(from: string, { name, network, state, addresse
   return state === 'unconnected'
     ? `${where} is open, but the IPFS node of ${from} gets no connection to that of ${name}`
     : `${from} cannot reach ${where}: ${error}`
-}
-
-function readWord<T extends string>(json: JsonObject, key: string, at: string, words: readonly T[]): T {
-  const word = words.find((known) => known === json[key])
-  if (word === undefined) throw new DecodeError(`${at}.${key}`, `expected one of ${words.join(', ')}`)
-  return word
-}
-
-export const nodeCheckCodec: Codec<NodeCheck> = {
-  encode: ({ id, name, state, error, ports, stalledPins }) => ({
-    id,
-    name,
-    state,
-    error: omitEmpty(error),
-    ports: ports.map((port) => ({ ...port, error: omitEmpty(port.error) })),
-    stalled_pins: stalledPins.map(({ cid, idleMs }) => ({ cid, idle_ms: idleMs }))
-  }),
-  decode: (value) => {
-    const json = readObject(value, 'check')
-    return {
-      id: readOptional(json, 'id', 'check', parsePeerId),
-      name: readString(json, 'name', 'check'),
-      state: readWord(json, 'state', 'check', nodeStates),
-      error: readString(json, 'error', 'check'),
-      ports: readList(json, 'ports', 'check', (item) => {
-        const at = 'check.ports'
-        const port = readObject(item, at)
-        return {
-          peer: readRequired(port, 'peer', at, parsePeerId),
-          name: readString(port, 'name', at),
-          network: readWord(port, 'network', at, portNetworks),
-          state: readWord(port, 'state', at, portStates),
-          addresses: readStrings(port, 'addresses', at, (address) => address),
-          error: readString(port, 'error', at)
-        }
-      }),
-      stalledPins: readList(json, 'stalled_pins', 'check', (item) => {
-        const at = 'check.stalled_pins'
-        const pin = readObject(item, at)
-        return { cid: readRequired(pin, 'cid', at, parseCid), idleMs: readInteger(pin, 'idle_ms', at) }
-      })
-    }
-  }
 }

@@ -1,48 +1,28 @@
 /** The answer of `/pins/:cid/claims` as JSON. */
 
-import { parseCid } from './identifiers.ts'
-import { type Codec, readList, readObject, readRequired, readString, readStrings } from './json.ts'
+import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
-import type { CidString, Pin } from './types.ts'
+import { cid, type Field, list, object, type Shape, strings, text } from './shape.ts'
 
-/** One reason to keep a CID. */
-export interface PinClaim {
+const pinClaim = {
   /** Later releases may have further kinds. */
-  readonly holder: 'operators' | 'version' | 'follow' | 'mirror' | 'root' | 'upload' | 'trash' | (string & {})
+  holder: text as Field<'operators' | 'version' | 'follow' | 'mirror' | 'root' | 'upload' | 'trash' | (string & {})>,
   /** The label of the name, the followed path, the datacenter, the CID of the sharded root, or who has removed the pin. Otherwise empty. */
-  readonly id: string
+  id: text,
   /** The pin as it would be with only this claim. A claim of the trash keeps the content until the expiry, but makes no pin. */
-  readonly pin: Pin
+  pin: pinCodec
 }
+/** One reason to keep a CID. */
+export interface PinClaim extends Shape<typeof pinClaim> {}
+const pinClaimCodec: Codec<PinClaim> = object('claims', pinClaim)
 
-/** Who needs a CID. */
-export interface PinClaims {
-  readonly cid: CidString
+const pinClaims = {
+  cid,
   /** Empty if nothing needs the CID itself. It may still be a block inside other content. */
-  readonly claims: readonly PinClaim[]
+  claims: list(pinClaimCodec),
   /** The labels of the cluster's names that point to it, or into it. */
-  readonly names: readonly string[]
+  names: strings()
 }
-
-const at = 'claims'
-
-function decodeClaim(value: unknown): PinClaim {
-  const json = readObject(value, at)
-  return { holder: readString(json, 'holder', at), id: readString(json, 'id', at), pin: pinCodec.decode(json.pin) }
-}
-
-export const pinClaimsCodec: Codec<PinClaims> = {
-  encode: ({ cid, claims, names }) => ({
-    cid,
-    claims: claims.map(({ holder, id, pin }) => ({ holder, id, pin: pinCodec.encode(pin) })),
-    names: [...names]
-  }),
-  decode: (value) => {
-    const json = readObject(value, at)
-    return {
-      cid: readRequired(json, 'cid', at, parseCid),
-      claims: readList(json, 'claims', at, decodeClaim),
-      names: readStrings(json, 'names', at, String)
-    }
-  }
-}
+/** Who needs a CID. */
+export interface PinClaims extends Shape<typeof pinClaims> {}
+export const pinClaimsCodec: Codec<PinClaims> = object('claims', pinClaims)

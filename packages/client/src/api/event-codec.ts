@@ -5,104 +5,116 @@
  * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
  */
 
-import { type Alert, alertCodec, type DiskUse } from './health-codec.ts'
-import { parsePeerId } from './identifiers.ts'
-import {
-  type Codec,
-  DecodeError,
-  type JsonObject,
-  type JsonValue,
-  mapToJson,
-  omitEmpty,
-  readBoolean,
-  readInteger,
-  readList,
-  readMap,
-  readObject,
-  readOptional,
-  readRequired,
-  readString
-} from './json.ts'
+import { alertCodec, type DiskUse } from './health-codec.ts'
+import { type Codec, readObject } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
+import {
+  boolean,
+  type Field,
+  givenTime,
+  integer,
+  list,
+  map,
+  named,
+  number,
+  object,
+  omitEmpty,
+  oneOf,
+  optional,
+  orUndefined,
+  peerId,
+  type Shape,
+  text,
+  unlessBlank
+} from './shape.ts'
 import { trackerStatuses } from './status.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { CidString, PeerIdString, Pin, StatusCounts, StoringCopies, TrackerStatus } from './types.ts'
+import type { StatusCounts, StoringCopies } from './types.ts'
 
 export const eventTypes = ['state', 'restored', 'pin', 'unpin', 'copy', 'member', 'leader', 'alert', 'stats'] as const
 export type EventType = (typeof eventTypes)[number]
 
-/** A member of the cluster. `removed`: it is not a member any more. */
-export interface EventMember {
-  readonly id: PeerIdString
-  readonly peername: string
-  readonly role: 'server' | 'client'
-  readonly status: 'alive' | 'left' | 'failed' | 'removed'
-  readonly datacenter: string
+const eventMember = {
+  id: peerId,
+  peername: text,
+  role: oneOf(['server', 'client']),
+  status: oneOf(['alive', 'left', 'failed', 'removed']),
+  datacenter: text,
   /** Its pins move to other peers. */
-  readonly draining: boolean
+  draining: boolean,
   /** Set for a client that only stores. */
-  readonly storing?: StoringCopies
+  storing: optional(oneOf<StoringCopies>(['counted', 'uncounted']))
 }
+/** A member of the cluster. `removed`: it is not a member any more. */
+export interface EventMember extends Shape<typeof eventMember> {}
+const memberCodec: Codec<EventMember> = object('event.member', eventMember)
 
-/** The first event of each stream. Later events say what changes. */
-export interface StateEvent {
-  readonly type: 'state'
+const stateEvent = {
+  type: oneOf(['state']),
   /** The number of pins. */
-  readonly pins: number
-  readonly leader: PeerIdString | undefined
-  readonly members: readonly EventMember[]
+  pins: integer,
+  leader: unlessBlank(peerId),
+  members: list(memberCodec),
   /** The newest first. */
-  readonly alerts: readonly Alert[]
+  alerts: list(alertCodec)
 }
+/** The first event of each stream. Later events say what changes. */
+export interface StateEvent extends Shape<typeof stateEvent> {}
 
-/** One peer in a {@link StatsEvent}. */
-export interface PeerStats {
-  readonly id: PeerIdString
-  readonly peername: string
+const copies = map(integer) as Field<StatusCounts>
+const disk: Codec<Omit<DiskUse, 'peer'>> = object('event.peers.disk', { usedBytes: integer, totalBytes: integer })
+/** A rounded number. JSON has no integers for averages. */
+const average: Field<number> = { ...number, encode: (value) => Math.round(value * 100) / 100 }
+
+const peerStats = {
+  id: peerId,
+  peername: text,
   /** Why the peer does not answer. Otherwise empty. */
-  readonly error: string
+  error: omitEmpty(text),
   /** The number of copies of this peer in each state. */
-  readonly copies: StatusCounts
+  copies,
   /** The number of committed log entries that the peer has not applied yet. Undefined for clients, and if it is unknown. */
-  readonly lagEntries: number | undefined
+  lagEntries: orUndefined(integer),
   /** Undefined if the peer has not reported it. */
-  readonly disk: Omit<DiskUse, 'peer'> | undefined
+  disk: orUndefined(disk)
 }
+/** One peer in a {@link StatsEvent}. */
+export interface PeerStats extends Shape<typeof peerStats> {}
+const peerStatsCodec: Codec<PeerStats> = object('event.peers', peerStats)
 
-/** Sent every two seconds. */
-export interface StatsEvent {
-  readonly type: 'stats'
-  readonly timeMs: number
-  readonly pins: number
+const statsEvent = {
+  type: oneOf(['stats']),
+  timeMs: named('time', givenTime),
+  pins: integer,
   /** Since the previous event. */
-  readonly pinsPerSecond: number
-  readonly unpinsPerSecond: number
+  pinsPerSecond: average,
+  unpinsPerSecond: average,
   /** The average time from the proposal of a change until the leader has applied it. Undefined if there was no change since the previous event. */
-  readonly commitLatencyMs: number | undefined
+  commitLatencyMs: unlessBlank(average),
   /** The sum over all peers that answer. */
-  readonly copies: StatusCounts
-  readonly peers: readonly PeerStats[]
+  copies,
+  peers: list(peerStatsCodec)
 }
+/** Sent every two seconds. */
+export interface StatsEvent extends Shape<typeof statsEvent> {}
+
+/** The fields of the other events, by their type. */
+const changes = {
+  /** Changes of the pinset are missing before this event: read the pins again. */
+  restored: {},
+  /** A new or changed pin. */
+  pin: { pin: pinCodec },
+  unpin: { cid: text, name: text },
+  /** The copy on the peer that sends the events has another status. */
+  copy: { cid: text, name: text, peer: peerId, status: oneOf(trackerStatuses), error: omitEmpty(text) },
+  member: { member: memberCodec },
+  leader: { leader: unlessBlank(peerId) },
+  alert: { raised: boolean, alert: alertCodec }
+}
+type Changes = typeof changes
 
 export type ClusterEvent =
   | StateEvent
-  /** Changes of the pinset are missing before this event: read the pins again. */
-  | { readonly type: 'restored' }
-  /** A new or changed pin. */
-  | { readonly type: 'pin'; readonly pin: Pin }
-  | { readonly type: 'unpin'; readonly cid: CidString; readonly name: string }
-  /** The copy on the peer that sends the events has another status. */
-  | {
-      readonly type: 'copy'
-      readonly cid: CidString
-      readonly name: string
-      readonly peer: PeerIdString
-      readonly status: TrackerStatus
-      readonly error: string
-    }
-  | { readonly type: 'member'; readonly member: EventMember }
-  | { readonly type: 'leader'; readonly leader: PeerIdString | undefined }
-  | { readonly type: 'alert'; readonly raised: boolean; readonly alert: Alert }
+  | { [T in keyof Changes]: Shape<{ type: Field<T> } & Changes[T]> }[keyof Changes]
   | StatsEvent
 
 /** An event with its position in the stream. */
@@ -112,163 +124,14 @@ export interface ReceivedEvent {
   readonly index: number | undefined
 }
 
-const memberToJson = (member: EventMember): JsonObject & { readonly [key: string]: JsonValue } => ({
-  id: member.id,
-  peername: member.peername,
-  role: member.role,
-  status: member.status,
-  datacenter: member.datacenter,
-  draining: member.draining,
-  ...(member.storing && { storing: member.storing })
-})
-
-function readWord<T extends string>(json: JsonObject, key: string, at: string, words: readonly T[]): T {
-  const text = readString(json, key, at)
-  const word = words.find((known) => known === text)
-  if (word === undefined) throw new DecodeError(`${at}.${key}`, `expected one of ${words.join(', ')}`)
-  return word
-}
-
-function readMember(value: unknown, at: string): EventMember {
-  const json = readObject(value, at)
-  return {
-    id: readRequired(json, 'id', at, parsePeerId),
-    peername: readString(json, 'peername', at),
-    role: readWord(json, 'role', at, ['server', 'client']),
-    status: readWord(json, 'status', at, ['alive', 'left', 'failed', 'removed']),
-    datacenter: readString(json, 'datacenter', at),
-    draining: readBoolean(json, 'draining', at),
-    ...(json.storing !== undefined && { storing: readWord(json, 'storing', at, ['counted', 'uncounted'] as const) })
-  }
-}
-
-const countsToJson = (counts: StatusCounts): JsonValue => mapToJson(counts as Record<string, number>, (count) => count)
-
-function readCounts(json: JsonObject, key: string, at: string): StatusCounts {
-  return readMap(json, key, at, (count, status) => readInteger({ [status]: count }, status, `${at}.${key}`))
-}
-
-/** A rounded number. JSON has no integers for averages. */
-const rounded = (value: number): number => Math.round(value * 100) / 100
-
-function readFloat(json: JsonObject, key: string, at: string): number | undefined {
-  const value = json[key]
-  if (value === undefined || value === null) return undefined
-  if (typeof value === 'number') return value
-  throw new DecodeError(`${at}.${key}`, `expected a number, got a ${typeof value}`)
-}
-
-const peerStatsToJson = (peer: PeerStats): JsonValue => ({
-  id: peer.id,
-  peername: peer.peername,
-  error: omitEmpty(peer.error),
-  copies: countsToJson(peer.copies),
-  lag_entries: peer.lagEntries,
-  disk: peer.disk && { used_bytes: peer.disk.usedBytes, total_bytes: peer.disk.totalBytes }
-})
-
-function readPeerStats(value: unknown): PeerStats {
-  const at = 'event.peers'
-  const json = readObject(value, at)
-  const disk = json.disk === undefined ? undefined : readObject(json.disk, `${at}.disk`)
-  return {
-    id: readRequired(json, 'id', at, parsePeerId),
-    peername: readString(json, 'peername', at),
-    error: readString(json, 'error', at),
-    copies: readCounts(json, 'copies', at),
-    lagEntries: json.lag_entries === undefined ? undefined : readInteger(json, 'lag_entries', at),
-    disk: disk && {
-      usedBytes: readInteger(disk, 'used_bytes', `${at}.disk`),
-      totalBytes: readInteger(disk, 'total_bytes', `${at}.disk`)
-    }
-  }
-}
-
-function encodeFields(event: ClusterEvent): { readonly [key: string]: JsonValue | undefined } {
-  switch (event.type) {
-    case 'state':
-      return {
-        pins: event.pins,
-        leader: event.leader,
-        members: event.members.map(memberToJson),
-        alerts: event.alerts.map(alertCodec.encode)
-      }
-    case 'restored':
-      return {}
-    case 'pin':
-      return { pin: pinCodec.encode(event.pin) }
-    case 'unpin':
-      return { cid: event.cid, name: event.name }
-    case 'copy': {
-      const { cid, name, peer, status, error } = event
-      return { cid, name, peer, status, error: omitEmpty(error) }
-    }
-    case 'member':
-      return { member: memberToJson(event.member) }
-    case 'leader':
-      return { leader: event.leader }
-    case 'alert':
-      return { raised: event.raised, alert: alertCodec.encode(event.alert) }
-    case 'stats':
-      return {
-        time: formatTime(event.timeMs),
-        pins: event.pins,
-        pins_per_second: rounded(event.pinsPerSecond),
-        unpins_per_second: rounded(event.unpinsPerSecond),
-        commit_latency_ms: event.commitLatencyMs === undefined ? undefined : rounded(event.commitLatencyMs),
-        copies: countsToJson(event.copies),
-        peers: event.peers.map(peerStatsToJson)
-      }
-  }
-}
+const type = oneOf(eventTypes)
+const fieldsByType = { state: stateEvent, ...changes, stats: statsEvent }
+const codecs = Object.fromEntries(
+  eventTypes.map((name) => [name, object('event', { type, ...fieldsByType[name] }) as Codec<unknown>])
+) as Readonly<Record<EventType, Codec<ClusterEvent>>>
 
 export const clusterEventCodec: Codec<ClusterEvent> = {
-  encode: (event) => ({ type: event.type, ...encodeFields(event) }),
-  decode: (value) => {
-    const at = 'event'
-    const json = readObject(value, at)
-    const type = readWord(json, 'type', at, eventTypes)
-    switch (type) {
-      case 'state':
-        return {
-          type,
-          pins: readInteger(json, 'pins', at),
-          leader: readOptional(json, 'leader', at, parsePeerId),
-          members: readList(json, 'members', at, (item) => readMember(item, `${at}.members`)),
-          alerts: readList(json, 'alerts', at, alertCodec.decode)
-        }
-      case 'restored':
-        return { type }
-      case 'pin':
-        return { type, pin: pinCodec.decode(json.pin) }
-      case 'unpin':
-        return { type, cid: readString(json, 'cid', at), name: readString(json, 'name', at) }
-      case 'copy':
-        return {
-          type,
-          cid: readString(json, 'cid', at),
-          name: readString(json, 'name', at),
-          peer: readRequired(json, 'peer', at, parsePeerId),
-          status: readWord(json, 'status', at, trackerStatuses),
-          error: readString(json, 'error', at)
-        }
-      case 'member':
-        return { type, member: readMember(json.member, `${at}.member`) }
-      case 'leader':
-        return { type, leader: readOptional(json, 'leader', at, parsePeerId) }
-      case 'alert':
-        return { type, raised: readBoolean(json, 'raised', at), alert: alertCodec.decode(json.alert) }
-      case 'stats':
-        return {
-          type,
-          timeMs: parseTime(readString(json, 'time', at)) ?? 0,
-          pins: readInteger(json, 'pins', at),
-          pinsPerSecond: readFloat(json, 'pins_per_second', at) ?? 0,
-          unpinsPerSecond: readFloat(json, 'unpins_per_second', at) ?? 0,
-          commitLatencyMs: readFloat(json, 'commit_latency_ms', at),
-          copies: readCounts(json, 'copies', at),
-          peers: readList(json, 'peers', at, readPeerStats)
-        }
-    }
-  }
+  encode: (event) => codecs[event.type].encode(event),
+  decode: (json) => codecs[type.decode(readObject(json, 'event').type, 'event.type')].decode(json),
+  schema: { anyOf: eventTypes.map((name) => ({ title: name, ...codecs[name].schema })) }
 }

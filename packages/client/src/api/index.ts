@@ -7,7 +7,14 @@
 export { type Route, type Routes, routes } from '../deprecated.ts'
 export * from './access-codec.ts'
 export * from './add-codec.ts'
-export { addDefaultsOf, addOptionsQuery, defaultAddOptions, readAddOptions, writeAddOptions } from './add-options.ts'
+export {
+  type AddOptions,
+  addDefaultsOf,
+  addOptionsQuery,
+  defaultAddOptions,
+  readAddOptions,
+  writeAddOptions
+} from './add-options.ts'
 export * from './agent-codec.ts'
 export {
   type BackupExtra,
@@ -32,11 +39,11 @@ export * from './mirror-codec.ts'
 export * from './name-codec.ts'
 export * from './ndjson.ts'
 export * from './peer-codec.ts'
-export { checkPinDepth, pinCodec } from './pin-codec.ts'
+export { checkPinDepth, type Pin, type PinOptions, pinCodec } from './pin-codec.ts'
 export * from './pin-limits.ts'
 export * from './pin-many-codec.ts'
 export { defaultPinOptions, pinOptionsQuery, readPinOptions, writePinOptions } from './pin-options.ts'
-export { defaultPinSearch, pinPageCodec, pinSearchQuery } from './pin-search.ts'
+export { defaultPinSearch, type PinPage, type PinSearch, pinPageCodec, pinSearchQuery } from './pin-search.ts'
 export type { QueryCodec } from './query.ts'
 export * from './raft-codec.ts'
 export * from './route.ts'

@@ -2,133 +2,82 @@
 
 import { formatDuration, parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
-import { type Codec, DecodeError, readObject, readOptional, readRequired, readString } from './json.ts'
+import { type Codec, DecodeError } from './json.ts'
 import { integerParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { PeerIdString } from './types.ts'
+import {
+  named,
+  object,
+  omissible,
+  oneOf,
+  optional,
+  orUndefined,
+  parsed,
+  type Shape,
+  text,
+  time,
+  timeOrNever,
+  unlessBlank
+} from './shape.ts'
 
-/** A name without its key. */
-export interface ClusterName {
-  /** Known only in the cluster, such as `blog`. */
-  readonly label: string
-  /** As it is written after `/ipns/`, like `k51…`. */
-  readonly name: string
-  /** The same as a peer ID, like `12D3KooW…`. */
-  readonly id: PeerIdString
-  readonly keyType: string
-  readonly createdMs: number
-  /** The newest record. Undefined until the name has a value. */
-  readonly published?: NameValue | undefined
-  /** Only in a list, and only if the name has a value. */
-  readonly announcement?: NameAnnouncement | undefined
-  /** Only in a list, and only if the name has a value. Earlier releases leave it out. */
-  readonly content?: NameContent | undefined
-}
+const duration = parsed(parseDuration, formatDuration)
 
-const contentStates = ['kept', 'not-kept', 'unknown'] as const
-
-/** Whether the cluster keeps the content to which a name leads. */
-export interface NameContent {
-  readonly state: (typeof contentStates)[number]
-  /** Why it is not kept, or not known. Empty if it is kept. */
-  readonly reason: string
-  /** What to do. May be empty. */
-  readonly advice: string
-}
-
-/** The newest record of a name. */
-export interface NameValue {
+const nameValue = {
   /** A path below `/ipfs/` or `/ipns/`. */
-  readonly value: string
-  readonly sequence: bigint
+  value: text,
+  // It is a string, because it has 64 bits, which many readers of JSON would round.
+  sequence: parsed<bigint>(BigInt, String),
   /** How long a resolver may keep the value. */
-  readonly ttlMs: number
+  ttlMs: named('ttl', duration),
   /** How long each record is valid. The leader signs a new one after half of it. */
-  readonly lifetimeMs: number
+  lifetimeMs: named('lifetime', duration),
   /** When the value was set. */
-  readonly publishedMs: number
-  readonly expiresAtMs: number
+  publishedMs: named('time', time),
+  expiresAtMs: named('expire_at', time)
 }
+/** The newest record of a name. */
+export interface NameValue extends Shape<typeof nameValue> {}
+const nameValueCodec: Codec<NameValue> = object('name', nameValue)
 
-const announcementStates = ['announced', 'pending', 'failing', 'private', 'unknown'] as const
-
-/** Whether the leader has given the record to the IPFS network. */
-export interface NameAnnouncement {
+const nameAnnouncement = {
   /** `private`: the leader has a private node, so only members resolve the name. `unknown`: the leader does not answer. */
-  readonly state: (typeof announcementStates)[number]
-  readonly announcedMs?: number | undefined
-  readonly error?: string | undefined
+  state: oneOf(['announced', 'pending', 'failing', 'private', 'unknown'], 'unknown'),
+  announcedMs: named('time', omissible(orUndefined(timeOrNever))),
+  error: omissible(unlessBlank(text))
 }
+/** Whether the leader has given the record to the IPFS network. */
+export interface NameAnnouncement extends Shape<typeof nameAnnouncement> {}
+const announcementCodec: Codec<NameAnnouncement> = object('name', nameAnnouncement)
 
-const at = 'name'
-
-function decodeValue(value: unknown): NameValue {
-  const json = readObject(value, at)
-  return {
-    value: readString(json, 'value', at),
-    sequence: readRequired(json, 'sequence', at, BigInt),
-    ttlMs: readRequired(json, 'ttl', at, parseDuration),
-    lifetimeMs: readRequired(json, 'lifetime', at, parseDuration),
-    publishedMs: readOptional(json, 'time', at, parseTime) ?? 0,
-    expiresAtMs: readOptional(json, 'expire_at', at, parseTime) ?? 0
-  }
+const nameContent = {
+  state: oneOf(['kept', 'not-kept', 'unknown'], 'unknown'),
+  /** Why it is not kept, or not known. Empty if it is kept. */
+  reason: text,
+  /** What to do. May be empty. */
+  advice: text
 }
+/** Whether the cluster keeps the content to which a name leads. */
+export interface NameContent extends Shape<typeof nameContent> {}
+const contentCodec: Codec<NameContent> = object('name', nameContent)
 
-function decodeAnnouncement(value: unknown): NameAnnouncement {
-  const json = readObject(value, at)
-  return {
-    state: announcementStates.find((state) => state === json.state) ?? 'unknown',
-    announcedMs: readOptional(json, 'time', at, parseTime),
-    error: readOptional(json, 'error', at, String)
-  }
+const clusterName = {
+  /** Known only in the cluster, such as `blog`. */
+  label: text,
+  /** As it is written after `/ipns/`, like `k51…`. */
+  name: text,
+  /** The same as a peer ID, like `12D3KooW…`. */
+  id: text,
+  keyType: text,
+  createdMs: named('created', time),
+  /** The newest record. Undefined until the name has a value. */
+  published: omissible(orUndefined(nameValueCodec)),
+  /** Only in a list, and only if the name has a value. */
+  announcement: omissible(orUndefined(announcementCodec)),
+  /** Only in a list, and only if the name has a value. Earlier releases leave it out. */
+  content: optional(orUndefined(contentCodec))
 }
-
-function decodeContent(value: unknown): NameContent {
-  const json = readObject(value, at)
-  return {
-    state: contentStates.find((state) => state === json.state) ?? 'unknown',
-    reason: readString(json, 'reason', at),
-    advice: readString(json, 'advice', at)
-  }
-}
-
-export const clusterNameCodec: Codec<ClusterName> = {
-  encode: ({ label, name, id, keyType, createdMs, published, announcement, content }) => ({
-    label,
-    name,
-    id,
-    key_type: keyType,
-    created: formatTime(createdMs),
-    published: published && {
-      value: published.value,
-      // It has 64 bits, which many readers of JSON would round.
-      sequence: String(published.sequence),
-      ttl: formatDuration(published.ttlMs),
-      lifetime: formatDuration(published.lifetimeMs),
-      time: formatTime(published.publishedMs),
-      expire_at: formatTime(published.expiresAtMs)
-    },
-    announcement: announcement && {
-      state: announcement.state,
-      time: announcement.announcedMs === undefined ? undefined : formatTime(announcement.announcedMs),
-      error: announcement.error
-    },
-    content: content && { state: content.state, reason: content.reason, advice: content.advice }
-  }),
-  decode: (value) => {
-    const json = readObject(value, at)
-    return {
-      label: readString(json, 'label', at),
-      name: readRequired(json, 'name', at, String),
-      id: readString(json, 'id', at),
-      keyType: readString(json, 'key_type', at),
-      createdMs: readOptional(json, 'created', at, parseTime) ?? 0,
-      published: json.published === undefined ? undefined : decodeValue(json.published),
-      announcement: json.announcement === undefined ? undefined : decodeAnnouncement(json.announcement),
-      ...(json.content !== undefined && { content: decodeContent(json.content) })
-    }
-  }
-}
+/** A name without its key. */
+export interface ClusterName extends Shape<typeof clusterName> {}
+export const clusterNameCodec: Codec<ClusterName> = object('name', clusterName)
 
 /** @throws {BadRequestError} if the parameter is none of the words */
 function choiceParameter<T extends string>(query: URLSearchParams, name: string, words: readonly T[]): T | undefined {
@@ -220,5 +169,6 @@ export const keyFileCodec: Codec<Uint8Array> = {
       // Reported below.
     }
     throw new DecodeError('key', 'expected the key file in base64')
-  }
+  },
+  schema: object('key', { key: text }).schema
 }

@@ -4,98 +4,68 @@
  * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#ID
  */
 
-import { parseMultiaddr, parsePeerId } from './identifiers.ts'
+import type { Codec, JsonValue } from './json.ts'
 import {
-  type Codec,
+  integer,
+  multiaddr,
+  nullable,
+  object,
   omitEmpty,
-  readInteger,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
-import type { IpfsId, PeerIdString, PeerInfo, VersionInfo } from './types.ts'
+  peerId,
+  type Shape,
+  strings,
+  text,
+  unlessBlank
+} from './shape.ts'
+import type { PeerIdString } from './types.ts'
 
 /** In IPFS Cluster, an empty list of these objects is null, but only for a peer that did not answer. */
-function listOf(items: readonly string[], unreachable: boolean): readonly string[] | null {
-  return unreachable && items.length === 0 ? null : items
+function withEmptyLists<T>(codec: Codec<T>, hasAnswered: (value: T) => boolean): Codec<T> {
+  const fillLists = (json: JsonValue): JsonValue =>
+    Object.fromEntries(Object.entries(json as object).map(([name, member]) => [name, member ?? []]))
+  return { ...codec, encode: (value) => (hasAnswered(value) ? fillLists(codec.encode(value)) : codec.encode(value)) }
 }
 
-const ipfsIdCodec: Codec<IpfsId> = {
-  encode: (ipfs) => ({
-    id: omitEmpty(ipfs.id),
-    addresses: listOf(ipfs.addresses, ipfs.id === undefined),
-    error: ipfs.error
-  }),
-  decode: (value) => {
-    const at = 'id.ipfs'
-    const json = readObject(value, at)
-    return {
-      id: readOptional(json, 'id', at, parsePeerId),
-      addresses: readStrings(json, 'addresses', at, parseMultiaddr),
-      error: readString(json, 'error', at)
-    }
-  }
-}
+const addresses = nullable(strings(multiaddr))
 
-export const peerInfoCodec: Codec<PeerInfo> = {
-  encode: (peer) => {
-    const unreachable = peer.error !== ''
-    return {
-      id: peer.id,
-      addresses: listOf(peer.addresses, unreachable),
-      cluster_peers: listOf(peer.clusterPeers, unreachable),
-      cluster_peers_addresses: listOf(peer.clusterPeersAddresses, unreachable),
-      version: peer.version,
-      commit: peer.commit,
-      rpc_protocol_version: peer.rpcProtocolVersion,
-      error: peer.error,
-      ipfs: ipfsIdCodec.encode(peer.ipfs),
-      peername: peer.peername
-    }
-  },
-
-  decode: (value) => {
-    const at = 'id'
-    const json = readObject(value, at)
-    return {
-      id: readRequired(json, 'id', at, parsePeerId),
-      addresses: readStrings(json, 'addresses', at, parseMultiaddr),
-      clusterPeers: readStrings(json, 'cluster_peers', at, parsePeerId),
-      clusterPeersAddresses: readStrings(json, 'cluster_peers_addresses', at, parseMultiaddr),
-      version: readString(json, 'version', at),
-      commit: readString(json, 'commit', at),
-      rpcProtocolVersion: readString(json, 'rpc_protocol_version', at),
-      error: readString(json, 'error', at),
-      ipfs: ipfsIdCodec.decode(json.ipfs ?? {}),
-      peername: readString(json, 'peername', at)
-    }
-  }
+const ipfsId = {
+  /** Undefined if the node did not answer. */
+  id: omitEmpty(unlessBlank(peerId)),
+  addresses,
+  error: text
 }
+export interface IpfsId extends Shape<typeof ipfsId> {}
+const ipfsIdCodec: Codec<IpfsId> = withEmptyLists(object('id.ipfs', ipfsId), ({ id }) => id !== undefined)
 
-export const versionCodec: Codec<VersionInfo> = {
-  encode: (info) => ({ version: info.version }),
-  decode: (value) => ({ version: readString(readObject(value, 'version'), 'version', 'version') })
+const peerInfo = {
+  id: peerId,
+  addresses,
+  /** The members to which this peer is connected, and the peer itself, sorted. */
+  clusterPeers: nullable(strings(peerId)),
+  clusterPeersAddresses: addresses,
+  version: text,
+  commit: text,
+  rpcProtocolVersion: text,
+  /** Not empty if the peer did not answer. Then only `id` is known. */
+  error: text,
+  ipfs: { ...ipfsIdCodec, decode: (json: unknown) => ipfsIdCodec.decode(json ?? {}) },
+  peername: text
 }
+export interface PeerInfo extends Shape<typeof peerInfo> {}
+export const peerInfoCodec: Codec<PeerInfo> = withEmptyLists(object('id', peerInfo), ({ error }) => error === '')
+
+const versionInfo = { version: text }
+export interface VersionInfo extends Shape<typeof versionInfo> {}
+export const versionCodec: Codec<VersionInfo> = object('version', versionInfo)
 
 /** The body of `POST /peers`. */
-export const peerAddCodec: Codec<{ readonly peerId: PeerIdString }> = {
-  encode: (body) => ({ peer_id: body.peerId }),
-  decode: (value) => ({ peerId: readRequired(readObject(value, 'body'), 'peer_id', 'body', parsePeerId) })
-}
+export const peerAddCodec: Codec<{ readonly peerId: PeerIdString }> = object('body', { peerId })
 
-/** The body of every error response. */
-export interface ErrorBody {
+const errorBody = {
   /** The HTTP status. Never 0, because the client of IPFS Cluster treats 0 as a failed connection. */
-  readonly code: number
-  readonly message: string
+  code: integer,
+  message: text
 }
-
-export const errorBodyCodec: Codec<ErrorBody> = {
-  encode: (body) => ({ code: body.code, message: body.message }),
-  decode: (value) => {
-    const json = readObject(value, 'error')
-    return { code: readInteger(json, 'code', 'error'), message: readString(json, 'message', 'error') }
-  }
-}
+/** The body of every error response. */
+export interface ErrorBody extends Shape<typeof errorBody> {}
+export const errorBodyCodec: Codec<ErrorBody> = object('error', errorBody)

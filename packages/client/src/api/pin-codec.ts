@@ -5,36 +5,95 @@
  * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#Pin
  */
 
-import { parseCid, parseMultiaddr, parsePeerId } from './identifiers.ts'
+import { type Codec, DecodeError, encodeJson, type JsonObject, mapToJson, readObject, writeString } from './json.ts'
 import {
-  type Codec,
-  DecodeError,
-  encodeJson,
-  type JsonObject,
-  mapToJson,
-  readBoolean,
-  readInteger,
-  readMap,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings,
-  writeString
-} from './json.ts'
+  boolean,
+  cid,
+  converted,
+  type Field,
+  integer,
+  map,
+  multiaddr,
+  named,
+  nullable,
+  object,
+  omitEmpty,
+  oneOf,
+  optional,
+  parsed,
+  peerId,
+  type Shape,
+  strings,
+  text,
+  time,
+  timeOrNever,
+  unlessBlank
+} from './shape.ts'
 import { pinTypes } from './status.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { Pin, PinType } from './types.ts'
+import { formatTime } from './times.ts'
+import type { PinMode, PinType } from './types.ts'
+
+function readType(text: string): PinType {
+  const type = pinTypes.find((known) => known === text)
+  if (type === undefined) throw new SyntaxError(`${JSON.stringify(text)} is not a type of pin`)
+  return type
+}
+
+function readMetadata(json: unknown, at: string): Record<string, string> {
+  const entries = Object.entries(readObject(json ?? {}, at))
+  const [key] = entries.find(([, value]) => typeof value !== 'string') ?? []
+  if (key !== undefined) throw new DecodeError(at, `the value of ${JSON.stringify(key)} is not a string`)
+  return Object.fromEntries(entries) as Record<string, string>
+}
+
+/** A map from strings to strings. Pins and their statuses contain such maps. */
+export const metadata: Field<Readonly<Record<string, string>>> = { ...map(text), decode: readMetadata }
+
+export const pinOptionFields = {
+  /** -1 means every peer. In a request, 0 means the default of the peer. */
+  replicationFactorMin: integer,
+  replicationFactorMax: integer,
+  name: text,
+  mode: oneOf<PinMode>(['recursive', 'direct'], 'recursive'),
+  shardSizeBytes: named('shard_size', integer),
+  /** Peers to prefer when the pin is allocated. Not stored. */
+  userAllocations: nullable(strings(peerId)),
+  /** Undefined if the pin does not expire. Stored with a precision of seconds. */
+  expireAtMs: named('expire_at', timeOrNever),
+  metadata,
+  pinUpdate: nullable(unlessBlank(cid)),
+  origins: strings(multiaddr),
+  /** The pin cannot be removed until it is unprotected. Pinning the CID again without this option keeps the protection. */
+  protected: optional<boolean | undefined>(omitEmpty(converted(boolean, (isSet) => isSet || undefined, Boolean)))
+}
+export interface PinOptions extends Shape<typeof pinOptionFields> {}
+
+const pinFields = {
+  cid,
+  type: parsed(readType),
+  /** Empty means every peer. */
+  allocations: strings(peerId),
+  /** -1 for recursive, 0 for direct. */
+  maxDepth: integer,
+  reference: nullable(unlessBlank(cid)),
+  /** When the pin was submitted. */
+  timestampMs: named('timestamp', time)
+}
+export interface Pin extends PinOptions, Shape<typeof pinFields> {}
+
+// `protected` is not part of IPFS Cluster's API, so it comes last, and is left out of most pins.
+const { protected: protection, ...clusterOptions } = pinOptionFields
+const declared: Codec<Pin> = object('pin', { ...clusterOptions, ...pinFields, protected: protection })
 
 /**
  * `mode` and `max_depth` say the same, so each stands in for the other. A missing depth must not be read as 0, because that is a direct pin, which
  * does not keep the content below its first block. An unknown mode is read as recursive, as in IPFS Cluster.
  */
-function readDepth(json: JsonObject, type: PinType, at: string): Pick<Pin, 'mode' | 'maxDepth'> {
-  const text = readString(json, 'mode', at)
-  const usual = text === 'direct' || type === 'clusterdag-pin' ? 0 : type === 'shard-pin' ? 1 : -1
-  const maxDepth = (json.max_depth ?? null) === null ? usual : readInteger(json, 'max_depth', at)
-  const isDirect = text === '' ? maxDepth === 0 : text === 'direct'
+function readDepth(json: JsonObject, type: PinType): Pick<Pin, 'mode' | 'maxDepth'> {
+  const mode = text.decode(json.mode, 'pin.mode')
+  const usual = mode === 'direct' || type === 'clusterdag-pin' ? 0 : type === 'shard-pin' ? 1 : -1
+  const maxDepth = (json.max_depth ?? null) === null ? usual : integer.decode(json.max_depth, 'pin.max_depth')
+  const isDirect = mode === '' ? maxDepth === 0 : mode === 'direct'
   return { mode: isDirect ? 'direct' : 'recursive', maxDepth }
 }
 
@@ -44,11 +103,11 @@ function readDepth(json: JsonObject, type: PinType, at: string): Pick<Pin, 'mode
  * @throws {DecodeError} if one is invalid, or they contradict each other
  */
 export function checkPinDepth(json: JsonObject): void {
-  const mode = readString(json, 'mode', 'pin')
+  const mode = text.decode(json.mode, 'pin.mode')
   if (mode !== '' && mode !== 'recursive' && mode !== 'direct')
     throw new DecodeError('pin.mode', `${JSON.stringify(mode.slice(0, 80))} is neither "recursive" nor "direct"`)
   if ((json.max_depth ?? null) === null) return
-  const depth = readInteger(json, 'max_depth', 'pin')
+  const depth = integer.decode(json.max_depth, 'pin.max_depth')
   if (depth < -1) throw new DecodeError('pin.max_depth', `${depth} is less than -1`)
   // IPFS Cluster sets only the depth of the pin that lists the shards.
   if (mode === '' || (mode === 'direct') === (depth === 0) || json.type === 'clusterdag-pin') return
@@ -58,41 +117,8 @@ export function checkPinDepth(json: JsonObject): void {
   )
 }
 
-function readType(text: string): PinType {
-  const type = pinTypes.find((known) => known === text)
-  if (type === undefined) throw new SyntaxError(`${JSON.stringify(text)} is not a type of pin`)
-  return type
-}
-
-/** Reads a map from strings to strings. Pins and their statuses contain such maps. */
-export function readMetadata(object: Readonly<Record<string, unknown>>, at: string): Record<string, string> {
-  return readMap(object, 'metadata', at, (value, key) => {
-    if (typeof value === 'string') return value
-    throw new DecodeError(`${at}.metadata`, `the value of ${JSON.stringify(key)} is not a string`)
-  })
-}
-
 export const pinCodec: Codec<Pin> = {
-  encode: (pin) => ({
-    replication_factor_min: pin.replicationFactorMin,
-    replication_factor_max: pin.replicationFactorMax,
-    name: pin.name,
-    mode: pin.mode,
-    shard_size: pin.shardSizeBytes,
-    user_allocations: pin.userAllocations.length === 0 ? null : pin.userAllocations,
-    expire_at: formatTime(pin.expireAtMs),
-    metadata: mapToJson(pin.metadata, (value) => value),
-    pin_update: pin.pinUpdate ?? null,
-    origins: pin.origins,
-    cid: pin.cid,
-    type: pin.type,
-    allocations: pin.allocations,
-    max_depth: pin.maxDepth,
-    reference: pin.reference ?? null,
-    timestamp: formatTime(pin.timestampMs),
-    // Not part of IPFS Cluster's API, so it is left out of most pins.
-    protected: pin.protected || undefined
-  }),
+  ...declared,
 
   encodeLine: (pin) => {
     const { userAllocations } = pin
@@ -108,30 +134,8 @@ export const pinCodec: Codec<Pin> = {
     return `{${options},${rest}${pin.protected ? ',"protected":true' : ''}}`
   },
 
-  decode: (value) => {
-    const at = 'pin'
-    const json = readObject(value, at)
-    const cid = readRequired(json, 'cid', at, parseCid)
-    const type = readRequired(json, 'type', at, readType)
-    const { mode, maxDepth } = readDepth(json, type, at)
-    return {
-      replicationFactorMin: readInteger(json, 'replication_factor_min', at),
-      replicationFactorMax: readInteger(json, 'replication_factor_max', at),
-      name: readString(json, 'name', at),
-      mode,
-      shardSizeBytes: readInteger(json, 'shard_size', at),
-      userAllocations: readStrings(json, 'user_allocations', at, parsePeerId),
-      expireAtMs: readOptional(json, 'expire_at', at, parseTime),
-      metadata: readMetadata(json, at),
-      pinUpdate: readOptional(json, 'pin_update', at, parseCid),
-      origins: readStrings(json, 'origins', at, parseMultiaddr),
-      cid,
-      type,
-      allocations: readStrings(json, 'allocations', at, parsePeerId),
-      maxDepth,
-      reference: readOptional(json, 'reference', at, parseCid),
-      timestampMs: readOptional(json, 'timestamp', at, parseTime) ?? 0,
-      ...(readBoolean(json, 'protected', at) && { protected: true })
-    }
+  decode: (json) => {
+    const pin = declared.decode(json)
+    return Object.assign(pin, readDepth(json as JsonObject, pin.type))
   }
 }

@@ -6,8 +6,9 @@
 
 import { BadRequestError } from './errors.ts'
 import { digestBytes, parseMultiaddr, parsePeerId } from './identifiers.ts'
+import type { Pin, PinOptions } from './pin-codec.ts'
 import { maxTimeMs } from './times.ts'
-import type { PeerIdString, Pin, PinOptions } from './types.ts'
+import type { PeerIdString } from './types.ts'
 
 export const pinLimits = {
   /** The size of the hash in a CID. Kubo has the same limit. */

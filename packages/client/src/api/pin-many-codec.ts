@@ -3,24 +3,28 @@
  * is required, and fields that a peer decides itself are ignored, so that the list of one cluster can be sent to another.
  */
 
-import { parseCid, parsePeerId } from './identifiers.ts'
-import {
-  type Codec,
-  DecodeError,
-  omitEmpty,
-  readBoolean,
-  readInteger,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
-import { checkPinDepth, readMetadata } from './pin-codec.ts'
+import { type Codec, DecodeError, readObject } from './json.ts'
+import type { PinOptions } from './pin-codec.ts'
+import { checkPinDepth, pinOptionFields } from './pin-codec.ts'
 import { checkPinOptions } from './pin-limits.ts'
 import { parseOrigin } from './pin-options.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { PinAnswer, PinOptionName, PinOptions, PinRequest } from './types.ts'
+import { cid, converted, integer, object, omitEmpty, parsed, type Shape, strings, text, unlessBlank } from './shape.ts'
+import { formatTime } from './times.ts'
+import type { CidString } from './types.ts'
+
+/** One line of `POST /pins`, which pins many CIDs. */
+export interface PinRequest {
+  readonly cid: CidString
+  readonly options: PinOptions
+  /**
+   * The options that the line states. If the CID is pinned already, the pin keeps all others, and `metadata` is added to that of the pin.
+   * Undefined: `options` replace all options of the pin.
+   */
+  readonly stated?: readonly PinOptionName[] | undefined
+}
+
+/** The options that a line of `POST /pins` can state. */
+export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate'>
 
 /** The members of a pin, and of the answers of `GET /pins`. Others are refused, because an option with a misspelled name would have no effect. */
 export const pinMembers: ReadonlySet<string> = new Set(
@@ -50,6 +54,14 @@ export const pinOptionNames = Object.keys(memberOf) as readonly PinOptionName[]
 export const statedOptions = (line: object): readonly PinOptionName[] =>
   pinOptionNames.filter((name) => memberOf[name] in line)
 
+const lineOptions = {
+  ...pinOptionFields,
+  // The pin that this one was copied from. The line has the copied options, and that pin may be gone.
+  pinUpdate: { ...pinOptionFields.pinUpdate, decode: () => undefined },
+  origins: strings(parsed(parseOrigin))
+}
+const optionsCodec: Codec<PinOptions> = object('pin', lineOptions)
+
 export const pinRequestCodec: Codec<PinRequest> = {
   encode: ({ cid, options, stated }) => {
     /** An option with its default value is left out, unless it is stated. */
@@ -73,12 +85,11 @@ export const pinRequestCodec: Codec<PinRequest> = {
   },
 
   decode: (value) => {
-    const at = 'pin'
-    const json = readObject(value, at)
+    const json = readObject(value, 'pin')
     for (const member in json) {
       if (!pinMembers.has(member)) throw new DecodeError(`pin.${member.slice(0, 80)}`, 'a pin has no such field')
     }
-    const type = readString(json, 'type', at)
+    const type = text.decode(json.type, 'pin.type')
     if (type !== '' && type !== 'pin') {
       throw new DecodeError(
         'pin.type',
@@ -86,35 +97,23 @@ export const pinRequestCodec: Codec<PinRequest> = {
       )
     }
     checkPinDepth(json)
-    const options: PinOptions = {
-      replicationFactorMin: readInteger(json, 'replication_factor_min', at),
-      replicationFactorMax: readInteger(json, 'replication_factor_max', at),
-      name: readString(json, 'name', at),
-      mode: json.mode === 'direct' ? 'direct' : 'recursive',
-      shardSizeBytes: readInteger(json, 'shard_size', at),
-      userAllocations: readStrings(json, 'user_allocations', at, parsePeerId),
-      expireAtMs: readOptional(json, 'expire_at', at, parseTime),
-      metadata: readMetadata(json, at),
-      // The pin that this one was copied from. The line has the copied options, and that pin may be gone.
-      pinUpdate: undefined,
-      origins: readStrings(json, 'origins', at, parseOrigin),
-      ...(readBoolean(json, 'protected', at) && { protected: true })
-    }
+    const options = optionsCodec.decode(json)
     if (options.shardSizeBytes < 0) throw new DecodeError('pin.shard_size', `${options.shardSizeBytes} is less than 0`)
     checkPinOptions(options)
-    return { cid: readRequired(json, 'cid', at, parseCid), options }
-  }
+    return { cid: cid.decode(json.cid, 'pin.cid'), options }
+  },
+
+  schema: object('pin', { cid, ...lineOptions }).schema
 }
 
-export const pinAnswerCodec: Codec<PinAnswer> = {
-  encode: ({ line, cid, error }) => ({ line, cid, error: omitEmpty(error) }),
-  decode: (value) => {
-    const at = 'answer'
-    const json = readObject(value, at)
-    return {
-      line: readInteger(json, 'line', at),
-      cid: readOptional(json, 'cid', at, parseCid) ?? '',
-      error: readString(json, 'error', at)
-    }
-  }
+const pinAnswer = {
+  /** The number of the line in the request, from 1 on. */
+  line: integer,
+  /** Empty if the line contains no CID. */
+  cid: converted(unlessBlank(cid), (found) => found ?? ''),
+  /** The reason if the pin was refused. Otherwise empty. */
+  error: omitEmpty(text)
 }
+/** The answer to one line of `POST /pins`. */
+export interface PinAnswer extends Shape<typeof pinAnswer> {}
+export const pinAnswerCodec: Codec<PinAnswer> = object('answer', pinAnswer)

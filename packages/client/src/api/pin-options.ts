@@ -9,6 +9,7 @@
 import { formatDuration, parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
 import { parseCid, parseMultiaddr, parsePeerId, splitMultiaddr } from './identifiers.ts'
+import type { PinOptions } from './pin-codec.ts'
 import { checkPinOptions } from './pin-limits.ts'
 import {
   booleanParameter,
@@ -19,7 +20,7 @@ import {
   textParameter
 } from './query.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { PinMode, PinOptions } from './types.ts'
+import type { PinMode } from './types.ts'
 
 const metadataPrefix = 'meta-'
 const minExpireInMs = 1000

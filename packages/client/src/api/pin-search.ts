@@ -2,12 +2,29 @@
 
 import { BadRequestError } from './errors.ts'
 import { parseCid } from './identifiers.ts'
-import { type Codec, omitEmpty, readList, readObject, readOptional } from './json.ts'
+import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
 import { readMetadataParameters, writeMetadataParameters } from './pin-options.ts'
 import { integerParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
+import { cid, list, object, omitEmpty, type Shape, unlessBlank } from './shape.ts'
 import { formatStatusFilter, parseStatusFilter } from './status.ts'
-import type { PinPage, PinSearch } from './types.ts'
+import type { CidString, TrackerStatus } from './types.ts'
+
+/** Selects pins by all of these properties. */
+export interface PinSearch {
+  /** A part of the name, in upper or lower case. Empty for every name. */
+  readonly name: string
+  /** The beginning of the name. Empty for every name. */
+  readonly prefix: string
+  /** Entries that the pin must have. An empty value stands for any value. */
+  readonly metadata: Readonly<Record<string, string>>
+  /** The pin must have a copy with one of these statuses. Undefined: all pins. */
+  readonly statuses: ReadonlySet<TrackerStatus> | undefined
+  /** The number of pins in the answer, at most. */
+  readonly limit: number
+  /** Continue after this pin. */
+  readonly after: CidString | undefined
+}
 
 const maxLimit = 1000
 
@@ -47,10 +64,11 @@ export const pinSearchQuery: QueryCodec<PinSearch> = {
   }
 }
 
-export const pinPageCodec: Codec<PinPage> = {
-  encode: ({ pins, next }) => ({ pins: pins.map(pinCodec.encode), next: omitEmpty(next) }),
-  decode: (value) => {
-    const json = readObject(value, 'page')
-    return { pins: readList(json, 'pins', 'page', pinCodec.decode), next: readOptional(json, 'next', 'page', parseCid) }
-  }
+const pinPage = {
+  /** In the order of the CIDs. There may be fewer than `limit`, also none, although more follow. */
+  pins: list(pinCodec),
+  /** The `after` of the next page. Undefined if this is the last one. */
+  next: omitEmpty(unlessBlank(cid))
 }
+export interface PinPage extends Shape<typeof pinPage> {}
+export const pinPageCodec: Codec<PinPage> = object('page', pinPage)

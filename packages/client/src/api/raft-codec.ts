@@ -3,21 +3,21 @@
  * routes. `peers raft` and `peers transfer` of the command line read it, and `service/src/consensus/leadership.ts` creates it.
  */
 
-import { parsePeerId } from './identifiers.ts'
+import type { Codec } from './json.ts'
 import {
-  type Codec,
-  DecodeError,
-  type JsonObject,
+  integer,
+  list,
+  object,
   omitEmpty,
-  readInteger,
-  readList,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings
-} from './json.ts'
-import type { PeerIdString } from './types.ts'
+  oneOf,
+  optional,
+  orUndefined,
+  peerId,
+  type Shape,
+  strings,
+  text,
+  unlessBlank
+} from './shape.ts'
 
 export const raftRoles = ['leader', 'candidate', 'pre-candidate', 'follower', ''] as const
 /** The current Raft role of a peer. Empty if the peer did not answer. */
@@ -37,147 +37,64 @@ export const raftProgressStates = ['probe', 'replicate', 'snapshot'] as const
  */
 export type RaftProgressState = (typeof raftProgressStates)[number]
 
-/** The state of a follower, as its leader knows it. */
-export interface RaftFollower {
-  readonly id: PeerIdString
-  readonly state: RaftProgressState
+const raftFollower = {
+  id: peerId,
+  state: oneOf<RaftProgressState>(raftProgressStates),
   /** The last entry that is known to be on the follower's disk. */
-  readonly matchIndex: number
-  readonly nextIndex: number
+  matchIndex: integer,
+  nextIndex: integer,
   /** The number of messages with entries that the follower has not answered yet. */
-  readonly inflightMessages: number
+  inflightMessages: integer,
   /** Whole milliseconds since its last answer. Undefined if there was none in this term. */
-  readonly lastContactMs: number | undefined
+  lastContactMs: orUndefined(integer)
 }
+/** The state of a follower, as its leader knows it. */
+export interface RaftFollower extends Shape<typeof raftFollower> {}
+const followerCodec: Codec<RaftFollower> = object('raft.followers', raftFollower)
 
-/** Changes that a peer has proposed as the leader, since its start. */
-export interface RaftCommits {
-  readonly count: number
+const raftCommits = {
+  count: integer,
   /** The sum of the times from the proposal of each change until the peer has applied it. */
-  readonly totalMs: number
+  totalMs: { ...integer, encode: Math.round }
 }
+/** Changes that a peer has proposed as the leader, since its start. */
+export interface RaftCommits extends Shape<typeof raftCommits> {}
+const commitsCodec: Codec<RaftCommits> = object('raft.commits', raftCommits)
 
-/** The Raft state of one peer, as the peer reports it. */
-export interface RaftPeer {
-  readonly id: PeerIdString
-  readonly peername: string
+const raftPeer = {
+  id: peerId,
+  peername: text,
   /** Not empty if the peer did not answer. Then only `voice` is known, from the peer that handles the request. */
-  readonly error: string
-  readonly role: RaftRole
-  readonly voice: RaftVoice
-  readonly term: number
+  error: text,
+  role: oneOf<RaftRole>(raftRoles),
+  voice: oneOf<RaftVoice>(raftVoices),
+  term: integer,
   /** The leader that this peer knows. */
-  readonly leader: PeerIdString | undefined
+  leader: omitEmpty(unlessBlank(peerId)),
   /** The log begins after this index. */
-  readonly baseIndex: number
-  readonly lastIndex: number
+  baseIndex: integer,
+  lastIndex: integer,
   /** The last entry on its disk. */
-  readonly durableIndex: number
-  readonly commitIndex: number
+  durableIndex: integer,
+  commitIndex: integer,
   /** The last entry that was applied to its pinset. */
-  readonly appliedIndex: number
-  readonly voters: readonly PeerIdString[]
-  readonly learners: readonly PeerIdString[]
+  appliedIndex: integer,
+  voters: strings(peerId),
+  learners: strings(peerId),
   /** The voters of the configuration that the current change replaces. */
-  readonly outgoing: readonly PeerIdString[]
+  outgoing: strings(peerId),
   /** Empty unless this peer is the leader. */
-  readonly followers: readonly RaftFollower[]
+  followers: list(followerCodec),
   /** Further information as text, such as `level: 2`, in order. */
-  readonly notes: readonly string[]
+  notes: strings(),
   /** Undefined if the peer did not answer or runs an older version. */
-  readonly commits?: RaftCommits | undefined
+  commits: optional(orUndefined(commitsCodec))
 }
+/** The Raft state of one peer, as the peer reports it. */
+export interface RaftPeer extends Shape<typeof raftPeer> {}
+export const raftPeerCodec: Codec<RaftPeer> = object('raft', raftPeer)
 
+const raftLeader = { leader: peerId }
 /** The leader after a transfer of leadership. */
-export interface RaftLeader {
-  readonly leader: PeerIdString
-}
-
-function readWord<T extends string>(json: JsonObject, key: string, at: string, words: readonly T[]): T {
-  const text = readString(json, key, at)
-  const word = words.find((known) => known === text)
-  if (word === undefined) throw new DecodeError(`${at}.${key}`, `expected one of ${words.join(', ')}`)
-  return word
-}
-
-const followerCodec: Codec<RaftFollower> = {
-  encode: (follower) => ({
-    id: follower.id,
-    state: follower.state,
-    match_index: follower.matchIndex,
-    next_index: follower.nextIndex,
-    inflight_messages: follower.inflightMessages,
-    last_contact_ms: follower.lastContactMs
-  }),
-  decode: (value) => {
-    const at = 'raft.followers'
-    const json = readObject(value, at)
-    return {
-      id: readRequired(json, 'id', at, parsePeerId),
-      state: readWord(json, 'state', at, raftProgressStates),
-      matchIndex: readInteger(json, 'match_index', at),
-      nextIndex: readInteger(json, 'next_index', at),
-      inflightMessages: readInteger(json, 'inflight_messages', at),
-      lastContactMs: json.last_contact_ms === undefined ? undefined : readInteger(json, 'last_contact_ms', at)
-    }
-  }
-}
-
-export const raftPeerCodec: Codec<RaftPeer> = {
-  encode: (peer) => ({
-    id: peer.id,
-    peername: peer.peername,
-    error: peer.error,
-    role: peer.role,
-    voice: peer.voice,
-    term: peer.term,
-    leader: omitEmpty(peer.leader),
-    base_index: peer.baseIndex,
-    last_index: peer.lastIndex,
-    durable_index: peer.durableIndex,
-    commit_index: peer.commitIndex,
-    applied_index: peer.appliedIndex,
-    voters: peer.voters,
-    learners: peer.learners,
-    outgoing: peer.outgoing,
-    followers: peer.followers.map(followerCodec.encode),
-    notes: peer.notes,
-    commits: peer.commits && { count: peer.commits.count, total_ms: Math.round(peer.commits.totalMs) }
-  }),
-  decode: (value) => {
-    const at = 'raft'
-    const json = readObject(value, at)
-    return {
-      id: readRequired(json, 'id', at, parsePeerId),
-      peername: readString(json, 'peername', at),
-      error: readString(json, 'error', at),
-      role: readWord(json, 'role', at, raftRoles),
-      voice: readWord(json, 'voice', at, raftVoices),
-      term: readInteger(json, 'term', at),
-      leader: readOptional(json, 'leader', at, parsePeerId),
-      baseIndex: readInteger(json, 'base_index', at),
-      lastIndex: readInteger(json, 'last_index', at),
-      durableIndex: readInteger(json, 'durable_index', at),
-      commitIndex: readInteger(json, 'commit_index', at),
-      appliedIndex: readInteger(json, 'applied_index', at),
-      voters: readStrings(json, 'voters', at, parsePeerId),
-      learners: readStrings(json, 'learners', at, parsePeerId),
-      outgoing: readStrings(json, 'outgoing', at, parsePeerId),
-      followers: readList(json, 'followers', at, followerCodec.decode),
-      notes: readStrings(json, 'notes', at, (note) => note),
-      ...readCommits(json.commits)
-    }
-  }
-}
-
-function readCommits(value: unknown): Pick<RaftPeer, 'commits'> {
-  if (value === undefined) return {}
-  const json = readObject(value, 'raft.commits')
-  const number = (key: string): number => readInteger(json, key, 'raft.commits')
-  return { commits: { count: number('count'), totalMs: number('total_ms') } }
-}
-
-export const raftLeaderCodec: Codec<RaftLeader> = {
-  encode: ({ leader }) => ({ leader }),
-  decode: (value) => ({ leader: readRequired(readObject(value, 'transfer'), 'leader', 'transfer', parsePeerId) })
-}
+export interface RaftLeader extends Shape<typeof raftLeader> {}
+export const raftLeaderCodec: Codec<RaftLeader> = object('transfer', raftLeader)

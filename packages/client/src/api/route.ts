@@ -1,9 +1,9 @@
 /** The shape of a route and of its answers, and the path and query of a request for it. `routes.ts` has the routes. */
 
 import type { AccessRole } from './access-codec.ts'
+import type { AddedOutput } from './add-codec.ts'
 import type { Codec } from './json.ts'
 import type { QueryCodec } from './query.ts'
-import type { AddedOutput } from './types.ts'
 
 /** The path parameters from the router, percent-decoded. The part that `*` matches is called `*`. */
 export type RawParams = Readonly<Record<string, string | undefined>>

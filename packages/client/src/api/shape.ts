@@ -71,7 +71,11 @@ export const number: Field<number> = primitive<number>('number', 0, (json) => ty
 export const integer: Field<number> = primitive<number>('integer', 0, Number.isSafeInteger)
 
 /** A value that has another form in the code than in JSON. An error of `read` is passed on as it is. */
-export function converted<T, J>(field: Field<J>, read: (json: J, at: string) => T, write: (value: T) => J): Field<T> {
+export function converted<T, J>(
+  field: Field<J>,
+  read: (json: J, at: string) => T,
+  write: (value: T) => J = same as () => J
+): Field<T> {
   return {
     ...field,
     encode: (value) => field.encode(write(value)),
@@ -104,7 +108,8 @@ export function oneOf<const T extends string>(words: readonly T[], unknown?: NoI
   return {
     encode: same,
     decode(json, at) {
-      const word = words.find((known) => known === (json ?? '')) ?? unknown
+      const found = unknown === undefined ? text.decode(json, at) : json
+      const word = words.find((known) => known === found) ?? unknown
       if (word === undefined) throw new DecodeError(at, `expected one of ${words.join(', ')}`)
       return word
     },
@@ -115,7 +120,9 @@ export function oneOf<const T extends string>(words: readonly T[], unknown?: NoI
 /** Milliseconds since the Unix epoch. Undefined is written as Go's zero time. */
 export const timeOrNever: Field<number | undefined> = { ...unlessBlank(parsed(parseTime)), encode: formatTime }
 /** Milliseconds since the Unix epoch, or 0 if the time is unknown. */
-export const time: Field<number> = converted(timeOrNever, (ms) => ms ?? 0, same)
+export const time: Field<number> = converted(timeOrNever, (ms) => ms ?? 0)
+/** Like {@link time}, but the member must be there. */
+export const givenTime: Field<number> = converted(text, (found) => parseTime(found) ?? 0, formatTime)
 
 // --- names, and values that may be missing ----------------------------------------------------------------------------------
 

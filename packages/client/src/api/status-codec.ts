@@ -4,28 +4,73 @@
  * @see https://pkg.go.dev/github.com/ipfs-cluster/ipfs-cluster/api#GlobalPinInfo
  */
 
-import { parseCid, parseMultiaddr, parsePeerId } from './identifiers.ts'
+import { type Codec, encodeJson, mapToJson, readObject, writeString } from './json.ts'
+import { metadata } from './pin-codec.ts'
 import {
-  type Codec,
-  encodeJson,
-  type JsonObject,
-  type JsonValue,
-  mapToJson,
+  boolean,
+  cid,
+  converted,
+  type Field,
+  integer,
+  map,
+  multiaddr,
+  named,
+  object,
   omitEmpty,
-  readBoolean,
-  readInteger,
-  readMap,
-  readObject,
-  readOptional,
-  readRequired,
-  readString,
-  readStrings,
-  writeString
-} from './json.ts'
-import { readMetadata } from './pin-codec.ts'
+  oneOf,
+  optional,
+  orUndefined,
+  peerId,
+  type Shape,
+  strings,
+  text,
+  time,
+  unlessBlank
+} from './shape.ts'
 import { parseStatus, trackerStatuses } from './status.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { GlobalPinInfo, GlobalStatusCount, PinInfoShort, StatusCounts } from './types.ts'
+import { formatTime } from './times.ts'
+import type { CidString, MultiaddrString, PeerIdString, StatusCounts, StoringCopies } from './types.ts'
+
+const pinInfoShort = {
+  peername: text,
+  ipfsPeerId: omitEmpty(unlessBlank(peerId)),
+  ipfsPeerAddresses: omitEmpty(strings(multiaddr)),
+  status: converted(text, parseStatus),
+  timestampMs: named('timestamp', time),
+  /** The cause of the problem. Empty if there is none. */
+  error: text,
+  /** What happens next, when, and what the user can do, as a text for users. Empty for `pinned`. */
+  next: omitEmpty(text),
+  attemptCount: integer,
+  priorityPin: boolean,
+  /** Set if the peer only stores. The cluster cannot check what it says of its copy. */
+  storing: optional(orUndefined(oneOf<StoringCopies>(['counted', 'uncounted'], 'uncounted')))
+}
+/** The copy of a pin on one peer, as part of a `GlobalPinInfo`. */
+export interface PinInfoShort extends Shape<typeof pinInfoShort> {}
+export const pinInfoShortCodec: Codec<PinInfoShort> = object('status.peer_map', pinInfoShort)
+
+/** The copy of a pin on one peer, together with the CID and name of the pin. */
+export interface PinInfo extends PinInfoShort {
+  readonly cid: CidString
+  readonly name: string
+  readonly peer: PeerIdString
+  readonly allocations: readonly PeerIdString[]
+  readonly origins: readonly MultiaddrString[]
+  readonly createdMs: number
+  readonly metadata: Readonly<Record<string, string>>
+}
+
+const globalPinInfo = {
+  cid,
+  name: text,
+  allocations: strings(peerId),
+  origins: strings(multiaddr),
+  createdMs: named('created', time),
+  metadata,
+  peerMap: map(pinInfoShortCodec)
+}
+export interface GlobalPinInfo extends Shape<typeof globalPinInfo> {}
 
 /** The text of a copy around its time. Thousands of copies in a list differ only in the time. */
 interface CopyText {
@@ -36,19 +81,6 @@ interface CopyText {
 /** The last copy of each peer in a list, which all have the same array of addresses. */
 const lastCopies = new WeakMap<readonly string[], CopyText>()
 const TIME_KEY = '"timestamp":"'
-
-const copyToJson = (info: PinInfoShort, time: string): JsonValue => ({
-  peername: info.peername,
-  ipfs_peer_id: omitEmpty(info.ipfsPeerId),
-  ipfs_peer_addresses: info.ipfsPeerAddresses.length === 0 ? undefined : info.ipfsPeerAddresses,
-  status: info.status,
-  timestamp: time,
-  error: info.error,
-  next: omitEmpty(info.next),
-  attempt_count: info.attemptCount,
-  priority_pin: info.priorityPin,
-  ...(info.storing && { storing: info.storing })
-})
 
 const differInTimeOnly = (a: PinInfoShort, b: PinInfoShort): boolean =>
   a.status === b.status &&
@@ -63,45 +95,16 @@ const differInTimeOnly = (a: PinInfoShort, b: PinInfoShort): boolean =>
 function copyText(info: PinInfoShort): string {
   let last = lastCopies.get(info.ipfsPeerAddresses)
   if (last === undefined || !differInTimeOnly(last.of, info)) {
-    const text = encodeJson(copyToJson(info, ''))
+    const text = encodeJson(pinInfoShortCodec.encode(info))
     const at = text.indexOf(TIME_KEY) + TIME_KEY.length
-    last = { of: info, head: text.slice(0, at), tail: text.slice(at) }
+    last = { of: info, head: text.slice(0, at), tail: text.slice(text.indexOf('"', at)) }
     lastCopies.set(info.ipfsPeerAddresses, last)
   }
   return last.head + formatTime(info.timestampMs) + last.tail
 }
 
-export const pinInfoShortCodec: Codec<PinInfoShort> = {
-  encode: (info) => copyToJson(info, formatTime(info.timestampMs)),
-
-  decode: (value) => {
-    const at = 'status.peer_map'
-    const json = readObject(value, at)
-    return {
-      peername: readString(json, 'peername', at),
-      ipfsPeerId: readOptional(json, 'ipfs_peer_id', at, parsePeerId),
-      ipfsPeerAddresses: readStrings(json, 'ipfs_peer_addresses', at, parseMultiaddr),
-      status: parseStatus(readString(json, 'status', at)),
-      timestampMs: readOptional(json, 'timestamp', at, parseTime) ?? 0,
-      error: readString(json, 'error', at),
-      next: readString(json, 'next', at),
-      attemptCount: readInteger(json, 'attempt_count', at),
-      priorityPin: readBoolean(json, 'priority_pin', at),
-      ...(json.storing !== undefined && { storing: json.storing === 'counted' ? 'counted' : 'uncounted' })
-    }
-  }
-}
-
 export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
-  encode: (info) => ({
-    cid: info.cid,
-    name: info.name,
-    allocations: info.allocations,
-    origins: info.origins,
-    created: formatTime(info.createdMs),
-    metadata: mapToJson(info.metadata, (value) => value),
-    peer_map: mapToJson(info.peerMap, pinInfoShortCodec.encode)
-  }),
+  ...object('status', globalPinInfo),
 
   encodeLine: (info) => {
     let copies = ''
@@ -115,56 +118,35 @@ export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
     const lists = `"allocations":${encodeJson(info.allocations)},"origins":${encodeJson(info.origins)}`
     const pin = `"cid":"${info.cid}","name":${writeString(info.name)},${lists},"created":"${formatTime(info.createdMs)}"`
     return `{${pin},"metadata":${encodeJson(mapToJson(info.metadata, (value) => value))},"peer_map":{${copies}}}`
-  },
-
-  decode: (value) => {
-    const at = 'status'
-    const json = readObject(value, at)
-    return {
-      cid: readRequired(json, 'cid', at, parseCid),
-      name: readString(json, 'name', at),
-      allocations: readStrings(json, 'allocations', at, parsePeerId),
-      origins: readStrings(json, 'origins', at, parseMultiaddr),
-      createdMs: readOptional(json, 'created', at, parseTime) ?? 0,
-      metadata: readMetadata(json, at),
-      peerMap: readMap(json, 'peer_map', at, pinInfoShortCodec.decode)
-    }
   }
 }
 
-const countsToJson = (copies: StatusCounts): JsonValue => mapToJson(copies as Record<string, number>, (count) => count)
-
-function readCounts(json: JsonObject, at: string): StatusCounts {
-  const copies = readObject(json.copies ?? {}, `${at}.copies`)
-  const known = trackerStatuses.filter((status) => copies[status] !== undefined)
-  return Object.fromEntries(known.map((status) => [status, readInteger(copies, status, `${at}.copies`)]))
-}
-
-export const globalStatusCountCodec: Codec<GlobalStatusCount> = {
-  encode: ({ pins, copies, peerMap }) => ({
-    pins,
-    copies: countsToJson(copies),
-    peer_map: mapToJson(peerMap, (peer) => ({
-      peername: peer.peername,
-      copies: countsToJson(peer.copies),
-      error: peer.error
-    }))
-  }),
-
-  decode: (value) => {
-    const at = 'count'
-    const json = readObject(value, at)
-    return {
-      pins: readInteger(json, 'pins', at),
-      copies: readCounts(json, at),
-      peerMap: readMap(json, 'peer_map', at, (item) => {
-        const peer = readObject(item, `${at}.peer_map`)
-        return {
-          peername: readString(peer, 'peername', at),
-          copies: readCounts(peer, `${at}.peer_map`),
-          error: readString(peer, 'error', at)
-        }
-      })
-    }
+/** The reader leaves out the statuses of later releases. */
+const copies: Field<StatusCounts> = {
+  ...(map(integer) as Field<StatusCounts>),
+  decode(json, at) {
+    const counts = readObject(json ?? {}, at)
+    const known = trackerStatuses.filter((status) => counts[status] !== undefined)
+    return Object.fromEntries(known.map((status) => [status, integer.decode(counts[status], `${at}.${status}`)]))
   }
 }
+
+const peerStatusCount = {
+  peername: text,
+  copies,
+  /** Why the copies of this peer are unknown. Otherwise empty. */
+  error: text
+}
+export interface PeerStatusCount extends Shape<typeof peerStatusCount> {}
+const peerStatusCountCodec: Codec<PeerStatusCount> = object('count.peer_map', peerStatusCount)
+
+const globalStatusCount = {
+  /** The number of pins in the pinset. */
+  pins: integer,
+  /** The sum over all peers that answered. */
+  copies,
+  peerMap: map(peerStatusCountCodec)
+}
+/** The number of copies in each state, over the whole cluster. */
+export interface GlobalStatusCount extends Shape<typeof globalStatusCount> {}
+export const globalStatusCountCodec: Codec<GlobalStatusCount> = object('count', globalStatusCount)

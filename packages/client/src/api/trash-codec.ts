@@ -2,37 +2,54 @@
 
 import { BadRequestError } from './errors.ts'
 import { parseCid } from './identifiers.ts'
-import { type Codec, omitEmpty, readBoolean, readObject, readOptional, readRequired, readString } from './json.ts'
+import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
 import { booleanParameter, listParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
+import {
+  boolean,
+  cid,
+  named,
+  object,
+  omitEmpty,
+  oneOf,
+  orUndefined,
+  type Shape,
+  text,
+  time,
+  timeOrNever
+} from './shape.ts'
 import { formatTime, parseTime } from './times.ts'
-import type { CidString, Pin } from './types.ts'
+import type { CidString } from './types.ts'
 
-/** A pin in the trash. */
-export interface RemovedPin {
+const removedPin = {
   /** As it was when it was removed. */
-  readonly pin: Pin
-  readonly removedAtMs: number
+  pin: pinCodec,
+  removedAtMs: named('removed_at', time),
   /** A user, `token <name>`, a datacenter or an address. The cluster itself is `expiry`, `mirror` or `state import`. */
-  readonly by: string
+  by: text,
   /** The peers keep the content until then. Undefined without `cluster.keep_removed`. */
-  readonly keptUntilMs: number | undefined
+  keptUntilMs: named('kept_until', orUndefined(timeOrNever))
 }
+/** A pin in the trash. */
+export interface RemovedPin extends Shape<typeof removedPin> {}
+export const removedPinCodec: Codec<RemovedPin> = object('removed pin', removedPin)
 
 /** `present`: a peer has all blocks. `collected`: no peer has all of them. `unknown`: a holder did not answer, or not in time. */
 export const contentStates = ['present', 'collected', 'unknown'] as const
 export type ContentState = (typeof contentStates)[number]
 
-/** The result of restoring one pin. */
-export interface TrashOutcome {
-  readonly cid: CidString
-  readonly name: string
-  readonly content: ContentState
+const trashOutcome = {
+  cid,
+  name: text,
+  content: oneOf<ContentState>(contentStates, 'unknown'),
   /** The pin came back without its expiry, because that had passed. */
-  readonly hadExpired: boolean
+  hadExpired: boolean,
   /** Why the pin was not restored; empty if it was. */
-  readonly error: string
+  error: omitEmpty(text)
 }
+/** The result of restoring one pin. */
+export interface TrashOutcome extends Shape<typeof trashOutcome> {}
+export const trashOutcomeCodec: Codec<TrashOutcome> = object('restored pin', trashOutcome)
 
 /** Selects the removed pins that meet all conditions. */
 export interface TrashSelection {
@@ -58,7 +75,7 @@ export const trashQuery: QueryCodec<TrashSelection> = {
     return {
       cids,
       sinceMs: since === '' ? undefined : Math.max(0, parseParameter(since, 'parameter since invalid', parseTime) ?? 0),
-      by: omitEmpty(textParameter(query, 'by')),
+      by: textParameter(query, 'by') || undefined,
       all: booleanParameter(query, 'all', false)
     }
   },
@@ -69,44 +86,4 @@ export const trashQuery: QueryCodec<TrashSelection> = {
       ...(by !== undefined && { by }),
       ...(all === true && { all: 'true' })
     })
-}
-
-export const removedPinCodec: Codec<RemovedPin> = {
-  encode: ({ pin, removedAtMs, by, keptUntilMs }) => ({
-    pin: pinCodec.encode(pin),
-    removed_at: formatTime(removedAtMs),
-    by,
-    kept_until: keptUntilMs === undefined ? undefined : formatTime(keptUntilMs)
-  }),
-  decode: (value) => {
-    const at = 'removed pin'
-    const json = readObject(value, at)
-    return {
-      pin: pinCodec.decode(json.pin),
-      removedAtMs: readOptional(json, 'removed_at', at, parseTime) ?? 0,
-      by: readString(json, 'by', at),
-      keptUntilMs: readOptional(json, 'kept_until', at, parseTime)
-    }
-  }
-}
-
-export const trashOutcomeCodec: Codec<TrashOutcome> = {
-  encode: ({ cid, name, content, hadExpired, error }) => ({
-    cid,
-    name,
-    content,
-    had_expired: hadExpired,
-    error: omitEmpty(error)
-  }),
-  decode: (value) => {
-    const at = 'restored pin'
-    const json = readObject(value, at)
-    return {
-      cid: readRequired(json, 'cid', at, parseCid),
-      name: readString(json, 'name', at),
-      content: contentStates.find((state) => state === json.content) ?? 'unknown',
-      hadExpired: readBoolean(json, 'had_expired', at),
-      error: readString(json, 'error', at)
-    }
-  }
 }

@@ -1,133 +1,73 @@
 /** The JSON and the parameters of `/versions` and `/follows`: content that is replaced from time to time. */
 
 import { BadRequestError } from './errors.ts'
-import { parseCid } from './identifiers.ts'
-import {
-  type Codec,
-  type JsonObject,
-  omitEmpty,
-  readBoolean,
-  readInteger,
-  readList,
-  readObject,
-  readOptional,
-  readRequired,
-  readString
-} from './json.ts'
+import type { Codec } from './json.ts'
+import type { PinOptions } from './pin-codec.ts'
 import { readPinOptions, writePinOptions } from './pin-options.ts'
 import { integerParameter, type QueryCodec, textParameter } from './query.ts'
-import { formatTime, parseTime } from './times.ts'
-import type { CidString, PinOptions } from './types.ts'
+import {
+  boolean,
+  cid,
+  integer,
+  list,
+  named,
+  object,
+  omissible,
+  omitEmpty,
+  type Shape,
+  text,
+  time,
+  unlessBlank
+} from './shape.ts'
 
 export const versionLimits = { defaultKeep: 5, keep: 100 } as const
 
-export interface NameVersion {
+const nameVersion = {
   /** Counts from 1. */
-  readonly number: number
-  readonly cid: CidString
-  readonly publishedAtMs: number
+  number: integer,
+  cid,
+  publishedAtMs: named('published_at', time),
   /** Who has published it. */
-  readonly by: string
+  by: text,
   /** Whether the name points to it. */
-  readonly isCurrent: boolean
+  isCurrent: named('current', boolean)
 }
+export interface NameVersion extends Shape<typeof nameVersion> {}
+const nameVersionCodec: Codec<NameVersion> = object('versions', nameVersion)
 
-export interface NameVersions {
-  readonly name: string
+const nameVersions = {
+  name: text,
   /** The name below `/ipns/`. */
-  readonly key: string
+  key: text,
   /** How many versions stay pinned. */
-  readonly keep: number
+  keep: integer,
   /** The newest first. */
-  readonly versions: readonly NameVersion[]
+  versions: list(nameVersionCodec),
   /** Content that is pinned for this name, and was not published yet. */
-  readonly pending: readonly { readonly cid: CidString; readonly sinceMs: number }[]
+  pending: list(object('versions', { cid, sinceMs: named('since', time) }))
 }
+export interface NameVersions extends Shape<typeof nameVersions> {}
+export const nameVersionsCodec: Codec<NameVersions> = object('versions', nameVersions)
 
-export interface Follow {
+const follow = {
   /** `/ipns/…` */
-  readonly path: string
+  path: text,
   /** The content that is pinned for it. */
-  readonly cid: CidString
-  readonly sinceMs: number
+  cid,
+  sinceMs: named('since', time),
   /** The successor, while it waits for its copies. */
-  readonly next?: CidString | undefined
+  next: omissible(unlessBlank(cid)),
   /** Why the pin may be out of date. Empty if the last check has succeeded. */
-  readonly error: string
+  error: omitEmpty(text)
 }
+export interface Follow extends Shape<typeof follow> {}
+export const followCodec: Codec<Follow> = object('follow', follow)
 
 export interface PublishVersionQuery {
   /** 0: as many as before. */
   readonly keep: number
   /** Used if the content is not pinned yet. */
   readonly pin: PinOptions
-}
-
-export interface RollBackQuery {
-  /** The number of a version. 0: the one before the current one. */
-  readonly to: number
-}
-
-const timeOf = (json: JsonObject, key: string, at: string): number => readOptional(json, key, at, parseTime) ?? 0
-
-export const nameVersionsCodec: Codec<NameVersions> = {
-  encode: ({ name, key, keep, versions, pending }) => ({
-    name,
-    key,
-    keep,
-    versions: versions.map(({ number, cid, publishedAtMs, by, isCurrent }) => ({
-      number,
-      cid,
-      published_at: formatTime(publishedAtMs),
-      by,
-      current: isCurrent
-    })),
-    pending: pending.map(({ cid, sinceMs }) => ({ cid, since: formatTime(sinceMs) }))
-  }),
-  decode: (value) => {
-    const at = 'versions'
-    const json = readObject(value, at)
-    return {
-      name: readString(json, 'name', at),
-      key: readString(json, 'key', at),
-      keep: readInteger(json, 'keep', at),
-      versions: readList(json, 'versions', at, (item) => {
-        const version = readObject(item, at)
-        return {
-          number: readInteger(version, 'number', at),
-          cid: readRequired(version, 'cid', at, parseCid),
-          publishedAtMs: timeOf(version, 'published_at', at),
-          by: readString(version, 'by', at),
-          isCurrent: readBoolean(version, 'current', at)
-        }
-      }),
-      pending: readList(json, 'pending', at, (item) => {
-        const pending = readObject(item, at)
-        return { cid: readRequired(pending, 'cid', at, parseCid), sinceMs: timeOf(pending, 'since', at) }
-      })
-    }
-  }
-}
-
-export const followCodec: Codec<Follow> = {
-  encode: ({ path, cid, sinceMs, next, error }) => ({
-    path,
-    cid,
-    since: formatTime(sinceMs),
-    next,
-    error: omitEmpty(error)
-  }),
-  decode: (value) => {
-    const at = 'follow'
-    const json = readObject(value, at)
-    return {
-      path: readString(json, 'path', at),
-      cid: readRequired(json, 'cid', at, parseCid),
-      sinceMs: timeOf(json, 'since', at),
-      next: readOptional(json, 'next', at, parseCid),
-      error: readString(json, 'error', at)
-    }
-  }
 }
 
 export const publishVersionQuery: QueryCodec<PublishVersionQuery> = {
@@ -142,6 +82,11 @@ export const publishVersionQuery: QueryCodec<PublishVersionQuery> = {
     if (keep !== 0) query.set('keep', String(keep))
     return query
   }
+}
+
+export interface RollBackQuery {
+  /** The number of a version. 0: the one before the current one. */
+  readonly to: number
 }
 
 export const rollBackQuery: QueryCodec<RollBackQuery> = {

@@ -1,7 +1,17 @@
-/** The JSON of `/workers`: the background work of one peer. */
-
-import { type Codec, omitEmpty, readInteger, readObject, readOptional, readString } from './json.ts'
-import { formatTime, parseTime } from './times.ts'
+import type { Codec } from './json.ts'
+import {
+  converted,
+  type Field,
+  integer,
+  named,
+  object,
+  omitEmpty,
+  optional,
+  type Shape,
+  text,
+  time,
+  timeOrNever
+} from './shape.ts'
 
 /**
  * - `working`: a run is in progress.
@@ -13,57 +23,18 @@ import { formatTime, parseTime } from './times.ts'
  */
 const workerStates = ['working', 'idle', 'failing', 'standby', 'off', 'unknown'] as const
 
-/** Times are milliseconds since the Unix epoch. */
-export interface WorkerStatus {
-  readonly name: string
-  readonly state: (typeof workerStates)[number]
+const workerStatus = {
+  name: text,
+  state: converted(text, (found) => workerStates.find((known) => known === found) ?? 'unknown'),
   /** What it does or waits for, in words. May be empty. */
-  readonly detail: string
+  detail: omitEmpty(text),
   /** Of the current run, or else of the last one. `total` is missing if it is not known. */
-  readonly progress?: { readonly done: number; readonly total?: number; readonly unit: string }
+  progress: optional(object('worker.progress', { done: integer, total: optional(integer), unit: text })),
   /** When a run last succeeded. */
-  readonly finishedAtMs?: number
+  finishedAtMs: named('finished_at', optional(timeOrNever as Field<number>)),
   /** It stays after a later run has succeeded. */
-  readonly lastError?: { readonly message: string; readonly atMs: number }
+  lastError: optional(object('worker.last_error', { message: text, atMs: named('at', time) }))
 }
-
-export const workerCodec: Codec<WorkerStatus> = {
-  encode: ({ name, state, detail, progress, finishedAtMs, lastError }) => ({
-    name,
-    state,
-    detail: omitEmpty(detail),
-    progress: progress && { done: progress.done, total: progress.total, unit: progress.unit },
-    finished_at: finishedAtMs === undefined ? undefined : formatTime(finishedAtMs),
-    last_error: lastError && { message: lastError.message, at: formatTime(lastError.atMs) }
-  }),
-  decode: (value) => {
-    const at = 'worker'
-    const json = readObject(value, at)
-    const state = readString(json, 'state', at)
-    const finishedAtMs = readOptional(json, 'finished_at', at, parseTime)
-    return {
-      name: readString(json, 'name', at),
-      state: workerStates.find((known) => known === state) ?? 'unknown',
-      detail: readString(json, 'detail', at),
-      ...(json.progress !== undefined && { progress: readProgress(json.progress) }),
-      ...(finishedAtMs !== undefined && { finishedAtMs }),
-      ...(json.last_error !== undefined && { lastError: readError(json.last_error) })
-    }
-  }
-}
-
-function readProgress(value: unknown): NonNullable<WorkerStatus['progress']> {
-  const at = 'worker.progress'
-  const json = readObject(value, at)
-  return {
-    done: readInteger(json, 'done', at),
-    ...(json.total !== undefined && { total: readInteger(json, 'total', at) }),
-    unit: readString(json, 'unit', at)
-  }
-}
-
-function readError(value: unknown): NonNullable<WorkerStatus['lastError']> {
-  const at = 'worker.last_error'
-  const json = readObject(value, at)
-  return { message: readString(json, 'message', at), atMs: readOptional(json, 'at', at, parseTime) ?? 0 }
-}
+/** Times are milliseconds since the Unix epoch. */
+export interface WorkerStatus extends Shape<typeof workerStatus> {}
+export const workerCodec: Codec<WorkerStatus> = object('worker', workerStatus)

@@ -1,7 +1,9 @@
 /** The examples that several subjects share. */
 
+import type { AddedOutput } from '../add-codec.ts'
+import type { PeerInfo } from '../peer-codec.ts'
+import type { Pin } from '../pin-codec.ts'
 import { defaultPinOptions } from '../pin-options.ts'
-import type { AddedOutput, PeerInfo, Pin } from '../types.ts'
 
 export const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 export const peer = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
