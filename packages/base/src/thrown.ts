@@ -25,3 +25,15 @@ const OWN_ADDRESS = /^The connection gater denied all addresses/
 
 /** Returns the caught value as an `Error`, for interfaces that require one. */
 export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
+
+/** The `code` of a caught value, such as `ENOENT`. */
+export const errorCode = (thrown: unknown): unknown => (thrown as { code?: unknown } | null | undefined)?.code
+
+/** The result of a parser; undefined if it throws. */
+export function orUndefined<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}

@@ -3,7 +3,7 @@ import { getEventListeners, once } from 'node:events'
 import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { formatBytes } from '../src/format-bytes.ts'
-import { Backoff, BoundedMap, Lock, LoopWorker, pause, Tasks } from '../src/index.ts'
+import { Backoff, BoundedMap, each, Lock, LoopWorker, pause, Tasks } from '../src/index.ts'
 
 it('ends a pause at its time or at the abort, and leaves no listener', async () => {
   const stopping = new AbortController()
@@ -67,4 +67,15 @@ it('formats sizes', () => {
     ['999 B', '1.2 kB', '10 kB', '59 kB', '2000 EB']
   )
   assert.equal(formatBytes(59 * 1024, 'binary'), '59.0 KiB')
+})
+
+it('takes no further item after a failure, and waits for the running work', async () => {
+  const done: number[] = []
+  const work = async (item: number): Promise<void> => {
+    if (item === 1) throw new Error('failed')
+    await nextTurn()
+    done.push(item)
+  }
+  await assert.rejects(each([0, 1, 2, 3], 2, work), /failed/)
+  assert.deepEqual(done, [0])
 })
