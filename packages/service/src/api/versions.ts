@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
+import { Backoff } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import {
   type AddedOutput,
@@ -132,13 +133,13 @@ export class VersionOperations implements VersionsApi {
 
   async #awaitCopies(name: string, cid: CidString, call: AbortOptions): Promise<void> {
     let hopefulAtMs = performance.now()
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+    for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
       const verdict = await copiesOf(this.#parts, cid, call)
       if (verdict.type === 'reached') return
       if (verdict.type === 'waiting') hopefulAtMs = performance.now()
       else if (performance.now() > hopefulAtMs + FAILURE_MS)
         throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
-      await delay(pauseMs, undefined, { signal: call.signal })
+      await delay(backoff.next(), undefined, { signal: call.signal })
     }
   }
 }

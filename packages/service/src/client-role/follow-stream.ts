@@ -3,7 +3,7 @@
  * it, and `follower.ts` reads it.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -129,8 +129,7 @@ async function* follow(
       }
       told = members
       toldTokens = tokens
-      if (changes.length > 0 && queue.length === 0)
-        await delay(BURST_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
+      if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
       if (queue.length > 0 || hasNames() || signal.aborted) continue
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, FOLLOW_INTERVAL_MS)

@@ -5,7 +5,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger, Startable } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SERVICES_METRIC } from '../monitor/informers/services.ts'
 import type { ClusterHealth } from '../ports.ts'
@@ -21,12 +21,11 @@ const PATIENCE_MS = 500
 export class FollowedServices implements Startable {
   readonly #report: ClusterHealth['report']
   readonly #logger: Logger
-  readonly #stopping = new AbortController()
+  readonly #tasks = new Tasks()
   #values: ReadonlyMap<PeerIdString, string> = new Map()
   #askedMs = Number.NEGATIVE_INFINITY
   #asking: Promise<void> | undefined
   #refreshing: Promise<void> | undefined
-  #timer: NodeJS.Timeout | undefined
 
   constructor(report: ClusterHealth['report'], logger: Logger) {
     this.#report = report
@@ -35,12 +34,11 @@ export class FollowedServices implements Startable {
 
   async start(): Promise<void> {
     this.#ask()
-    this.#timer = setInterval(() => this.#ask(), INTERVAL_MS).unref()
+    this.#tasks.every(INTERVAL_MS, () => this.#ask())
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#stopping.abort()
+    await this.#tasks.stop()
     await this.#asking
   }
 
@@ -49,7 +47,7 @@ export class FollowedServices implements Startable {
    * look-ups use what is known.
    */
   readonly refresh = (): Promise<void> | undefined => {
-    if (performance.now() - this.#askedMs <= OLD_MS || this.#stopping.signal.aborted) return undefined
+    if (performance.now() - this.#askedMs <= OLD_MS || this.#tasks.signal.aborted) return undefined
     this.#ask()
     this.#refreshing ??= Promise.race([this.#asking, delay(PATIENCE_MS, undefined, { ref: false })]).then(() => {
       this.#refreshing = undefined
@@ -65,7 +63,7 @@ export class FollowedServices implements Startable {
   }
 
   #ask(): void {
-    if (this.#stopping.signal.aborted) return
+    if (this.#tasks.signal.aborted) return
     this.#asking ??= this.#askOnce().finally(() => {
       this.#askedMs = performance.now()
       this.#asking = undefined
@@ -74,7 +72,7 @@ export class FollowedServices implements Startable {
 
   async #askOnce(): Promise<void> {
     try {
-      const { metrics } = await this.#report(SERVICES_METRIC, { signal: this.#stopping.signal })
+      const { metrics } = await this.#report(SERVICES_METRIC, { signal: this.#tasks.signal })
       this.#values = new Map(metrics.map(({ peer, value }) => [peer, value]))
     } catch (error) {
       this.#logger.debug({ error: errorMessage(error) }, 'cannot ask for the services of the other nodes')

@@ -4,9 +4,8 @@
  * `agent/client/parts.ts`; `answer-clients.ts` is the other side.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { backoffMs, errorMessage, pause, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { PinsetListener, StoredToken } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
@@ -42,9 +41,8 @@ export interface FollowerComponents {
 
 export class Follower {
   readonly #parts: FollowerComponents
-  readonly #stopping = new AbortController()
+  readonly #tasks = new Tasks()
   readonly #first = Promise.withResolvers<void>()
-  #running: Promise<void> | undefined
   /** All changes up to this log index were received. Undefined: none yet. */
   #after: number | undefined
 
@@ -53,12 +51,11 @@ export class Follower {
   }
 
   start(): void {
-    this.#running = this.#run()
+    this.#tasks.run((signal) => this.#run(signal))
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
+    await this.#tasks.stop()
   }
 
   /** Resolves when a server has sent the members for the first time. */
@@ -66,33 +63,27 @@ export class Follower {
     return this.#first.promise
   }
 
-  async #run(): Promise<void> {
+  async #run(signal: AbortSignal): Promise<void> {
     const { link, logger } = this.#parts
-    const { signal } = this.#stopping
     let failures = 0
-    while (!signal.aborted) {
+    do {
       const server = link.server()
-      if (server !== undefined) {
-        try {
-          await this.#follow(server, AbortSignal.any([signal, link.inUse]), () => {
-            failures = 0
-            link.answered(server)
-          })
-        } catch (error) {
-          if (signal.aborted) return
-          failures++
-          if (failures === WARN_AFTER_FAILURES)
-            logger.warn(
-              { server, reason: errorMessage(error) },
-              'this client has no connection to a server, will keep trying'
-            )
-          link.leave(server, error)
-        }
+      if (server === undefined) continue
+      try {
+        await this.#follow(server, AbortSignal.any([signal, link.inUse]), () => {
+          failures = 0
+          link.answered(server)
+        })
+      } catch (error) {
+        if (signal.aborted) return
+        if (++failures === WARN_AFTER_FAILURES)
+          logger.warn(
+            { server, reason: errorMessage(error) },
+            'this client has no connection to a server, will keep trying'
+          )
+        link.leave(server, error)
       }
-      await delay(Math.min(PAUSE_FIRST_MS * 2 ** failures, PAUSE_LONGEST_MS), undefined, { signal }).catch(
-        () => undefined
-      )
-    }
+    } while (await pause(backoffMs(PAUSE_FIRST_MS, PAUSE_LONGEST_MS, failures), signal))
   }
 
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {

@@ -11,7 +11,7 @@
  */
 
 import type { AbortOptions, Logger } from '@quorate/base'
-import { retry } from '@quorate/base'
+import { Lock, retry } from '@quorate/base'
 import { ApiError, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
 import { notInvited, type Trust } from '../access/trust.ts'
@@ -84,7 +84,7 @@ export class Membership {
   private promoting = false
   private readonly choice = new VoterChoice()
   /** Changes run one at a time, because each is computed from the configuration that the previous one has produced. */
-  private queue: Promise<unknown> = Promise.resolve()
+  private readonly lock = new Lock()
 
   constructor(components: MembershipComponents, clusterId: string) {
     this.raft = components.raft
@@ -275,15 +275,12 @@ export class Membership {
     options: AbortOptions,
     next: (config: MembershipChange) => MembershipChange | undefined
   ): Promise<void> {
-    const run = async (): Promise<void> => {
+    return this.lock.run(async () => {
       options.signal?.throwIfAborted()
       const { voters, learners } = this.raft.status().config
       const target = next({ voters, learners })
       if (target !== undefined) await this.raft.changeMembers(target, options)
-    }
-    const done = this.queue.then(run, run)
-    this.queue = done.catch(() => undefined)
-    return done
+    })
   }
 
   /** Gives or takes a vote when it is time. If a learner already has a voter under an old name, the same change removes that one. */

@@ -7,9 +7,8 @@
  * the write is applied once, and a later attempt returns the result of the first. `pins/requests/local-pins.ts` calls this.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
-import { CallGroups, Deadline, errorMessage } from '@quorate/base'
+import { Backoff, CallGroups, Deadline, errorMessage, pause } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -188,8 +187,7 @@ export class RaftConsensus {
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
     // Every pin of a caller is newer than 1970. A member of an older version would apply the condition differently.
-    const isConditional =
-      options.onlyNew === true && this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
+    const isConditional = options.onlyNew === true && this.#knows('conditionalBatches')
     const condition = isConditional ? { untilMs: 0 } : {}
     const { result } = await this.#commit(
       () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#scope(options), ...condition }),
@@ -240,10 +238,10 @@ export class RaftConsensus {
    * @returns whether it was removed
    */
   async logUnpinUnchanged(pin: Pin, options: UnpinOptions = {}): Promise<boolean> {
-    // A member of an older version would apply the log differently.
-    const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalUnpins
     const { result } = await this.commit(
-      isKnown ? { kind: 'unpin-unchanged', pin, ...this.#ending(options) } : { kind: 'unpin', cid: pin.cid },
+      this.#knows('conditionalUnpins')
+        ? { kind: 'unpin-unchanged', pin, ...this.#ending(options) }
+        : { kind: 'unpin', cid: pin.cid },
       options
     )
     if (result.ok || result.code === 'RESULT_GONE') return true
@@ -253,11 +251,9 @@ export class RaftConsensus {
 
   /** Commits a part of an import. Pins that callers have changed since it was read stay as they are. */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
-    // A member of an older version would apply the log differently.
-    const isKnown = this.#components.raft.status().level >= FEATURE_LEVELS.conditionalBatches
     const removal = batch.unpins.length === 0 ? undefined : this.#removal(options)
     await this.commit(
-      isKnown
+      this.#knows('conditionalBatches')
         ? { ...batch, removal, scope: this.#scope({}) }
         : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
       options
@@ -266,16 +262,21 @@ export class RaftConsensus {
 
   /** The pins that it removes go to the trash. @throws {ApiError} `not-ready` while a member does not know series */
   async logSeries(write: SeriesWrite, options: RemovalOptions = {}): Promise<OpResult> {
-    if (this.#components.raft.status().level < FEATURE_LEVELS.names)
+    if (!this.#knows('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
     const ending = { ...options, holder: holderOf(write.series) }
     return (await this.#commit(() => ({ ...write, ...this.#ending(ending) }), options)).result
   }
 
+  /** Whether all members know a feature. A member of an older version would apply its commands differently. */
+  #knows(feature: keyof typeof FEATURE_LEVELS): boolean {
+    return this.#components.raft.status().level >= FEATURE_LEVELS[feature]
+  }
+
   /** False while a member does not know claims, because it would apply the log differently. */
   hasClaims(): boolean {
-    return this.#components.raft.status().level >= FEATURE_LEVELS.claims
+    return this.#knows('claims')
   }
 
   #scope({ holder = OPERATORS, replaces, reference }: Partial<ClaimScope>): ClaimScope | undefined {
@@ -288,7 +289,7 @@ export class RaftConsensus {
 
   /** False while a member does not know the trash, because it would apply the log differently. */
   hasTrash(): boolean {
-    return this.#components.raft.status().level >= FEATURE_LEVELS.trash
+    return this.#knows('trash')
   }
 
   /** What the trash records of a removal that is proposed now. */
@@ -316,7 +317,7 @@ export class RaftConsensus {
 
   /** @throws {ApiError} `not-ready` while a member does not know protected pins, because it would apply the log differently */
   #requireProtection(): void {
-    if (this.#components.raft.status().level >= FEATURE_LEVELS.protectedPins) return
+    if (this.#knows('protectedPins')) return
     throw new ApiError(
       'not-ready',
       'pins cannot be protected yet: a member of the cluster runs an older version, or is down'
@@ -338,14 +339,7 @@ export class RaftConsensus {
 
   /** Adds a learner, which becomes a voter once it has caught up. Does nothing for a voter. */
   addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
-    return this.withLeader('add a peer', options, async (leader, signal) => {
-      if (leader === this.#init.id) await this.#components.membership.addPeer(peer, { signal })
-      else {
-        await this.#askWhileItLeads(leader, signal, (call) =>
-          this.#components.rpc.call(leader, rpcMethods.consensus.addPeer, { peer }, { signal: call })
-        )
-      }
-    })
+    return this.#changeMembers('add a peer', 'addPeer', peer, options)
   }
 
   /** Starts or ends the draining of a member. @throws {ApiError} `bad-request` if the peer is not a member */
@@ -361,12 +355,12 @@ export class RaftConsensus {
   }
 
   async revokeToken(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.commit({ kind: 'token-revoke', id, isRemembered: this.#remembersRevocations() }, options)
+    await this.commit({ kind: 'token-revoke', id, isRemembered: this.#knows('revokedTokens') }, options)
   }
 
   /** Creates a token of a backup, unless it exists or was revoked. @throws {ApiError} */
   async restoreToken(record: StoredToken, options: AbortOptions = {}): Promise<'restored' | 'present' | 'revoked'> {
-    if (!this.#remembersRevocations())
+    if (!this.#knows('revokedTokens'))
       throw new ApiError(
         'not-ready',
         'tokens cannot be restored yet: upgrade all servers, and start those that are down'
@@ -378,19 +372,23 @@ export class RaftConsensus {
     throw new ApiError('bad-request', result.message)
   }
 
-  #remembersRevocations(): boolean {
-    return this.#components.raft.status().level >= FEATURE_LEVELS.revokedTokens
-  }
-
   /** Does nothing if the peer is not a member. @throws {LastPeerError} */
   removePeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
-    return this.withLeader('remove a peer', options, async (leader, signal) => {
-      if (leader === this.#init.id) await this.#components.membership.removePeer(peer, { signal })
-      else {
-        await this.#askWhileItLeads(leader, signal, (call) =>
-          this.#components.rpc.call(leader, rpcMethods.consensus.removePeer, { peer }, { signal: call })
-        )
-      }
+    return this.#changeMembers('remove a peer', 'removePeer', peer, options)
+  }
+
+  #changeMembers(
+    what: string,
+    change: 'addPeer' | 'removePeer',
+    peer: PeerIdString,
+    options: AbortOptions
+  ): Promise<void> {
+    const { membership, rpc } = this.#components
+    return this.withLeader(what, options, async (leader, signal) => {
+      if (leader === this.#init.id) return await membership[change](peer, { signal })
+      await this.#askWhileItLeads(leader, signal, (call) =>
+        rpc.call(leader, rpcMethods.consensus[change], { peer }, { signal: call })
+      )
     })
   }
 
@@ -519,7 +517,7 @@ export class RaftConsensus {
     const { signal } = deadline
     let unknown = false
     let cause: unknown
-    let pauseMs = RETRY_FIRST_MS
+    const backoff = new Backoff(RETRY_FIRST_MS, RETRY_LONGEST_MS)
     while (!signal.aborted) {
       const leader = this.leader()
       if (leader !== undefined) {
@@ -533,8 +531,7 @@ export class RaftConsensus {
           cause = error
         }
       }
-      await this.#pauseOrNewLeader(pauseMs, signal)
-      pauseMs = Math.min(pauseMs * 2, RETRY_LONGEST_MS)
+      await this.#pauseOrNewLeader(backoff.next(), signal)
     }
     if (options.signal?.aborted === true) throw options.signal.reason
     throw new NoLeaderError(
@@ -577,7 +574,7 @@ export class RaftConsensus {
       const leader = this.leader()
       if (leader !== undefined && leader !== before) woken.abort()
     })
-    await delay(pauseMs, undefined, { signal: AbortSignal.any([signal, woken.signal]) }).catch(() => undefined)
+    await pause(pauseMs, AbortSignal.any([signal, woken.signal]))
     off()
   }
 }

@@ -13,7 +13,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type AbortOptions, MalformedError } from '@quorate/base'
+import { type AbortOptions, Lock, MalformedError } from '@quorate/base'
 import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
@@ -173,7 +173,7 @@ class LevelPinsetState implements PinsetState {
   /** The same as in the database. `apply` changes it before it writes the batch. If the write fails, this object is no longer used. */
   #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #lock = new Lock()
 
   constructor(folder: string, store: StateStore, discarded: boolean, onChange: PinsetListener) {
     this.#folder = folder
@@ -349,11 +349,11 @@ class LevelPinsetState implements PinsetState {
   }
 
   apply(commands: readonly Command[], throughIndex: number): Promise<readonly OpResult[]> {
-    return this.#inTurn(() => this.#apply(commands, throughIndex))
+    return this.#lock.run(() => this.#apply(commands, throughIndex))
   }
 
   flush(): Promise<number> {
-    return this.#inTurn(async () => {
+    return this.#lock.run(async () => {
       assertSpace(this.#folder)
       return await this.#store.flush()
     })
@@ -404,9 +404,11 @@ class LevelPinsetState implements PinsetState {
   }
 
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#inTurn(() => this.#restore(index, chunks)).catch((error: unknown) => {
-      throw isOfDatabase(error) ? new StorageFailedError('cannot restore the state', error) : error
-    })
+    return this.#lock
+      .run(() => this.#restore(index, chunks))
+      .catch((error: unknown) => {
+        throw isOfDatabase(error) ? new StorageFailedError('cannot restore the state', error) : error
+      })
   }
 
   async #restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -435,7 +437,7 @@ class LevelPinsetState implements PinsetState {
 
   /** Creates an empty database that is used from the next start on. Until then, reads use the old one. */
   discard(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#lock.run(async () => {
       const name = await nextGeneration(this.#folder, this.#store.name)
       const fresh = await StateStore.open(join(this.#folder, name), name)
       await fresh?.close()
@@ -444,19 +446,13 @@ class LevelPinsetState implements PinsetState {
   }
 
   close(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#lock.run(async () => {
       try {
         await this.#store.flush()
       } finally {
         await this.#store.close()
       }
     })
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work)
-    this.#turn = result.catch(() => {})
-    return result
   }
 }
 

@@ -4,6 +4,7 @@
  * New pins come first, then all others in turn. Called by `tracker.ts`.
  */
 
+import { Backoff, BoundedMap, Tasks } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { TrackerClock } from './clock.ts'
@@ -37,28 +38,26 @@ type Waiting = readonly [id: string, cid: CidString]
 
 export class AvailabilityProbe {
   readonly #components: AvailabilityProbeComponents
-  readonly #stopping = new AbortController()
+  readonly #tasks = new Tasks()
   /** New pins that were not asked about yet, the newest last. */
-  readonly #new = new Map<string, CidString>()
+  readonly #new = new BoundedMap<string, CidString>(MAX_NEW)
   /** Whether some of the last new pins were available. */
   #isNewNear = false
   /** The last older pin that was asked about. */
   #after: string | undefined
   #olderDueMs = 0
-  #olderPauseMs = FIRST_OLDER_PAUSE_MS
-  #ended: Promise<void> | undefined
+  readonly #olderPause = new Backoff(FIRST_OLDER_PAUSE_MS, LONGEST_OLDER_PAUSE_MS)
 
   constructor(components: AvailabilityProbeComponents) {
     this.#components = components
   }
 
   start(): void {
-    if (this.#components.connector.embedded !== undefined) this.#ended = this.#search()
+    if (this.#components.connector.embedded !== undefined) this.#tasks.run(() => this.#search())
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#ended
+    await this.#tasks.stop()
   }
 
   /** Must be called after each change of the store. */
@@ -67,18 +66,14 @@ export class AvailabilityProbe {
       if (after.operation?.kind !== 'pin') this.#new.delete(id)
       else if (before.operation?.kind !== 'pin') this.#new.set(id, after.operation.pin.cid)
     }
-    for (const id of this.#new.keys()) {
-      if (this.#new.size <= MAX_NEW) break
-      this.#new.delete(id)
-    }
   }
 
   async #search(): Promise<void> {
     const { runner, clock } = this.#components
-    while (!this.#stopping.signal.aborted) {
+    while (!this.#tasks.signal.aborted) {
       // An unavailable node or a damaged store is reported by others, which need them more.
       if (runner.isHeldUp && runner.preferredCount <= MAX_PREFERRED) await this.#askBoth().catch(() => undefined)
-      await pause(clock, PAUSE_MS, this.#stopping.signal)
+      await pause(clock, PAUSE_MS, this.#tasks.signal)
     }
   }
 
@@ -88,20 +83,20 @@ export class AvailabilityProbe {
     for (const [id] of fresh) this.#new.delete(id)
     this.#isNewNear = await this.#ask(fresh)
     if (clock.elapsed() < this.#olderDueMs) return
-    if (await this.#ask(await this.#nextOlder())) this.#olderPauseMs = FIRST_OLDER_PAUSE_MS
-    else this.#olderDueMs = clock.elapsed() + this.#olderPauseMs
+    if (await this.#ask(await this.#nextOlder())) this.#olderPause.reset()
+    else this.#olderDueMs = clock.elapsed() + this.#olderPause.ms
   }
 
   /** Begins again at the end of the queue. */
   async #nextOlder(): Promise<readonly Waiting[]> {
     const waiting: Waiting[] = []
-    for await (const page of this.#components.store.operations({ after: this.#after, signal: this.#stopping.signal })) {
+    for await (const page of this.#components.store.operations({ after: this.#after, signal: this.#tasks.signal })) {
       for (const { id, operation } of page) if (operation.kind === 'pin') waiting.push([id, operation.pin.cid])
       this.#after = page.at(-1)?.id
       if (waiting.length >= GROUP) return waiting
     }
     this.#after = undefined
-    this.#olderPauseMs = Math.min(2 * this.#olderPauseMs, LONGEST_OLDER_PAUSE_MS)
+    this.#olderPause.next()
     return waiting
   }
 
@@ -110,7 +105,7 @@ export class AvailabilityProbe {
     const { connector, runner } = this.#components
     if (waiting.length === 0) return false
     const cids = waiting.map(([, cid]) => cid)
-    const near = new Set(await connector.embedded!.findNear(cids, { signal: this.#stopping.signal }))
+    const near = new Set(await connector.embedded!.findNear(cids, { signal: this.#tasks.signal }))
     for (const [id, cid] of waiting) if (near.has(cid)) runner.prefer(id)
     return near.size > 0
   }

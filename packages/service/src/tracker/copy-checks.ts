@@ -7,7 +7,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { BoundedMap, errorMessage } from '@quorate/base'
 import type { PinCheck, PinRoot } from '@quorate/ipfs'
 import type { CheckAnswer, CheckRequest } from '../rpc/methods.ts'
 import type { TrackerClock } from './clock.ts'
@@ -20,7 +20,7 @@ const SLOTS = { move: 4, upload: 4, storing: 1 } as const
 /** The slot of storing members stays closed for this many times the duration of a check. The same applies to a copy that fails again and again. */
 const PAUSE_FACTOR = 4
 const FAILURE_PAUSE_MS = 10_000
-const MAX_RESULTS = 10_000
+const MAX_RESULTS = 20_000
 export const MAX_DETAIL_LENGTH = 500
 
 type Lane = keyof typeof SLOTS
@@ -49,7 +49,7 @@ export class CopyChecks {
   readonly #parts: CopyChecksComponents
   readonly #running = new Map<string, Promise<void>>()
   /** By CID, the least recently used first. */
-  readonly #results = new Map<string, Result>()
+  readonly #results = new BoundedMap<string, Result>(MAX_RESULTS)
   readonly #taken: Record<Lane, number> = { move: 0, upload: 0, storing: 0 }
   readonly #waiting = new Set<() => void>()
 
@@ -59,7 +59,7 @@ export class CopyChecks {
 
   /** Notes that a pin has just fetched or read each of its blocks. */
   fetched({ cid, mode }: PinRoot): void {
-    this.#remember(cid, { isWhole: true, detail: '', mode, endedAtMs: this.#parts.clock.elapsed(), retryAtMs: 0 })
+    this.#results.set(cid, { isWhole: true, detail: '', mode, endedAtMs: this.#parts.clock.elapsed(), retryAtMs: 0 })
   }
 
   /** @param isStoring - the caller only stores */
@@ -126,7 +126,7 @@ export class CopyChecks {
     const pauseMs = PAUSE_FACTOR * (endedAtMs - beganMs)
     // The first failure is followed by a repair, whose result is checked at once.
     const retryAtMs = hasFailed || reason === 'removed' ? endedAtMs + FAILURE_PAUSE_MS + pauseMs : 0
-    this.#remember(cid, { ...check, mode, endedAtMs, retryAtMs })
+    this.#results.set(cid, { ...check, mode, endedAtMs, retryAtMs })
     this.#running.delete(cid)
     const free = (): void => {
       this.#taken[lane]--
@@ -144,18 +144,7 @@ export class CopyChecks {
   #resultOf(root: PinRoot, sinceMs: number): Result | undefined {
     const result = this.#results.get(root.cid)
     if (result === undefined || result.endedAtMs < sinceMs || !covers(result.mode, root)) return undefined
-    this.#remember(root.cid, result)
+    this.#results.set(root.cid, result)
     return result
-  }
-
-  #remember(cid: string, result: Result): void {
-    this.#results.delete(cid)
-    this.#results.set(cid, result)
-    // Many at a time, because each new iterator of a map first passes all deleted entries.
-    if (this.#results.size < 2 * MAX_RESULTS) return
-    for (const oldest of this.#results.keys()) {
-      if (this.#results.size <= MAX_RESULTS) break
-      this.#results.delete(oldest)
-    }
   }
 }

@@ -17,6 +17,7 @@
  */
 
 import { readFile } from 'node:fs/promises'
+import { BoundedMap, Lock } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import type { Kept, PageOptions } from '../ports.ts'
 import { beginBatch, makeDurable, ShortReads, scanPages } from '../state/level-store.ts'
@@ -42,7 +43,7 @@ const COUNTS_KEY = '/m/counts'
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const MAX_RECENT = 500
 /** Entries that are kept in memory after they were written. Most are read again soon: to begin the operation, to complete it, and for its status. */
-const MAX_KNOWN = 1000
+const MAX_KNOWN = 2000
 const NOTHING = new Uint8Array(0)
 const lanes: readonly Lane[] = ['unpin', 'fresh-priority', 'fresh', 'retry-priority', 'retry']
 
@@ -118,9 +119,9 @@ export class OperationStore {
   readonly #reads: ShortReads
   readonly #config: TrackerConfig
   #counts: Counts = { held: 0, operations: {} }
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #lock = new Lock()
   /** The latest written entries, the oldest first. */
-  readonly #known = new Map<string, Entry>()
+  readonly #known = new BoundedMap<string, Entry>(MAX_KNOWN)
   /** The latest operations of each lane, newest last, at most 2 × MAX_RECENT. Some may be done. */
   readonly #recent = new Map<Lane, string[]>()
   readonly #queues: ReadonlyMap<Lane, LaneQueue>
@@ -188,9 +189,7 @@ export class OperationStore {
 
   /** Runs `work` after all earlier calls, one at a time, so that no other write comes between its reads and its writes. */
   exclusive<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(work)
-    this.#turn = result.catch(() => {})
-    return result
+    return this.#lock.run(work)
   }
 
   async get(id: string): Promise<Operation | undefined> {
@@ -278,7 +277,7 @@ export class OperationStore {
     }
     if (this.#isFailing) this.onFailing()
     this.#isFailing = false
-    for (const { id, after } of updates) this.#know(id, after)
+    for (const { id, after } of updates) this.#known.set(id, after)
     for (const { lane, key, stored, isNew } of moved) {
       this.#queues.get(lane)?.changed(key, stored)
       if (isNew) this.#remember(lane, stored!.id)
@@ -292,7 +291,7 @@ export class OperationStore {
     if (stored === undefined) return undefined
     const { id, operation } = stored
     // It is read again soon: to begin the operation, and to complete it.
-    this.#know(id, { operation, held: true })
+    this.#known.set(id, { operation, held: true })
     return { id, dueAtMs: operation.dueAtMs }
   }
 
@@ -349,7 +348,7 @@ export class OperationStore {
   }
 
   async close(): Promise<void> {
-    await this.#turn
+    await this.#lock.idle()
     try {
       await this.#writeNote('closed')
       await makeDurable(this.#store)
@@ -397,17 +396,6 @@ export class OperationStore {
       const range = { gte: `/s/${lane}/`, lt: `/s/${lane}0`, reverse: true, limit: MAX_RECENT }
       const keys = await this.#store.db.keys<string>(range).all()
       this.#recent.set(lane, keys.reverse().map(idOfKey))
-    }
-  }
-
-  #know(id: string, entry: Entry): void {
-    this.#known.delete(id)
-    this.#known.set(id, entry)
-    // Many at a time, because each new iterator of a map first passes all deleted entries.
-    if (this.#known.size < 2 * MAX_KNOWN) return
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= MAX_KNOWN) break
-      this.#known.delete(oldest)
     }
   }
 

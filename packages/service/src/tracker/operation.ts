@@ -10,7 +10,7 @@
  * restart, uses the same delay for all attempts, and does not retry a failed unpin.
  */
 
-import { ByteReader, ByteWriter } from '@quorate/base'
+import { ByteReader, ByteWriter, backoffMs } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import { PARTS_UNTIL } from '../state/marks.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
@@ -94,7 +94,7 @@ export function failedOperation(
 ): Operation {
   const attempts = operation.attempts + 1
   const first = config.retryDelayMs ?? DEFAULT_RETRY_DELAY_MS
-  const delay = Math.min(first * 2 ** Math.min(attempts - 1, 30), config.recoverIntervalMs)
+  const delay = backoffMs(first, config.recoverIntervalMs, attempts - 1)
   return {
     ...operation,
     phase: 'error',

@@ -16,7 +16,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { Backoff, errorMessage } from '@quorate/base'
 import type { CidString, StalledPin } from '@quorate/client/api'
 import type { IpfsConnector, PinProgress, PinRoot } from '@quorate/ipfs'
 import type { Kept, KeptLookUp } from '../ports.ts'
@@ -127,7 +127,7 @@ export class Runner {
   #ipfsError: string | undefined
   /** Whether the log already has the warning that the IPFS node is unavailable. */
   #ipfsMissed = false
-  #probeDelayMs = PROBE_FIRST_MS
+  readonly #probeDelay = new Backoff(PROBE_FIRST_MS, PROBE_MAX_MS)
   #cancelProbe: (() => void) | undefined
   readonly #stopping = new AbortController()
   readonly #ended = new Set<Promise<void>>()
@@ -615,13 +615,12 @@ export class Runner {
     if (this.#ipfsError !== undefined || !this.#active) return
     this.#ipfsError = errorMessage(error)
     this.#ipfsMissed = false
-    this.#probeDelayMs = PROBE_FIRST_MS
+    this.#probeDelay.reset()
     this.#scheduleProbe()
   }
 
   #scheduleProbe(): void {
-    this.#cancelProbe = this.#components.clock.after(this.#probeDelayMs, () => {
-      this.#probeDelayMs = Math.min(this.#probeDelayMs * 2, PROBE_MAX_MS)
+    this.#cancelProbe = this.#components.clock.after(this.#probeDelay.next(), () => {
       void this.#answers().then((answers) => {
         if (!this.#active) return
         if (answers) {

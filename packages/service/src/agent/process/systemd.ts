@@ -8,9 +8,8 @@
  */
 
 import { execFile } from 'node:child_process'
-import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 
 /** How often the status is compared with the one that systemd has. A message that failed is repeated then. */
 const LOOK_INTERVAL_MS = 2_000
@@ -36,9 +35,8 @@ export function notifySystemd(
   const { NOTIFY_SOCKET, PATH } = env
   if (!NOTIFY_SOCKET) return undefined
   delete env.NOTIFY_SOCKET
-  const stopping = new AbortController()
-  const { signal } = stopping
-  let pause = new AbortController()
+  const tasks = new Tasks()
+  let waking = new AbortController()
   let isReady = false
 
   const message = (): string[] => {
@@ -46,11 +44,11 @@ export function notifySystemd(
     const status = (problem() ?? 'ready').replace(/\p{Cc}+/gu, ' ').slice(0, MAX_STATUS_CHARACTERS)
     return [...(isReady ? ['--ready'] : []), `--status=${status}`]
   }
-  const run = async (): Promise<void> => {
+  tasks.run(async (signal) => {
     let sent = ''
     let hasWarned = false
     while (!signal.aborted) {
-      pause = new AbortController()
+      waking = new AbortController()
       try {
         const words = message()
         const options = { env: { NOTIFY_SOCKET, PATH }, timeout: SEND_TIMEOUT_MS, signal }
@@ -60,19 +58,17 @@ export function notifySystemd(
         if (!signal.aborted && !hasWarned) logger.warn(`cannot notify systemd, will try again: ${errorMessage(error)}`)
         hasWarned = true
       }
-      await delay(LOOK_INTERVAL_MS, undefined, { signal: pause.signal }).catch(() => undefined)
+      await pause(LOOK_INTERVAL_MS, waking.signal)
     }
-  }
-  const running = run()
+  })
   return {
     ready() {
       isReady = true
-      pause.abort()
+      waking.abort()
     },
     async [Symbol.asyncDispose]() {
-      stopping.abort()
-      pause.abort()
-      await running
+      waking.abort()
+      await tasks.stop()
     }
   }
 }

@@ -4,8 +4,8 @@
  * leader answers from its own state instead, as it would if it had lost the majority while it ran.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
+import { pause } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
 import { describeQuorum } from '../../consensus/quorum-report.ts'
@@ -89,8 +89,7 @@ export class Readiness {
           return
         }
       } catch {
-        options.signal?.throwIfAborted()
-        await delay(PAUSE_MS, undefined, options).catch(() => options.signal?.throwIfAborted())
+        if (!(await pause(PAUSE_MS, options.signal))) options.signal?.throwIfAborted()
       }
       const now = performance.now()
       const { leader, config } = raft.status()

@@ -3,12 +3,12 @@
  * no particular peer has to be running. The unpin is a normal operation in the log.
  */
 
-import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
+import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import type { Claim, PinsetListener } from '../../ports.ts'
+import type { Claim, PinsetChange, PinsetListener } from '../../ports.ts'
 import { idIn, OPERATORS } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -38,14 +38,10 @@ export interface ExpiryComponents {
   readonly now?: () => number
 }
 
-export class Expiry implements BackgroundWorker {
+export class Expiry extends LoopWorker {
   readonly #parts: ExpiryComponents
   readonly #intervalMs: number
-  readonly #stopping = new AbortController()
-  readonly #activity = new Activity('expiry')
-  #off = (): void => undefined
-  #timer: NodeJS.Timeout | undefined
-  #sweeping: Promise<void> | undefined
+  #isSweeping = false
   /** No pin expires before this time. A sweep reads every pin, which takes long in a large pinset, so most sweeps are left out. */
   #earliestMs = 0
   /** Whether the cluster had claims at the last sweep. The first sweep with them derives the claims of sharded roots. */
@@ -53,73 +49,60 @@ export class Expiry implements BackgroundWorker {
 
   /** @param intervalMs - `state_sync_interval` */
   constructor(components: ExpiryComponents, intervalMs: number) {
+    super('expiry')
     this.#parts = components
     this.#intervalMs = intervalMs
   }
 
-  start(): void {
-    const components = this.#parts
-    const offRole = components.raft.on('role', ({ role }) => {
-      if (role === 'leader') this.#sweep()
-    })
-    const unfollow = components.follow((change) => {
-      if (change.type === 'restored') this.#earliestMs = 0
-      else if (change.type === 'pin') {
-        for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
-        if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
-        // The copies of its shards follow those of a root.
-        if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
-      } else if (change.pin.type === 'meta-pin') this.#expiresAt((components.now ?? Date.now)())
-    })
-    this.#off = () => {
-      offRole()
-      unfollow()
-    }
-    this.#timer = setInterval(() => this.#sweep(), this.#intervalMs)
-    this.#timer.unref()
-    this.#sweep()
+  protected async run(signal: AbortSignal): Promise<void> {
+    using listeners = new DisposableStack()
+    listeners.defer(this.#parts.raft.on('role', ({ role }) => role === 'leader' && this.#sweep()))
+    listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
+    do this.#sweep()
+    while (await pause(this.#intervalMs, signal, { ref: false }))
   }
 
-  status(): WorkerStatus {
-    const status = this.#activity.status()
+  #onChange(change: PinsetChange): void {
+    if (change.type === 'restored') this.#earliestMs = 0
+    else if (change.type === 'pin') {
+      for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
+      if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
+      // The copies of its shards follow those of a root.
+      if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
+    } else if (change.pin.type === 'meta-pin') this.#expiresAt((this.#parts.now ?? Date.now)())
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
     const isLeader = this.#parts.raft.status().role === 'leader'
     if (!isLeader) return { ...status, state: 'standby', detail: 'the leader does this' }
-    const pause = this.#parts.pausedFor?.()
-    return pause === undefined ? status : { ...status, state: 'off', detail: pause }
-  }
-
-  async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#off()
-    this.#stopping.abort()
-    await this.#sweeping
+    const reason = this.#parts.pausedFor?.()
+    return reason === undefined ? status : { ...status, state: 'off', detail: reason }
   }
 
   #sweep(): void {
-    if (this.#stopping.signal.aborted || this.#sweeping !== undefined || this.#parts.raft.status().role !== 'leader')
-      return
+    if (this.tasks.signal.aborted || this.#isSweeping || this.#parts.raft.status().role !== 'leader') return
     if (this.#hadClaims !== this.#parts.consensus.hasClaims()) this.#earliestMs = 0
     if (this.#earliestMs > (this.#parts.now ?? Date.now)() || this.#parts.pausedFor?.() !== undefined) return
-    this.#sweeping = this.#unpinExpired()
-      .catch((error: unknown) => {
+    this.#isSweeping = true
+    this.tasks.run(async (signal) => {
+      await this.#unpinExpired(signal).catch((error: unknown) => {
         this.#earliestMs = 0
-        this.#activity.fail(error)
-        if (!this.#stopping.signal.aborted)
+        this.activity.fail(error)
+        if (!signal.aborted)
           this.#parts.logger.warn({ error: errorMessage(error) }, 'cannot unpin all expired pins, will try again')
       })
-      .finally(() => {
-        this.#sweeping = undefined
-      })
+      this.#isSweeping = false
+    })
   }
 
   #expiresAt(expireAtMs: number | undefined): void {
     if (expireAtMs !== undefined && expireAtMs < this.#earliestMs) this.#earliestMs = expireAtMs
   }
 
-  async #unpinExpired(): Promise<void> {
+  async #unpinExpired(signal: AbortSignal): Promise<void> {
     const { pinset, consensus, commonTime, shards } = this.#parts
-    const { signal } = this.#stopping
-    this.#activity.begin('pins checked', pinset.count())
+    this.activity.begin('pins checked', pinset.count())
     let unpinned = 0
     const sweptAtMs = await commonTime({ signal })
     // Raised before the list is opened: later changes lower it again.
@@ -127,20 +110,20 @@ export class Expiry implements BackgroundWorker {
     this.#hadClaims = consensus.hasClaims()
     let needs: Needs | undefined
     for await (const listed of pinset.listClaims({ signal })) {
-      this.#activity.advance()
+      this.activity.advance()
       // Before any shard loses a claim.
       if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
       if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
       if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
       unpinned += await this.#end(listed.pin.cid, sweptAtMs, needs)
     }
-    this.#activity.finish(`${unpinned} unpinned`)
+    this.activity.finish(`${unpinned} unpinned`)
   }
 
   /** @returns how many claims were ended */
   async #end(cid: CidString, nowMs: number, needs: Needs | undefined): Promise<number> {
     const { pinset, consensus, shards, logger } = this.#parts
-    const call = { signal: this.#stopping.signal, by: 'expiry' }
+    const call = { signal: this.tasks.signal, by: 'expiry' }
     const hasClaims = consensus.hasClaims()
     // It may have been pinned again while the list was read.
     const claimed = await pinset.claims(cid)

@@ -9,8 +9,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import type { AbortOptions, Logger } from '@quorate/base'
+import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '../../ports.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
@@ -75,14 +75,14 @@ export function planMove(
 const lacksAllocations = (pin: Pin): boolean =>
   pin.allocations.length === 0 && !isEverywhere(pin) && pin.type !== 'meta-pin'
 
-export class Repair implements BackgroundWorker {
+export class Repair extends LoopWorker {
   readonly #parts: RepairComponents
   readonly #graceMs: number | undefined
-  readonly #activity = new Activity('repair')
-  readonly #stopping = new AbortController()
   /** The time since which each unreachable member has been down. */
   readonly #downSince = new Map<PeerIdString, number>()
-  #running: Promise<void> | undefined
+  /** The members and lost peers of the last complete pass; undefined if there was none since this peer became the leader. */
+  #settled: string | undefined
+  #retryAtMs = Number.POSITIVE_INFINITY
   #incomplete = 0
   #lostPeers: ReadonlySet<PeerIdString> = new Set()
   #members: ReadonlySet<PeerIdString> = new Set()
@@ -94,16 +94,9 @@ export class Repair implements BackgroundWorker {
 
   /** @param graceMs - how long a peer may be down before its pins are moved; undefined: for any time */
   constructor(components: RepairComponents, graceMs: number | undefined) {
+    super('repair')
     this.#parts = components
     this.#graceMs = graceMs
-  }
-
-  start(): void {
-    this.#running = this.#run()
-  }
-
-  status(): WorkerStatus {
-    return this.#activity.status()
   }
 
   /** The number of pins with too few copies at the last check; undefined if this peer is not the leader. */
@@ -111,18 +104,11 @@ export class Repair implements BackgroundWorker {
     return this.#parts.isLeader() ? this.#incomplete : undefined
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  async #run(): Promise<void> {
-    const unfollow = this.#parts.follow((change) => this.#onChange(change))
-    try {
-      await this.#checkRepeatedly()
-    } finally {
-      unfollow()
-    }
+  protected async run(signal: AbortSignal): Promise<void> {
+    using listeners = new DisposableStack()
+    listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
+    do await this.#check(signal)
+    while (await pause(CHECK_INTERVAL_MS, signal, { ref: false }))
   }
 
   #onChange(change: PinsetChange): void {
@@ -137,58 +123,49 @@ export class Repair implements BackgroundWorker {
     else this.#changed = undefined
   }
 
-  async #checkRepeatedly(): Promise<void> {
-    const { isLeader, members, logger } = this.#parts
-    const { signal } = this.#stopping
-    /** The members and lost peers of the last complete pass; undefined if there was none since this peer became the leader. */
-    let settled: string | undefined
-    let retryAtMs = Number.POSITIVE_INFINITY
-    while (!signal.aborted) {
-      const lost = this.#lost()
-      this.#lostPeers = lost
-      this.#members = new Set(members.ids())
-      const pause = this.#parts.pausedFor?.()
-      if (!isLeader()) {
-        settled = undefined
-        this.#activity.wait('standby', 'the leader does this')
-      } else if (pause !== undefined) {
-        settled = undefined
-        this.#activity.wait('off', pause)
-      } else {
-        const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
-        const changed = this.#changed
-        const all = situation !== settled || this.#now() >= retryAtMs || changed === undefined
-        if (all || changed.size > 0) {
-          this.#changed = new Set()
-          this.#activity.begin('pins checked', all ? this.#parts.pinset.count() : changed.size)
-          try {
-            const { moved, incomplete } = await this.#pass(
-              lost,
-              all ? this.#parts.pinset.list({ signal }) : this.#pinsOf(changed)
-            )
-            if (moved > 0) logger.info({ moved, lost: [...lost] }, 'moved pins away from lost peers')
-            if (incomplete > 0 && situation !== settled)
-              logger.warn(
-                { pins: incomplete, lost: [...lost] },
-                'some pins have too few copies: not enough peers are available'
-              )
-            if (all) this.#incomplete = 0
-            this.#incomplete += incomplete
-            if (all || incomplete > 0)
-              retryAtMs = incomplete > 0 ? this.#now() + RETRY_INTERVAL_MS : Number.POSITIVE_INFINITY
-            settled = situation
-            if (this.#incomplete === 0) this.#activity.finish(`${moved} moved`)
-            else this.#activity.fail(`not enough peers are available. Pins with too few copies: ${this.#incomplete}`)
-          } catch (error) {
-            settled = undefined
-            this.#activity.fail(error)
-            if (!signal.aborted)
-              logger.warn({ error: errorMessage(error) }, 'cannot move all pins of lost peers, will retry')
-          }
-        }
-      }
-      await delay(CHECK_INTERVAL_MS, undefined, { signal, ref: false }).catch(() => undefined)
+  async #check(signal: AbortSignal): Promise<void> {
+    const { isLeader, members, pausedFor, logger } = this.#parts
+    this.#lostPeers = this.#lost()
+    this.#members = new Set(members.ids())
+    const reason = pausedFor?.()
+    if (!isLeader() || reason !== undefined) {
+      this.#settled = undefined
+      if (isLeader()) this.activity.wait('off', reason!)
+      else this.activity.wait('standby', 'the leader does this')
+      return
     }
+    try {
+      await this.#repair(this.#lostPeers, signal)
+    } catch (error) {
+      this.#settled = undefined
+      this.activity.fail(error)
+      if (!signal.aborted) logger.warn({ error: errorMessage(error) }, 'cannot move all pins of lost peers, will retry')
+    }
+  }
+
+  /** Checks all pins if the situation is new or a retry is due, and otherwise only the changed ones. */
+  async #repair(lost: ReadonlySet<PeerIdString>, signal: AbortSignal): Promise<void> {
+    const { members, pinset, logger } = this.#parts
+    const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
+    const isNew = situation !== this.#settled
+    const changed = this.#changed
+    const all = isNew || this.#now() >= this.#retryAtMs || changed === undefined
+    if (!all && changed.size === 0) return
+    this.#changed = new Set()
+    this.activity.begin('pins checked', all ? pinset.count() : changed.size)
+    const { moved, incomplete } = await this.#pass(lost, all ? pinset.list({ signal }) : this.#pinsOf(changed))
+    if (moved > 0) logger.info({ moved, lost: [...lost] }, 'moved pins away from lost peers')
+    if (incomplete > 0 && isNew)
+      logger.warn(
+        { pins: incomplete, lost: [...lost] },
+        'some pins have too few copies: not enough peers are available'
+      )
+    if (all) [this.#incomplete, this.#retryAtMs] = [0, Number.POSITIVE_INFINITY]
+    this.#incomplete += incomplete
+    if (incomplete > 0) this.#retryAtMs = this.#now() + RETRY_INTERVAL_MS
+    this.#settled = situation
+    if (this.#incomplete === 0) this.activity.finish(`${moved} moved`)
+    else this.activity.fail(`not enough peers are available. Pins with too few copies: ${this.#incomplete}`)
   }
 
   #now(): number {
@@ -228,7 +205,7 @@ export class Repair implements BackgroundWorker {
     pins: AsyncIterable<Pin>
   ): Promise<{ moved: number; incomplete: number }> {
     const { members, choose, reallocate, isLeader } = this.#parts
-    const { signal } = this.#stopping
+    const { signal } = this.tasks
     const current = new Set(members.ids())
     const uncounted = this.#uncounted()
     const isTooFew = (peers: readonly PeerIdString[], pin: Pin): boolean =>
@@ -241,7 +218,7 @@ export class Repair implements BackgroundWorker {
       group = []
     }
     for await (const pin of pins) {
-      this.#activity.advance()
+      this.activity.advance()
       // Without allocations, every peer holds the pin.
       const isUnallocated = lacksAllocations(pin)
       if (pin.allocations.length === 0 && !isUnallocated) continue

@@ -1,7 +1,7 @@
 /** Purges the entries of the trash after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
 
-import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
+import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { TrashEntry } from '../../ports.ts'
@@ -23,58 +23,40 @@ export interface OldEntriesComponents {
 
 const endOf = ({ removedAtMs, keptUntilMs = 0 }: TrashEntry): number => Math.max(removedAtMs + TRASH_MS, keptUntilMs)
 
-export class OldEntries implements BackgroundWorker {
+export class OldEntries extends LoopWorker {
   readonly #parts: OldEntriesComponents
   readonly #intervalMs: number
-  readonly #stopping = new AbortController()
-  readonly #activity = new Activity('trash')
-  #timer: NodeJS.Timeout | undefined
-  #sweeping: Promise<void> | undefined
   /** By `performance.now()`. */
   #nextSweepMs = 0
 
   /** @param intervalMs - how often it looks whether a sweep is due */
   constructor(components: OldEntriesComponents, intervalMs: number) {
+    super('trash')
     this.#parts = components
     this.#intervalMs = intervalMs
   }
 
-  start(): void {
-    this.#timer = setInterval(() => this.#sweep(), this.#intervalMs)
-    this.#timer.unref()
-  }
-
-  status(): WorkerStatus {
-    const status = this.#activity.status()
+  override status(): WorkerStatus {
+    const status = this.activity.status()
     if (!this.#parts.consensus.hasTrash()) return { ...status, state: 'off', detail: TRASH_IS_OFF }
     return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
   }
 
-  async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#stopping.abort()
-    await this.#sweeping
-  }
-
-  #sweep(): void {
+  protected async run(signal: AbortSignal): Promise<void> {
     const { isLeader, consensus, logger } = this.#parts
-    if (this.#sweeping !== undefined || performance.now() < this.#nextSweepMs) return
-    if (!isLeader() || !consensus.hasTrash()) return
-    this.#sweeping = this.#purgeOld()
-      .catch((error: unknown) => {
-        this.#activity.fail(error)
-        if (!this.#stopping.signal.aborted)
+    while (await pause(this.#intervalMs, signal, { ref: false })) {
+      if (performance.now() < this.#nextSweepMs || !isLeader() || !consensus.hasTrash()) continue
+      await this.#purgeOld({ signal }).catch((error: unknown) => {
+        this.activity.fail(error)
+        if (!signal.aborted)
           logger.warn({ error: errorMessage(error) }, 'cannot purge old entries of the trash, will try again')
       })
-      .finally(() => {
-        this.#sweeping = undefined
-      })
+    }
   }
 
-  async #purgeOld(): Promise<void> {
+  async #purgeOld(options: AbortOptions): Promise<void> {
     const { state, consensus, commonTime } = this.#parts
-    const options = { signal: this.#stopping.signal }
-    this.#activity.begin('removed pins checked')
+    this.activity.begin('removed pins checked')
     let nowMs: number | undefined
     let purged = 0
     for await (const page of state.trashPages(options)) {
@@ -82,9 +64,9 @@ export class OldEntries implements BackgroundWorker {
       const old = page.filter((entry) => endOf(entry) <= nowMs!)
       await purgeEntries(consensus, old, options)
       purged += old.length
-      this.#activity.advance(page.length)
+      this.activity.advance(page.length)
     }
-    this.#activity.finish(`${purged} purged`)
+    this.activity.finish(`${purged} purged`)
     this.#nextSweepMs = performance.now() + SWEEP_INTERVAL_MS
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { Backoff, errorMessage } from '@quorate/base'
 import {
   type AddOptions,
   type CidString,
@@ -327,7 +327,7 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
       let mostBlocks = 0
       let blocker: string | undefined
       let checkAtMs = 0
-      for (let pauseMs = FIRST_PAUSE_MS; !either.aborted; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+      for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); !either.aborted; ) {
         const askedAtMs = performance.now()
         const answer: Answer = await statusOf(peer, either).catch(unreachable)
         if (either.aborted) return
@@ -358,8 +358,8 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
         onStatus?.(peer, status === 'pinned' ? undefined : () => blocker ?? causeOf(answer, idleMs))
         onChange()
         if (status === 'pinned') return
-        waitedMs += pauseMs
-        await pause(pauseMs, either)
+        waitedMs += backoff.ms
+        await backoff.wait(either)
       }
     }
     signal.addEventListener('abort', finish)
@@ -369,16 +369,4 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
   })
   signal.throwIfAborted()
   return copies
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = () => {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', done)
-      resolve()
-    }
-    const timer = setTimeout(done, ms)
-    signal.addEventListener('abort', done)
-  })
 }
