@@ -3,6 +3,7 @@
  * value and the allowed values.
  */
 
+import { formatContentPath, parseContentPath } from '@quorate/client'
 import yargs, { type Argv, type Options } from 'yargs'
 import { CtlError, errorMessage, type Io } from './io.ts'
 
@@ -85,6 +86,14 @@ export class Arguments {
     return value
   }
 
+  /** @param fallback - stands for an empty value. @throws {CtlError} if the value is none of the words */
+  choice<const T extends string>(name: string, words: readonly T[], fallback?: T): T {
+    const text = this.text(name) || (fallback ?? '')
+    const word = words.find((known) => known === text)
+    if (word !== undefined) return word
+    throw new CtlError(`option --${name} must be ${words.join(' or ')}, not ${JSON.stringify(text)}`)
+  }
+
   /** All values of an option that may be repeated. */
   all(name: string): string[] {
     const value = this.#values[name]
@@ -113,6 +122,22 @@ export function parseOption<T>(name: string, text: string, parse: (text: string)
       cause: error
     })
   }
+}
+
+/** Converts a CID or a path to a canonical path. @throws {CtlError} */
+export function readContent(text: string): string {
+  if (text.includes('://')) {
+    throw new CtlError(`${JSON.stringify(text)} is a link. Give its CID, or its path from /ipfs/ or /ipns/ on`)
+  }
+  return parseOption('CID or path', text, (given) =>
+    formatContentPath(parseContentPath(given.startsWith('/') ? given : `/ipfs/${given}`))
+  )
+}
+
+/** @throws {CtlError} */
+export function checkFollowed(path: string): void {
+  if (!path.startsWith('/ipns/'))
+    throw new CtlError(`only a path that begins with /ipns/ can be followed, not ${JSON.stringify(path)}`)
 }
 
 /** Users of `consul` write long options with one dash. yargs would read `-wan` as three short options. */

@@ -14,6 +14,8 @@ export interface Context {
   readonly signal: AbortSignal
   /** Prints one result and a newline: as JSON indented by four spaces, or as text made by `layout`. */
   print<T>(codec: Codec<T>, value: T, layout: (value: T) => string): Promise<void>
+  /** Prints each result as it arrives. */
+  printEach<T>(codec: Codec<T>, values: AsyncIterable<T>, layout: (value: T) => string): Promise<void>
   warn(message: string): Promise<void>
 }
 
@@ -25,18 +27,17 @@ export const jsonIndentSpaces = 4
  * @throws {CtlError} if a global option is invalid
  */
 export function createContext(args: Arguments, io: Io, datacenter = args.text('dc')): Context {
-  const encoding = args.text('encoding')
-  if (encoding !== 'text' && encoding !== 'json') {
-    throw new CtlError(`option --encoding must be text or json, not ${JSON.stringify(encoding)}`)
-  }
-  const json = encoding === 'json'
+  const json = args.choice('encoding', ['text', 'json']) === 'json'
+  const print: Context['print'] = async (codec, value, layout) =>
+    await io.writeOut(`${json ? encodeJson(codec.encode(value), jsonIndentSpaces) : layout(value)}\n`)
   return {
     client: connect(args, io, datacenter),
     io,
     json,
     signal: io.signal,
-    print: async (codec, value, layout) => {
-      await io.writeOut(`${json ? encodeJson(codec.encode(value), jsonIndentSpaces) : layout(value)}\n`)
+    print,
+    printEach: async (codec, values, layout) => {
+      for await (const value of values) await print(codec, value, layout)
     },
     warn: (message) => io.writeErr(`warning: ${message}\n`)
   }

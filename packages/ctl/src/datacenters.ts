@@ -14,9 +14,7 @@ async function datacentersOf(args: Arguments, io: Io): Promise<readonly string[]
   const text = args.text('dc')
   if (text === 'all') {
     const { client, signal } = createContext(args, io, '')
-    const names: string[] = []
-    for await (const { name } of client.datacenters({ signal })) names.push(name)
-    return names
+    return await Array.fromAsync(client.datacenters({ signal }), ({ name }) => name)
   }
   const names = text.split(',').map((name) => name.trim())
   if (names.includes('')) throw new CtlError(`option --dc contains an empty name: ${JSON.stringify(text)}`)

@@ -6,19 +6,11 @@ import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
 
 /** @param text - a peer ID, or the name of a member. @throws {CtlError} */
-export async function findPeer({ client, signal }: Context, text: string): Promise<string> {
+export async function findPeer(context: Context, text: string): Promise<string> {
   try {
     return parseOption('peer ID', text, parsePeerId)
   } catch (error) {
-    const found = new Set<string>()
-    try {
-      for await (const { id, peername } of client.peers({ signal })) if (text !== '' && peername === text) found.add(id)
-      // Gossip also has the names of members that do not answer.
-      for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
-    } catch {
-      throw error
-    }
-    const ids = [...found]
+    const ids = await membersNamed(context, text).catch(() => Promise.reject(error))
     if (ids.length === 1) return ids[0]!
     if (ids.length > 1)
       throw new CtlError(
@@ -27,4 +19,12 @@ export async function findPeer({ client, signal }: Context, text: string): Promi
     if (error instanceof Error) error.message += '. No member has this name either'
     throw error
   }
+}
+
+async function membersNamed({ client, signal }: Context, text: string): Promise<readonly string[]> {
+  const found = new Set<string>()
+  for await (const { id, peername } of client.peers({ signal })) if (text !== '' && peername === text) found.add(id)
+  // Gossip also has the names of members that do not answer.
+  for await (const { id, name } of client.members({ signal })) if (name === text) found.add(id)
+  return [...found]
 }

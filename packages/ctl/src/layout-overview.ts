@@ -1,5 +1,6 @@
 /** Formats the overview of `top` as lines. Called by `commands/top.ts`. */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type ClusterOverview,
   describeAlert,
@@ -10,7 +11,7 @@ import {
   type StatsEvent,
   summarize
 } from '@quorate/client'
-import { layoutBytes, layoutRelativeTime, printable } from './layout.ts'
+import { layoutRelativeTime, printable } from './layout.ts'
 
 export interface Screen {
   readonly columns: number
@@ -37,7 +38,7 @@ export function layoutOverview(
   history: readonly StatsEvent[],
   { columns, answeredMs, nowMs }: Screen
 ): readonly string[] {
-  const { pins, members, leader, alerts, stats } = overview
+  const { pins, members, alerts, stats } = overview
   if (nowMs - answeredMs > SILENCE_MS && members.length === 0) return [red('! The peer does not answer. Trying again…')]
   if (members.length === 0) return [quiet('Asking the peer…')]
   const { level, text } = summarize(overview)
@@ -49,6 +50,21 @@ export function layoutOverview(
     ...(copies.pending > 0 ? [`${count(copies.pending)} being made`] : []),
     ...(copies.failed > 0 ? [yellow(`${count(copies.failed)} failed`)] : [])
   ]
+  const lines = [`${marks[level]} ${bold(printable(text))}`, `  ${numbers.join(' · ')}`]
+  if (nowMs - answeredMs > SILENCE_MS)
+    lines.push(yellow(`! Last answer ${layoutRelativeTime(answeredMs, nowMs)}. The numbers are old.`))
+  lines.push('', ...layoutPeers(overview, columns), '', ...layoutCharts(stats, history, columns))
+  if (alerts.length > 0) lines.push('', quiet('  ALERTS'))
+  for (const alert of alerts.slice(0, MAX_ALERTS))
+    lines.push(
+      `${yellow('!')} ${printable(describeAlert(alert, members))} ${quiet(layoutRelativeTime(alert.triggeredAtMs, nowMs))}`
+    )
+  if (alerts.length > MAX_ALERTS) lines.push(`  ${alerts.length - MAX_ALERTS} more: quorate-ctl health alerts`)
+  if (copies.failed > 0) lines.push('', '  Why copies fail: quorate-ctl status --filter error')
+  return lines
+}
+
+function layoutPeers({ members, leader, alerts, stats }: ClusterOverview, columns: number): readonly string[] {
   const statsOf = new Map((stats?.peers ?? []).map((peer) => [peer.id, peer]))
   const names = new Map(members.map((member) => [member.id, printable(nameOf(member))]))
   const longest = Math.max(4, ...[...names.values()].map((name) => name.length))
@@ -56,10 +72,7 @@ export function layoutOverview(
   const barWidth = Math.min(MAX_BAR, Math.max(5, columns - OTHER_COLUMNS - nameWidth))
   const row = (name: string, role: string, health: string, disk: string, copies: string, lag: string): string =>
     `  ${name.padEnd(nameWidth)}  ${role.padEnd(6)}  ${health}  ${disk.padEnd(barWidth + 17)} ${copies.padStart(9)} ${lag.padStart(6)}`
-  const lines = [`${marks[level]} ${bold(printable(text))}`, `  ${numbers.join(' · ')}`]
-  if (nowMs - answeredMs > SILENCE_MS)
-    lines.push(yellow(`! Last answer ${layoutRelativeTime(answeredMs, nowMs)}. The numbers are old.`))
-  lines.push('', quiet(row('PEER', 'ROLE', 'HEALTH   ', 'DISK', 'COPIES', 'LAG')))
+  const lines = [quiet(row('PEER', 'ROLE', 'HEALTH   ', 'DISK', 'COPIES', 'LAG'))]
   for (const member of members) {
     const own = statsOf.get(member.id)
     const isLost = member.status === 'failed' || (own?.error ?? '') !== ''
@@ -78,11 +91,18 @@ export function layoutOverview(
       )
     )
   }
-  lines.push('')
+  return lines
+}
+
+function layoutCharts(
+  stats: ClusterOverview['stats'],
+  history: readonly StatsEvent[],
+  columns: number
+): readonly string[] {
   const chart = (name: string, value: string, values: readonly (number | undefined)[]): string =>
     `  ${name.padEnd(20)} ${value.padStart(9)}  ${green(sparkline(values.slice(-Math.max(10, columns - 36))))}`
   const latency = history.findLast(({ commitLatencyMs }) => commitLatencyMs !== undefined)?.commitLatencyMs
-  lines.push(
+  return [
     chart(
       'New pins per second',
       stats?.pinsPerSecond.toFixed(1) ?? '–',
@@ -93,15 +113,7 @@ export function layoutOverview(
       latency === undefined ? '–' : `${latency.toFixed(1)} ms`,
       history.map(({ commitLatencyMs }) => commitLatencyMs)
     )
-  )
-  if (alerts.length > 0) lines.push('', quiet('  ALERTS'))
-  for (const alert of alerts.slice(0, MAX_ALERTS))
-    lines.push(
-      `${yellow('!')} ${printable(describeAlert(alert, members))} ${quiet(layoutRelativeTime(alert.triggeredAtMs, nowMs))}`
-    )
-  if (alerts.length > MAX_ALERTS) lines.push(`  ${alerts.length - MAX_ALERTS} more: quorate-ctl health alerts`)
-  if (copies.failed > 0) lines.push('', '  Why copies fail: quorate-ctl status --filter error')
-  return lines
+  ]
 }
 
 const cut = (text: string, width: number): string => (text.length > width ? `${text.slice(0, width - 1)}…` : text)
@@ -117,7 +129,7 @@ function layoutDisk(disk: PeerStats['disk'], width: number): string {
   if (disk === undefined) return '–'
   const filled = Math.round((width * disk.usedBytes) / Math.max(1, disk.totalBytes))
   const bar = '█'.repeat(Math.min(width, filled)).padEnd(width, '░')
-  return `${bar} ${`${layoutBytes(disk.usedBytes)} of ${layoutBytes(disk.totalBytes)}`.padStart(16)}`
+  return `${bar} ${`${formatBytes(disk.usedBytes)} of ${formatBytes(disk.totalBytes)}`.padStart(16)}`
 }
 
 /** One character for each value; a space where nothing is known. */

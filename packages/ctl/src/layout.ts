@@ -2,6 +2,7 @@
  * Formats results as text, in the layouts of `ipfs-cluster-ctl`, because scripts parse them. The texts have no newline at the end.
  */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type AddedOutput,
   type Alert,
@@ -42,19 +43,6 @@ export function layoutPeer(peer: PeerInfo): string {
   return lines.join('\n')
 }
 
-/** SI units, as IPFS Cluster prints sizes: `59 kB`, and one digit after the point below ten units: `1.2 kB`. */
-export function layoutBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB']
-  let value = Math.max(0, bytes)
-  let unit = 0
-  while (value >= 1000 && unit < units.length - 1) {
-    value /= 1000
-    unit++
-  }
-  const digits = unit > 0 && Math.round(value * 10) < 100 ? value.toFixed(1) : String(Math.round(value))
-  return `${digits} ${units[unit]}`
-}
-
 /** `27 seconds from now`, `1 minute ago`. */
 export function layoutRelativeTime(ms: number, nowMs: number): string {
   const seconds = Math.round(Math.abs(ms - nowMs) / 1000)
@@ -71,7 +59,7 @@ export function layoutRelativeTime(ms: number, nowMs: number): string {
 }
 
 export function layoutMetric(metric: PeerMetric, nowMs: number): string {
-  const value = metric.name === 'freespace' && metric.weight > 0 ? layoutBytes(metric.weight) : printable(metric.value)
+  const value = metric.name === 'freespace' && metric.weight > 0 ? formatBytes(metric.weight) : printable(metric.value)
   return `${metric.peer} | ${printable(metric.name)}: ${value} | Expires in: ${layoutRelativeTime(metric.expireAtMs, nowMs)}`
 }
 
@@ -86,7 +74,7 @@ export function layoutBandwidth(bandwidth: BandwidthByProtocol): string {
     .map((protocol) => {
       const { totalIn, totalOut, rateIn, rateOut } = bandwidth[protocol]!
       return (
-        `${printable(protocol).padStart(25)}: In: ${layoutBytes(totalIn).padStart(7)}. Out: ${layoutBytes(totalOut).padStart(7)}. ` +
+        `${printable(protocol).padStart(25)}: In: ${formatBytes(totalIn).padStart(7)}. Out: ${formatBytes(totalOut).padStart(7)}. ` +
         `RateIn: ${rateIn.toFixed(2)}B/s. RateOut: ${rateOut.toFixed(2)}B/s`
       )
     })

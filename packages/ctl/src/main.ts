@@ -5,7 +5,7 @@
  */
 
 import { Arguments } from './arguments.ts'
-import { type Command, commandGroups, commandTable, findCommand } from './command-table.ts'
+import { type Command, type FoundCommand, findCommand, visibleCommands } from './command-table.ts'
 import { createContext } from './context.ts'
 import { expandLeadingFlags, globalOptions, programName } from './global-options.ts'
 import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
@@ -31,27 +31,18 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
   if (asksHelp) [first, ...after] = after
   if (first === undefined) {
     const global = await Arguments.parse(flags, { options: globalOptions({ short: true }), usage: '', io })
-    if (global.flag('version')) return await printVersion(io)
-    await io.writeOut(await helpFor('', io))
-    return exitCodes.ok
+    return global.flag('version')
+      ? await printVersion(io)
+      : await printHelp('', 'Command line client of a Quorate peer.', io)
   }
-  const found = findCommand([first, ...after])
+  const found = await findCommand([first, ...after])
   if (found === undefined) throw unknownCommand(first)
-  if (found.type === 'group') {
-    const [next] = found.rest
-    if (next !== undefined && !next.startsWith('-')) throw unknownCommand(next)
-    if (next !== undefined && next !== '--help' && next !== '-h') {
-      throw new CtlError(
-        `"${found.name}" takes no option ${next}; it needs a command: ${programName} ${found.name} --help`
-      )
-    }
-    await io.writeOut(await helpFor(found.name, io))
-    return exitCodes.ok
-  }
-  const command: Command = await found.entry.load()
+  if (found.type === 'group') return await printGroupHelp(found, io)
+  const { name, describe, command } = found
+  const operands = command.operands ?? { usage: '', min: 0, max: 0 }
   const args = await Arguments.parse([...flags, ...found.rest], {
     options: { ...inGroup('Options:', command.options), ...globalOptions({ short: false }) },
-    usage: `${programName} ${found.entry.name} ${command.operands.usage}\n\n${found.entry.describe}`,
+    usage: `${programName} ${name} ${operands.usage}\n\n${describe}`,
     io
   })
   // Read first, so that errors in other options are already printed in this format.
@@ -61,16 +52,16 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
     return exitCodes.ok
   }
   if (args.flag('version')) return await printVersion(io)
-  checkOperands(found.entry.name, command, args.operands)
+  checkOperands(name, operands, args.operands)
   if (args.text('dc') === 'all' || args.text('dc').includes(',')) {
     const { runInEach } = await import('./datacenters.ts')
-    return await runInEach(found.entry.name, command, args, io)
+    return await runInEach(name, command, args, io)
   }
   await command.run(args, createContext(args, io))
   return exitCodes.ok
 }
 
-function inGroup(group: string, options: Command['options']): Command['options'] {
+function inGroup(group: string, options: Command['options'] = {}): Command['options'] {
   return Object.fromEntries(Object.entries(options).map(([name, option]) => [name, { ...option, group }]))
 }
 
@@ -80,27 +71,36 @@ function unknownCommand(word: string): CtlError {
   })
 }
 
-function checkOperands(name: string, command: Command, operands: readonly string[]): void {
-  const { min, max, usage } = command.operands
+function checkOperands(
+  name: string,
+  { min, max, usage }: NonNullable<Command['operands']>,
+  operands: readonly string[]
+): void {
   if (operands.length >= min && operands.length <= max) return
   const count = operands.length === 0 ? 'none' : `${operands.length}: ${operands.join(' ')}`
   const wanted = max === 0 ? 'no arguments' : `the arguments ${usage}`
   throw new CtlError(`"${name}" takes ${wanted}, but was given ${count}`)
 }
 
-/** The help for all commands, or for one group. */
-async function helpFor(group: string, io: Io): Promise<string> {
-  const prefix = group === '' ? '' : `${group} `
-  const describe = group === '' ? 'Command line client of a Quorate peer.' : (commandGroups.get(group) ?? '')
+async function printGroupHelp({ name, describe, rest: [next] }: FoundCommand, io: Io): Promise<ExitCode> {
+  if (next !== undefined && !next.startsWith('-')) throw unknownCommand(next)
+  if (next !== undefined && next !== '--help' && next !== '-h')
+    throw new CtlError(`"${name}" takes no option ${next}; it needs a command: ${programName} ${name} --help`)
+  return await printHelp(`${name} `, describe, io)
+}
+
+/** The help for the commands whose names begin with `prefix`. */
+async function printHelp(prefix: string, describe: string, io: Io): Promise<ExitCode> {
   const args = await Arguments.parse([], {
     options: globalOptions({ short: true }),
     usage: `${programName} [global options] ${prefix}<command> [options] [arguments]\n\n${describe}`,
     io,
-    commands: commandTable
-      .filter(({ name, hidden }) => hidden !== true && name.startsWith(prefix))
+    commands: (await visibleCommands())
+      .filter(({ name }) => name.startsWith(prefix))
       .map(({ name, describe }) => [name, describe])
   })
-  return `${await args.help()}\n`
+  await io.writeOut(`${await args.help()}\n`)
+  return exitCodes.ok
 }
 
 async function printVersion(io: Io): Promise<ExitCode> {

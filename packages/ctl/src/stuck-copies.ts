@@ -39,6 +39,23 @@ function blockerOf(peer: string, { peerMap }: GlobalPinInfo, checks: readonly No
   return reasons.includes(undefined) ? undefined : reasons[0]
 }
 
+/** @returns the copies, in which those behind a blocked port have failed, and a warning for each that is stuck */
+function explainStuck(
+  before: GlobalPinInfo,
+  info: GlobalPinInfo,
+  checks: readonly NodeCheck[]
+): Pick<GlobalPinInfo, 'peerMap'> & { readonly warnings: readonly string[] } {
+  const peerMap = { ...info.peerMap }
+  const warnings: string[] = []
+  for (const peer of stuckPeers(before, info)) {
+    const copy = peerMap[peer]!
+    const blocker = blockerOf(peer, info, checks)
+    if (blocker !== undefined) peerMap[peer] = { ...copy, status: 'pin_error', error: blocker }
+    warnings.push(`${copy.peername || peer} receives no block${blocker ? `, because ${blocker}` : ''}. Still waiting`)
+  }
+  return { peerMap, warnings }
+}
+
 /**
  * Warns once about each copy that is stuck. Never resolves, and rejects when the signal aborts.
  *
@@ -62,14 +79,7 @@ export async function watchStuckCopies(
       // An earlier release has no checks. The warning is true without them.
     }
     const info = await client.status(cid, { signal })
-    const peerMap = { ...info.peerMap }
-    const warnings: string[] = []
-    for (const peer of stuckPeers(before, info)) {
-      const copy = peerMap[peer]!
-      const blocker = blockerOf(peer, info, checks)
-      if (blocker !== undefined) peerMap[peer] = { ...copy, status: 'pin_error', error: blocker }
-      warnings.push(`${copy.peername || peer} receives no block${blocker ? `, because ${blocker}` : ''}. Still waiting`)
-    }
+    const { peerMap, warnings } = explainStuck(before, info, checks)
     const verdict = judgeProgress({ ...info, peerMap }, target)
     if (mayFail && verdict.type === 'failed') throw new WaitFailedError(printable(verdict.reason), info)
     for (const warning of warnings.filter((text) => !reported.has(text))) {

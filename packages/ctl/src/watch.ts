@@ -3,7 +3,7 @@
  * so it continues after a restart of the peer.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import {
   formatTime,
   type GlobalPinInfo,
@@ -70,6 +70,6 @@ async function repeat({ signal, warn }: Context, ask: () => Promise<void>): Prom
       reached = false
     }
     const pauseMs = Math.max(INTERVAL_MS, PAUSE_PER_ANSWER * (performance.now() - beganMs))
-    await delay(pauseMs, undefined, { signal }).catch(() => undefined)
+    await pause(pauseMs, signal)
   }
 }

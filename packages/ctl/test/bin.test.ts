@@ -23,7 +23,7 @@ describe('the program', () => {
     assert.match(out, /^quorate-ctl \[global options\] <command>/)
   })
 
-  it('loads neither fetch nor the progress bar nor other commands to run one', async () => {
+  it('loads neither fetch nor the progress bar nor the commands of other subjects to run one', async () => {
     const script = `
       import { registerHooks } from 'node:module'
       const loaded = []
@@ -41,7 +41,7 @@ describe('the program', () => {
         error === null ? resolve(text) : reject(error)
       )
     })
-    assert.deepEqual(JSON.parse(out), { code: 1, commands: ['id.ts'], heavy: [], fetch: [] })
+    assert.deepEqual(JSON.parse(out), { code: 1, commands: ['node.ts'], heavy: [], fetch: [] })
   })
 
   it('ends with 1 when the host cannot be reached', async () => {

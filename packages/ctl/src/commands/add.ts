@@ -22,22 +22,14 @@ const defaultHash = 'sha2-256'
 /** Converts the arguments to options of the API. @throws {CtlError} */
 function readAddFlags(args: Arguments): Partial<AddOptions> {
   const hash = args.text('hash').toLowerCase()
-  const profile = args.text('profile') || undefined
-  if (profile !== undefined && profile !== 'unixfs-v0-2015' && profile !== 'unixfs-v1-2025')
-    throw new CtlError(`option --profile must be unixfs-v0-2015 or unixfs-v1-2025, not ${JSON.stringify(profile)}`)
+  const profile = args.text('profile') ? args.choice('profile', ['unixfs-v0-2015', 'unixfs-v1-2025']) : undefined
   const defaults = addDefaultsOf(profile)
   const askedVersion = args.text('cid-version') === '' ? defaults.cidVersion : args.integer('cid-version')
   // Version 0 CIDs support only SHA2-256.
   const cidVersion = hash === defaultHash ? askedVersion : 1
   if (cidVersion !== 0 && cidVersion !== 1) throw new CtlError(`option --cid-version must be 0 or 1, not ${cidVersion}`)
-  const format = args.text('format') || 'unixfs'
-  if (format !== 'unixfs' && format !== 'car') {
-    throw new CtlError(`option --format must be unixfs or car, not ${JSON.stringify(format)}`)
-  }
-  const layout = args.text('layout') || 'balanced'
-  if (layout !== 'balanced' && layout !== 'trickle') {
-    throw new CtlError(`option --layout must be balanced or trickle, not ${JSON.stringify(layout)}`)
-  }
+  const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
+  const layout = args.choice('layout', ['balanced', 'trickle'], 'balanced')
   const wrapWithDirectory = args.flag('wrap-with-directory') || args.operands.length > 1
   if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
   return {

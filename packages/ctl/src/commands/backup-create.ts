@@ -1,11 +1,12 @@
 /** `backup create`: copies the pins and the content of the cluster to a folder or a bucket. */
 
 import { type CreateProgress, clusterSource, createBackup } from '@quorate/backup'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { backupJson, counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutBytes, printable } from '../layout.ts'
+import { printable } from '../layout.ts'
 
 const doing = 'backing up'
 
@@ -30,7 +31,7 @@ export const backupCreate: Command = {
     const json = { ...backupJson(backup), new_block_count: newBlockCount, new_bytes: newBytes, missing, warnings }
     await printResult(context, json, [
       ...linesOf('missing', missing, (pin) => `${layoutNamedPin(pin)}: block ${pin.block}: ${pin.reason}`),
-      `saved backup ${backup.id} in ${name}: ${counted(backup.pinCount, 'pin')}, ${layoutBytes(backup.bytes)}, of which ${layoutBytes(newBytes)} are new`
+      `saved backup ${backup.id} in ${name}: ${counted(backup.pinCount, 'pin')}, ${formatBytes(backup.bytes)}, of which ${formatBytes(newBytes)} are new`
     ])
     if (backup.namesLeftOut !== undefined)
       await context.warn(
@@ -47,5 +48,5 @@ function describe({ phase, pinCount, totalPinCount, newBlockCount, newBytes }: C
   const pins = `${pinCount} of ${counted(totalPinCount, 'pin')}`
   return phase === 'pins'
     ? `reading ${pins}`
-    : `${pins} | ${counted(newBlockCount, 'new block')} | ${layoutBytes(newBytes)}`
+    : `${pins} | ${counted(newBlockCount, 'new block')} | ${formatBytes(newBytes)}`
 }

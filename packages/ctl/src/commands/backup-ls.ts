@@ -1,13 +1,14 @@
 /** `backup ls`: lists the finished backups of a target. It needs no peer. */
 
 import { type BackupInfo, listBackups } from '@quorate/backup'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { formatTime } from '@quorate/client'
 import { backupJson, counted, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { layoutColumns } from '../consul.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutBytes, printable } from '../layout.ts'
+import { printable } from '../layout.ts'
 
 const doing = 'listing backups'
 
@@ -42,7 +43,7 @@ const row = (
   formatTime(timeMs - (timeMs % 1000)),
   cluster,
   String(pinCount),
-  layoutBytes(bytes),
+  formatBytes(bytes),
   extraKinds.join(',') || '-',
   isComplete ? 'complete' : `lacks content of ${counted(missingCount, 'pin')}`
 ]

@@ -1,11 +1,12 @@
 /** `backup prune`: removes old backups, and the blocks that no other needs. It needs no peer. */
 
 import { pruneBackups } from '@quorate/backup'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError } from '../io.ts'
-import { layoutBytes, printable } from '../layout.ts'
+import { printable } from '../layout.ts'
 
 export const backupPrune: Command = {
   options: {
@@ -44,12 +45,12 @@ export const backupPrune: Command = {
     const hasRule = remove.length > 0 || Object.values(keep).some((value) => value > 0)
     const [removes, frees] = dryRun ? ['would remove', 'free'] : ['removed', 'freed']
     const bytes = { freed_bytes: freedBytes, hidden_bytes: hiddenBytes }
-    const hidden = `note: the bucket keeps deleted files as old versions, so ${layoutBytes(hiddenBytes)} are freed only when a lifecycle rule removes them`
+    const hidden = `note: the bucket keeps deleted files as old versions, so ${formatBytes(hiddenBytes)} are freed only when a lifecycle rule removes them`
     await printResult(context, { dry_run: dryRun, kept: kept.map(({ id }) => id), removed, ...bytes }, [
       ...linesOf(removes, removed),
       ...(hasRule ? [] : ['note: without an option such as --keep-daily 7, all backups stay']),
       ...(hiddenBytes > 0 ? [hidden] : []),
-      `${removes} ${removed.length} of ${counted(removed.length + kept.length, 'backup')}, and ${frees} ${layoutBytes(freedBytes)}`
+      `${removes} ${removed.length} of ${counted(removed.length + kept.length, 'backup')}, and ${frees} ${formatBytes(freedBytes)}`
     ])
   }
 }

@@ -1,11 +1,11 @@
 /** `backup restore`: gives the cluster the pins and the content of a backup. It removes no pin. */
 
 import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorate/backup'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutBytes } from '../layout.ts'
 
 const doing = 'restoring'
 
@@ -33,7 +33,7 @@ export const backupRestore: Command = {
     const options = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
     const report = await withTarget(args, context, { doing }, ({ target, status, onWait }) => {
       const onProgress = ({ pins, totalPins, bytes }: RestoreProgress): void =>
-        status.show(() => `${pins} of ${counted(totalPins, 'pin')} | ${layoutBytes(bytes)}`)
+        status.show(() => `${pins} of ${counted(totalPins, 'pin')} | ${formatBytes(bytes)}`)
       const ports = { target, destination: clusterDestination(context.client) }
       return restoreBackup(ports, { ...options, expired: ofExpired, onProgress, onWait }, context.signal)
     })
@@ -48,7 +48,7 @@ export const backupRestore: Command = {
         layoutNamedPin
       ),
       ...linesOf('note', notes),
-      `restored ${counted(restored, 'pin')} and ${layoutBytes(bytes)} from backup ${backup}${present > 0 ? `; the cluster had ${present} already` : ''}`
+      `restored ${counted(restored, 'pin')} and ${formatBytes(bytes)} from backup ${backup}${present > 0 ? `; the cluster had ${present} already` : ''}`
     ])
     if (damage.length + failed.length === 0) return
     const problems = [

@@ -1,11 +1,11 @@
 /** `backup verify`: checks that the backups of a target can be restored. It needs no peer. */
 
 import { type VerifyProgress, verifyBackups } from '@quorate/backup'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { counted, layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { layoutBytes } from '../layout.ts'
 
 const doing = 'verifying'
 
@@ -32,7 +32,7 @@ export const backupVerify: Command = {
     if (options.quick && options.part) throw new CtlError('--quick reads no content, so it does not go with --part')
     const report = await withTarget(args, context, { doing }, async ({ target, status, keyDamage, onWait }) => {
       const onProgress = ({ files, totalFiles, bytes }: VerifyProgress): void =>
-        status.show(() => `${files} of ${counted(totalFiles, 'file')} | ${layoutBytes(bytes)}`)
+        status.show(() => `${files} of ${counted(totalFiles, 'file')} | ${formatBytes(bytes)}`)
       const found = await verifyBackups(target, { ...options, onProgress, onWait }, context.signal)
       return { ...found, damage: [...keyDamage.map((reason) => ({ path: 'keys', reason })), ...found.damage] }
     })
@@ -47,7 +47,7 @@ export const backupVerify: Command = {
         (pin) => `${layoutNamedPin(pin)} of ${pin.backups.join(', ')}: ${pin.reason}`
       ),
       ...linesOf('note', notes),
-      `checked ${counted(backups, 'backup')}, ${counted(files, 'file')}, ${layoutBytes(bytes)}${isGood && coldFiles === 0 ? ': no damage' : ''}`
+      `checked ${counted(backups, 'backup')}, ${counted(files, 'file')}, ${formatBytes(bytes)}${isGood && coldFiles === 0 ? ': no damage' : ''}`
     ])
     if (isGood && coldFiles === 0) return
     if (isGood)

@@ -31,7 +31,6 @@ complete -c ${programName} -f -a '(set -l found (${programName} complete -- (com
 }
 
 export const completion: Command = {
-  options: {},
   operands: { usage: '<bash|zsh|fish>', min: 1, max: 1 },
   run: async (args, { io }) => {
     const [shell = ''] = args.operands
@@ -45,21 +44,23 @@ export const completion: Command = {
 /** The words that can take the place of the last one. */
 export async function completionsOf(
   words: readonly string[],
-  commandTable: readonly CommandEntry[],
-  findCommand: (words: readonly string[]) => FoundCommand | undefined
+  commands: readonly CommandEntry[],
+  findCommand: (words: readonly string[]) => Promise<FoundCommand | undefined>
 ): Promise<readonly string[]> {
   const last = words.at(-1) ?? ''
   const before = expandLeadingFlags(words.slice(0, -1)).rest
-  const found = before.length === 0 ? undefined : findCommand(before)
+  const found = before.length === 0 ? undefined : await findCommand(before)
   const globals = Object.keys(globalOptions({ short: false }))
-  return (await candidates()).filter((word) => word.startsWith(last)).sort()
+  return candidates()
+    .filter((word) => word.startsWith(last))
+    .sort()
 
-  async function candidates(): Promise<readonly string[]> {
+  function candidates(): readonly string[] {
     if (last.startsWith('-')) {
-      const own = found?.type === 'command' ? Object.keys((await found.entry.load()).options) : []
+      const own = found?.type === 'command' ? Object.keys(found.command.options ?? {}) : []
       return [...own, ...globals].map((name) => `--${name}`)
     }
-    const visible = commandTable.filter(({ hidden }) => hidden !== true).map(({ name }) => name.split(' '))
+    const visible = commands.map(({ name }) => name.split(' '))
     if (before.length === 0) return [...new Set(visible.map(([first]) => first!))]
     if (found?.type !== 'group' || before.length > 1) return []
     return visible.flatMap(([first, second]) => (first === found.name && second !== undefined ? [second] : []))

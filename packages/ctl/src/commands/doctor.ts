@@ -1,5 +1,6 @@
 /** `doctor`: checks the cluster as one peer sees it, and prints for each problem what to do. Not a command of `ipfs-cluster-ctl`. */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
 import type { Command } from '../command-table.ts'
 import { openApis } from '../doctor/access.ts'
@@ -10,7 +11,7 @@ import { type Finding, fine, listNames, problem, unknown } from '../doctor/findi
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { exitCodes, QuietExit } from '../io.ts'
-import { layoutBytes, printable } from '../layout.ts'
+import { printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
 
 /** Expiring pins, certificates and tokens need clocks that agree. An answer may take a part of this time. */
@@ -184,7 +185,7 @@ function disk(facts: Facts): Finding[] {
     return [
       problem(
         'disk',
-        `${nameOf(facts, peer)} has ${layoutBytes(free)} left of ${layoutBytes(free + used)}`,
+        `${nameOf(facts, peer)} has ${formatBytes(free)} left of ${formatBytes(free + used)}`,
         'delete unpinned blocks: quorate-ctl ipfs gc, with cluster.keep_removed after quorate-ctl pin purge. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
       )
     ]
@@ -247,8 +248,6 @@ function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice
 }
 
 export const doctor: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
   run: async (_args, context) => {
     let findings: readonly Finding[]
     try {

@@ -21,7 +21,6 @@ export const events: Command = {
     },
     after: { type: 'string', default: '', describe: 'Begin after this log index, which --enc=json prints as "index"' }
   },
-  operands: { usage: '', min: 0, max: 0 },
   run: async (args, { client, io, json, signal }) => {
     const types = args.text('types').split(',').filter(Boolean).map(readType)
     const after = args.text('after') === '' ? undefined : args.integer('after')

@@ -20,8 +20,6 @@ export function layoutInfo(sections: InfoSections): string {
 }
 
 export const info: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
   run: async (_args, { client, io, json, signal }) => {
     const { id, version } = await client.id({ signal })
     const agent = await client.agent({ signal })

@@ -47,12 +47,10 @@ export const members: Command = {
     detailed: { type: 'boolean', describe: 'Show all tags of the nodes' },
     status: { type: 'string', describe: 'Show only nodes whose status matches this regular expression' }
   },
-  operands: { usage: '', min: 0, max: 0 },
   run: likeConsul('retrieving members', async (args, context) => {
     const { client, signal } = context
     const pattern = parseOption('--status', args.text('status'), (text) => new RegExp(text))
-    const all: GroupMember[] = []
-    for await (const member of client.members({ signal, wan: args.flag('wan') })) all.push(member)
+    const all = await Array.fromAsync(client.members({ signal, wan: args.flag('wan') }))
     if (all.length === 0 && args.flag('wan')) {
       const { role } = await client.agent({ signal })
       await context.io.writeErr(`${role === 'client' ? NO_POOL_ON_CLIENT : NO_POOL_ON_SERVER}\n`)

@@ -13,7 +13,7 @@ import {
   newKeyQuery,
   parseDuration
 } from '@quorate/client'
-import type { Command } from '../command-table.ts'
+import type { CommandEntry } from '../command-table.ts'
 import { CtlError, errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'
 
@@ -39,64 +39,6 @@ function layoutName({ label, name, published, announcement, content }: ClusterNa
   return printable(columns.join(' | ')) + (content.advice === '' ? '' : `\n    → ${printable(content.advice)}`)
 }
 
-export const nameLs: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
-  run: async (_args, { client, signal, print }) => {
-    for (const name of await client.names.list({ signal })) await print(clusterNameCodec, name, layoutName)
-  }
-}
-
-export const nameCreate: Command = {
-  options: {
-    type: { type: 'string', default: 'ed25519', describe: 'The type of the key: ed25519 or rsa' },
-    size: { type: 'string', describe: 'The bits of an RSA key: 2048, 3072 or 4096' }
-  },
-  operands: oneName,
-  run: async (args, { client, signal, print }) => {
-    const { keyType } = args.parsed('type', (type) => newKeyQuery.read(new URLSearchParams({ type })))
-    const bits = args.has('size') ? args.integer('size') : undefined
-    await print(clusterNameCodec, await client.names.create(args.operands[0]!, { keyType, bits, signal }), layoutName)
-  }
-}
-
-export const namePublish: Command = {
-  options: {
-    ttl: { type: 'string', describe: 'How long others may cache the value [default: as before, or 1m]' },
-    lifetime: { type: 'string', describe: 'How long each record is valid [default: as before, or 48h]' }
-  },
-  operands: { usage: '<label> <CID or path>', min: 2, max: 2 },
-  run: async (args, { client, signal, print }) => {
-    const [ttlMs, lifetimeMs] = ['ttl', 'lifetime'].map((name) =>
-      args.has(name) ? args.parsed(name, parseDuration) : undefined
-    )
-    const name = await client.names.publish(args.operands[0]!, args.operands[1]!, { ttlMs, lifetimeMs, signal })
-    await print(clusterNameCodec, name, layoutName)
-  }
-}
-
-export const nameRename: Command = {
-  options: {},
-  operands: { usage: '<label> <new label>', min: 2, max: 2 },
-  run: async ({ operands }, { client, signal, print }) =>
-    await print(clusterNameCodec, await client.names.rename(operands[0]!, operands[1]!, { signal }), layoutName)
-}
-
-export const nameRm: Command = {
-  options: { yes: { type: 'boolean', describe: 'Confirm that the key is deleted, which cannot be undone' } },
-  operands: oneName,
-  run: async (args, { client, signal, print }) => {
-    const which = args.operands[0]!
-    if (!args.flag('yes'))
-      throw new CtlError(
-        `removing ${JSON.stringify(which)} deletes its key, and cannot be undone. "name export" saves the key. Add --yes to remove it`
-      )
-    await print(clusterNameCodec, await client.names.remove(which, { signal }), ({ label, name }) =>
-      printable(`${label} | /ipns/${name} | removed. Its content and versions stay pinned`)
-    )
-  }
-}
-
 async function readKeyFile(path: string, signal: AbortSignal): Promise<Uint8Array> {
   const doing = `reading ${path}`
   let bytes = Buffer.alloc(0)
@@ -112,40 +54,114 @@ async function readKeyFile(path: string, signal: AbortSignal): Promise<Uint8Arra
   return bytes
 }
 
-export const nameImport: Command = {
-  options: {},
-  operands: { usage: '<label> <key file, or - for standard input>', min: 2, max: 2 },
-  run: async ({ operands }, { client, signal, print }) => {
-    const key = await readKeyFile(operands[1]!, signal)
-    await print(clusterNameCodec, await client.names.import(operands[0]!, key, { signal }), layoutName)
-  }
-}
-
-export const nameExport: Command = {
-  options: {
-    output: {
-      alias: 'o',
-      type: 'string',
-      describe: 'A new file, or - to print a PEM key [default: <label>.key or .pem]'
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'name create',
+    describe: 'Create an IPNS name, whose key stays on the servers',
+    options: {
+      type: { type: 'string', default: 'ed25519', describe: 'The type of the key: ed25519 or rsa' },
+      size: { type: 'string', describe: 'The bits of an RSA key: 2048, 3072 or 4096' }
     },
-    format: { type: 'string', default: keyFormats[0], describe: keyFormats.join(' or ') }
+    operands: oneName,
+    run: async (args, { client, signal, print }) => {
+      const { keyType } = args.parsed('type', (type) => newKeyQuery.read(new URLSearchParams({ type })))
+      const bits = args.has('size') ? args.integer('size') : undefined
+      await print(clusterNameCodec, await client.names.create(args.operands[0]!, { keyType, bits, signal }), layoutName)
+    }
   },
-  operands: oneName,
-  run: async (args, { client, signal, io }) => {
-    const which = args.operands[0]!
-    const { format } = args.parsed('format', (text) => keyFormatQuery.read(new URLSearchParams({ format: text })))
-    const isText = format === 'pem-pkcs8-cleartext'
-    const path = args.text('output') || `${which.split('/').at(-1)}.${isText ? 'pem' : 'key'}`
-    if (path === '-' && !isText) throw new CtlError('option --output - needs --format pem-pkcs8-cleartext')
-    const key = await client.names.export(which, { format, signal })
-    if (path === '-') return await io.writeOut(Buffer.from(key).toString())
-    // An existing file may be the only copy of another key, and others may be able to read it.
-    await writeFile(path, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
-      const reason = cause.code === 'EEXIST' ? 'it exists. Choose another file with --output' : errorMessage(cause)
-      throw new CtlError(reason, { doing: `writing ${path}`, cause })
-    })
-    await io.writeErr(
-      `saved the key in ${printable(path)}. It is not encrypted, and lets anybody publish under the name\n`
-    )
+  {
+    name: 'name publish',
+    describe: 'Point a name to a CID or path, without pinning it',
+    options: {
+      ttl: { type: 'string', describe: 'How long others may cache the value [default: as before, or 1m]' },
+      lifetime: { type: 'string', describe: 'How long each record is valid [default: as before, or 48h]' }
+    },
+    operands: { usage: '<label> <CID or path>', min: 2, max: 2 },
+    run: async (args, { client, signal, print }) => {
+      const [ttlMs, lifetimeMs] = ['ttl', 'lifetime'].map((name) =>
+        args.has(name) ? args.parsed(name, parseDuration) : undefined
+      )
+      const name = await client.names.publish(args.operands[0]!, args.operands[1]!, { ttlMs, lifetimeMs, signal })
+      await print(clusterNameCodec, name, layoutName)
+    }
+  },
+  {
+    name: 'name ls',
+    describe: 'List the names and their values',
+    run: async (_args, { client, signal, print }) => {
+      for (const name of await client.names.list({ signal })) await print(clusterNameCodec, name, layoutName)
+    }
+  },
+  {
+    name: 'name rename',
+    describe: 'Change the label of a name',
+    operands: { usage: '<label> <new label>', min: 2, max: 2 },
+    run: async ({ operands }, { client, signal, print }) =>
+      await print(clusterNameCodec, await client.names.rename(operands[0]!, operands[1]!, { signal }), layoutName)
+  },
+  {
+    name: 'name versions',
+    describe: 'List the versions of a name that `publish` keeps',
+    load: async () => (await import('./publish.ts')).nameVersions
+  },
+  {
+    name: 'name rollback',
+    describe: 'Switch a name to an earlier version',
+    load: async () => (await import('./publish.ts')).nameRollback
+  },
+  {
+    name: 'name rm',
+    describe: 'Remove a name, and delete its key',
+    options: { yes: { type: 'boolean', describe: 'Confirm that the key is deleted, which cannot be undone' } },
+    operands: oneName,
+    run: async (args, { client, signal, print }) => {
+      const which = args.operands[0]!
+      if (!args.flag('yes'))
+        throw new CtlError(
+          `removing ${JSON.stringify(which)} deletes its key, and cannot be undone. "name export" saves the key. Add --yes to remove it`
+        )
+      await print(clusterNameCodec, await client.names.remove(which, { signal }), ({ label, name }) =>
+        printable(`${label} | /ipns/${name} | removed. Its content and versions stay pinned`)
+      )
+    }
+  },
+  {
+    name: 'name import',
+    describe: 'Create a name from a key of Quorate or Kubo',
+    operands: { usage: '<label> <key file, or - for standard input>', min: 2, max: 2 },
+    run: async ({ operands }, { client, signal, print }) => {
+      const key = await readKeyFile(operands[1]!, signal)
+      await print(clusterNameCodec, await client.names.import(operands[0]!, key, { signal }), layoutName)
+    }
+  },
+  {
+    name: 'name export',
+    describe: 'Save the private key of a name in a file',
+    options: {
+      output: {
+        alias: 'o',
+        type: 'string',
+        describe: 'A new file, or - to print a PEM key [default: <label>.key or .pem]'
+      },
+      format: { type: 'string', default: keyFormats[0], describe: keyFormats.join(' or ') }
+    },
+    operands: oneName,
+    run: async (args, { client, signal, io }) => {
+      const which = args.operands[0]!
+      const { format } = args.parsed('format', (text) => keyFormatQuery.read(new URLSearchParams({ format: text })))
+      const isText = format === 'pem-pkcs8-cleartext'
+      const path = args.text('output') || `${which.split('/').at(-1)}.${isText ? 'pem' : 'key'}`
+      if (path === '-' && !isText) throw new CtlError('option --output - needs --format pem-pkcs8-cleartext')
+      const key = await client.names.export(which, { format, signal })
+      if (path === '-') return await io.writeOut(Buffer.from(key).toString())
+      // An existing file may be the only copy of another key, and others may be able to read it.
+      await writeFile(path, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
+        const reason = cause.code === 'EEXIST' ? 'it exists. Choose another file with --output' : errorMessage(cause)
+        throw new CtlError(reason, { doing: `writing ${path}`, cause })
+      })
+      await io.writeErr(
+        `saved the key in ${printable(path)}. It is not encrypted, and lets anybody publish under the name\n`
+      )
+    }
   }
-}
+]

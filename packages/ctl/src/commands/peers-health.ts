@@ -71,11 +71,8 @@ export function layoutHealth({ leader, servers, tolerance }: GroupHealth): strin
 }
 
 export const peersHealth: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
   run: async (_args, { client, io, json, signal }) => {
-    const peers: RaftPeer[] = []
-    for await (const peer of client.peersRaft({ signal })) peers.push(peer)
+    const peers = await Array.fromAsync(client.peersRaft({ signal }))
     const health = judgeHealth(peers)
     await io.writeOut(`${json ? JSON.stringify(health, undefined, 4) : layoutHealth(health)}\n`)
   }

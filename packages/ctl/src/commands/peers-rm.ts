@@ -10,7 +10,6 @@ import { printable } from '../layout.ts'
 const MAX_SHOWN = 5
 
 export const peersRm: Command = {
-  options: {},
   operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
     const [name = ''] = args.operands

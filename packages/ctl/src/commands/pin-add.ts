@@ -1,21 +1,6 @@
-/** `pin add`: adds content to the pinset. */
-
-import { formatContentPath, parseContentPath } from '@quorate/client'
-import { parseOption } from '../arguments.ts'
+import { checkFollowed, readContent } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
-import { CtlError } from '../io.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
-import { checkFollowed } from './pin-follow.ts'
-
-/** Converts a CID or a path to a canonical path. @throws {CtlError} */
-export function readContent(text: string): string {
-  if (text.includes('://')) {
-    throw new CtlError(`${JSON.stringify(text)} is a link. Give its CID, or its path from /ipfs/ or /ipns/ on`)
-  }
-  return parseOption('CID or path', text, (given) =>
-    formatContentPath(parseContentPath(given.startsWith('/') ? given : `/ipfs/${given}`))
-  )
-}
 
 export const pinAdd: Command = {
   options: {
@@ -38,10 +23,7 @@ export const pinAdd: Command = {
   inSeveralDatacenters: true,
   run: async (args, context) => {
     const content = readContent(args.operands[0] ?? '')
-    const mode = args.text('mode')
-    if (mode !== 'recursive' && mode !== 'direct') {
-      throw new CtlError(`option --mode must be recursive or direct, not ${JSON.stringify(mode)}`)
-    }
+    const mode = args.choice('mode', ['recursive', 'direct'])
     const options = readPinFlags(args)
     const both = args.integer('replication')
     const replication = both === 0 ? {} : { replicationFactorMin: both, replicationFactorMax: both }

@@ -6,7 +6,7 @@ import type { Command } from '../command-table.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'
-import { readPinList } from '../pin-list/read-pin-list.ts'
+import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
 
 /** Each object of a list can have other keys, and so another note. */
 const MAX_NOTES = 100
@@ -64,21 +64,30 @@ class ListRequest {
     let sent = 0
     try {
       for await (const entry of readPinList(path === '-' ? process.stdin : createReadStream(path))) {
-        if ('note' in entry) {
-          if (entry.counted) this.notes.set(entry.note, (this.notes.get(entry.note) ?? 0) + 1)
-          else if (this.notes.size < MAX_NOTES) this.notes.set(entry.note, 0)
-          continue
+        if ('note' in entry) this.#note(entry.note, entry.counted)
+        else {
+          while (++sent < entry.line) yield ''
+          yield this.#lineOf(entry, sent)
         }
-        while (++sent < entry.line) yield ''
-        if ('error' in entry) this.#corrections.set(sent, entry)
-        else if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })
-        // The peer refuses an empty object, so that the errors are printed in the order of the file.
-        if ('error' in entry) yield '{}'
-        else yield 'pin' in entry ? JSON.stringify({ ...this.#defaults, ...entry.pin }) : entry.invalidJson
       }
     } catch (error) {
       throw new CtlError(`cannot read ${path}: ${(error as Error).message}`, { cause: error })
     }
+  }
+
+  #note(note: string, isCounted: boolean | undefined): void {
+    if (isCounted) this.notes.set(note, (this.notes.get(note) ?? 0) + 1)
+    else if (this.notes.size < MAX_NOTES) this.notes.set(note, 0)
+  }
+
+  #lineOf(entry: Exclude<ListEntry, { readonly note: string }>, sent: number): string {
+    if ('error' in entry) {
+      this.#corrections.set(sent, entry)
+      // The peer refuses an empty object, so that the errors are printed in the order of the file.
+      return '{}'
+    }
+    if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })
+    return 'pin' in entry ? JSON.stringify({ ...this.#defaults, ...entry.pin }) : entry.invalidJson
   }
 
   takeCorrection(sent: number): Correction | undefined {

@@ -39,8 +39,10 @@ export const pinLs: Command = {
       return await context.print(pinCodec, pin, layoutPin)
     }
     const filter = args.parsed('filter', parsePinTypeFilter)
-    for await (const pin of client.allocations(filter === undefined ? { signal } : { signal, filter })) {
-      await context.print(pinCodec, pin, layoutPin)
-    }
+    await context.printEach(
+      pinCodec,
+      client.allocations(filter === undefined ? { signal } : { signal, filter }),
+      layoutPin
+    )
   }
 }

@@ -1,11 +1,11 @@
 /** `pin rm`: removes content from the pinset, and says what else has ended with it. */
 
 import { type PinClaims, parseContentPath } from '@quorate/client'
+import { readContent } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
 import { finishChange, waitFlags } from '../pin-flags.ts'
-import { readContent } from './pin-add.ts'
 import { describeHolder } from './pin-why.ts'
 
 /** Undefined if the peer does not tell, like IPFS Cluster and earlier releases. */

@@ -1,5 +1,6 @@
 /** `pin ls --size` and `pin ls --largest`. */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   PinNotFoundError,
   parseCid,
@@ -11,10 +12,10 @@ import {
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
-import { layoutBytes, layoutPin, printable } from '../layout.ts'
+import { layoutPin, printable } from '../layout.ts'
 
 function layoutSized({ pin, bytes, reportedBy }: SizedPin): string {
-  const size = bytes === undefined ? 'unknown' : layoutBytes(bytes)
+  const size = bytes === undefined ? 'unknown' : formatBytes(bytes)
   return `${size.padStart(10)} | ${layoutPin(pin)}${reportedBy === undefined ? '' : ` | Size reported by: ${reportedBy}`}`
 }
 

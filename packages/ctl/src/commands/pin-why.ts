@@ -43,7 +43,6 @@ function layoutClaims({ cid, claims, names }: PinClaims): string {
 }
 
 export const pinWhy: Command = {
-  options: {},
   operands: { usage: '<CID>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = parseOption('CID', args.operands[0] ?? '', parseCid)

@@ -81,7 +81,6 @@ function siteFolder(path: string, hidden: boolean): string {
 }
 
 export const nameVersions: Command = {
-  options: {},
   operands: { usage: '<name>', min: 1, max: 1 },
   run: async (args, context) => {
     const versions = await context.client.versions.list(args.operands[0] ?? '', { signal: context.signal })
@@ -90,7 +89,6 @@ export const nameVersions: Command = {
 }
 
 export const nameRollback: Command = {
-  options: {},
   operands: { usage: '<name> [<version>]', min: 1, max: 2 },
   run: async ({ operands: [name = '', to] }, context) => {
     if (to !== undefined && !/^[1-9]\d{0,14}$/.test(to))

@@ -17,8 +17,6 @@ export const recover: Command = {
       const info = await client.recover(parseOption('CID', cid, parseCid), { local, signal })
       return await context.print(globalPinInfoCodec, info, layoutStatus)
     }
-    for await (const info of client.recoverAll({ local, signal })) {
-      await context.print(globalPinInfoCodec, info, layoutStatus)
-    }
+    await context.printEach(globalPinInfoCodec, client.recoverAll({ local, signal }), layoutStatus)
   }
 }

@@ -51,7 +51,7 @@ export const status: Command = {
       const info = await client.status(cids[0] as string, { local, signal })
       return await context.print(globalPinInfoCodec, info, layoutStatus)
     }
-    for await (const info of client.statusAll(query)) await context.print(globalPinInfoCodec, info, layoutStatus)
+    await context.printEach(globalPinInfoCodec, client.statusAll(query), layoutStatus)
   }
 }
 

@@ -23,8 +23,6 @@ const HISTORY_LENGTH = 150
 const REDRAW_MS = 1_000
 
 export const top: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
   run: async (_args, context) => {
     const { io, signal, json } = context
     if (!io.stdoutIsTty || json) return printOnce(context)

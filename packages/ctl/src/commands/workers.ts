@@ -22,8 +22,6 @@ function row({ name, state, detail, progress, finishedAtMs, lastError }: WorkerS
 }
 
 export const workers: Command = {
-  options: {},
-  operands: { usage: '', min: 0, max: 0 },
   run: async (_args, context) => {
     const found: WorkerStatus[] = []
     try {

@@ -130,17 +130,9 @@ export class RouteServer {
     route: Route<P, Q, B, StreamAnswer<T>>,
     handler: (call: Call<P, Q, B>) => AsyncIterable<string>
   ): void {
-    this.#register(route as AnyRoute<unknown>, async (request, reply) => {
-      const { call, done } = this.#begin(route, request, reply)
-      reply.hijack()
-      try {
-        const failed = await answerLines(reply.raw, headersOf(reply), handler(call), call.signal)
-        if (failed !== undefined) this.#onFailure(request, failed.error)
-      } catch (error) {
-        this.#fail(request, reply, error)
-      } finally {
-        done()
-      }
+    this.raw(route, async (call, request, reply) => {
+      const failed = await answerLines(reply.raw, headersOf(reply), handler(call), call.signal)
+      if (failed !== undefined) this.#onFailure(request, failed.error)
     })
   }
 

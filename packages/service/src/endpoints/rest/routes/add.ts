@@ -6,10 +6,12 @@
  * connection, and the client would not see the error.
  */
 
+import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import {
   type AddAnswer,
   type AddedOutput,
   type AddOptions,
+  addedOutputCodec,
   BadRequestError,
   encodeJson,
   encodeLine,
@@ -49,49 +51,59 @@ export function uploadRoute<Params>(
     reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
     const outputs = add(readUpload(request.raw, signal), call)
     try {
-      if (query.streamChannels && mustHoldBack(request.raw)) {
-        await answerLines(
-          response,
-          { ...headersOf(reply), 'X-Chunked-Output': '1' },
-          linesOfItems(codec, outputs),
-          signal
-        )
-      } else if (query.streamChannels) {
-        const steps = outputs[Symbol.asyncIterator]()
-        let step = steps.next()
-        await withinDelay(step)
-        response.writeHead(200, { ...headersOf(reply), 'X-Chunked-Output': '1', ...trailerHeader(response) })
-        response.flushHeaders()
-        const lines = new LineWriter(response, signal)
-        let failed: { readonly error: unknown } | undefined
-        try {
-          for (let output = await step; output.done !== true; output = await step) {
-            await lines.write(encodeLine(codec, output.value))
-            step = steps.next()
-          }
-        } catch (error) {
-          failed = { error }
-          server.report(request, error)
-          await steps.return?.()
-        }
-        lines.end(failed)
-      } else {
-        const all: AddedOutput[] = []
-        let names = 0
-        for await (const output of outputs) {
-          names += output.name.length
-          if (names > MAX_ARRAY_NAMES)
-            throw new BadRequestError('too many files for one array: use stream-channels=true')
-          all.push(output)
-        }
+      if (!query.streamChannels) {
+        const all = await collect(outputs)
         response.writeHead(200, headersOf(reply))
         response.end(`${encodeJson(arrayCodec.encode(all))}\n`)
+        return
       }
+      const headers = { ...headersOf(reply), 'X-Chunked-Output': '1' }
+      if (mustHoldBack(request.raw)) await answerLines(response, headers, linesOfItems(codec, outputs), signal)
+      else await answerEarly(response, headers, outputs, signal, (error) => server.report(request, error))
     } finally {
       // Discards the rest of the body, because the client would otherwise block while it sends.
       request.raw.resume()
     }
   })
+}
+
+/** Starts the answer while the upload still arrives. */
+async function answerEarly(
+  response: ServerResponse,
+  headers: OutgoingHttpHeaders,
+  outputs: AsyncIterable<AddedOutput>,
+  signal: AbortSignal,
+  report: (error: unknown) => void
+): Promise<void> {
+  const steps = outputs[Symbol.asyncIterator]()
+  let step = steps.next()
+  await withinDelay(step)
+  response.writeHead(200, { ...headers, ...trailerHeader(response) })
+  response.flushHeaders()
+  const lines = new LineWriter(response, signal)
+  let failed: { readonly error: unknown } | undefined
+  try {
+    for (let output = await step; output.done !== true; output = await step) {
+      await lines.write(encodeLine(addedOutputCodec, output.value))
+      step = steps.next()
+    }
+  } catch (error) {
+    failed = { error }
+    report(error)
+    await steps.return?.()
+  }
+  lines.end(failed)
+}
+
+async function collect(outputs: AsyncIterable<AddedOutput>): Promise<readonly AddedOutput[]> {
+  const all: AddedOutput[] = []
+  let names = 0
+  for await (const output of outputs) {
+    names += output.name.length
+    if (names > MAX_ARRAY_NAMES) throw new BadRequestError('too many files for one array: use stream-channels=true')
+    all.push(output)
+  }
+  return all
 }
 
 /** Waits a short time for the first item. @throws the error of the source if it fails by then */

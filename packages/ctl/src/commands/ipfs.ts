@@ -1,0 +1,31 @@
+/** The commands for the IPFS nodes of the peers. */
+
+import { globalRepoGcCodec } from '@quorate/client'
+import type { CommandEntry } from '../command-table.ts'
+import { layoutRepoGc } from '../layout.ts'
+
+/** This many CIDs, of 70 bytes each, fit the largest answer that the client reads. */
+const MAX_KEYS = 950_000
+
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'ipfs gc',
+    describe: 'Delete unpinned blocks from the IPFS nodes',
+    options: {
+      local: { type: 'boolean', describe: 'Only on this peer' },
+      'collect-unknown': {
+        type: 'boolean',
+        describe: 'With --local: also delete unpinned blocks from disks and packs of unknown origin'
+      }
+    },
+    run: async (args, context) => {
+      const gc = await context.client.repoGc({
+        local: args.flag('local'),
+        collectUnknown: args.flag('collect-unknown'),
+        maxKeys: MAX_KEYS,
+        signal: context.signal
+      })
+      await context.print(globalRepoGcCodec, gc, layoutRepoGc)
+    }
+  }
+]

@@ -1,0 +1,134 @@
+/** The commands about the peer that answers, and the nodes around it. `ipfs-cluster-ctl` has only `id`. Those with the names of `consul` have its output. */
+
+import {
+  joinOutcomeCodec,
+  logLevels,
+  type MirrorStatus,
+  mirrorCodec,
+  peerInfoCodec,
+  reloadOutcomeCodec
+} from '@quorate/client'
+import type { CommandEntry } from '../command-table.ts'
+import { likeConsul, printColumns } from '../consul.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
+import { layoutPeer, printable } from '../layout.ts'
+
+const mirrorRow = ({ from, state, lagMs, copied, removed, refused, error }: MirrorStatus): string[] => [
+  from,
+  state,
+  `${(lagMs / 1000).toFixed(1)}s`,
+  String(copied),
+  String(removed),
+  String(refused),
+  error
+]
+
+const consulLevels: ReadonlyMap<string, string> = new Map([
+  ['trace', 'debug'],
+  ['err', 'error']
+])
+
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'id',
+    describe: 'Show the ID, addresses and IPFS node of the peer',
+    run: async (_args, context) => {
+      await context.print(peerInfoCodec, await context.client.id({ signal: context.signal }), layoutPeer)
+    }
+  },
+  {
+    name: 'info',
+    describe: 'Show the version, the leader and the consensus state of the peer',
+    load: async () => (await import('./info.ts')).info
+  },
+  {
+    name: 'members',
+    describe: 'List the nodes that find each other by gossip',
+    load: async () => (await import('./members.ts')).members
+  },
+  {
+    name: 'join',
+    describe: 'Connect the peer with other nodes',
+    options: { wan: { type: 'boolean', describe: 'The addresses are those of servers of other datacenters' } },
+    operands: { usage: '<address>...', min: 1, max: 64 },
+    run: likeConsul('joining', async (args, { client, io, json, print, signal }) => {
+      const outcome = await client.join(args.operands, { signal, wan: args.flag('wan') })
+      const { joined, errors } = outcome
+      if (json) await print(joinOutcomeCodec, outcome, () => '')
+      for (const { address, error } of errors)
+        await io.writeErr(`Error joining address '${printable(address)}': ${printable(error)}\n`)
+      if (joined === 0) {
+        await io.writeErr('Failed to join any nodes.\n')
+        throw new QuietExit(exitCodes.failed)
+      }
+      if (!json) await io.writeOut(`Successfully joined cluster by contacting ${joined} nodes.\n`)
+    })
+  },
+  {
+    name: 'leave',
+    describe: 'Let the peer leave the cluster permanently, and stop it',
+    run: likeConsul('leaving', async (_args, { client, io, signal }) => {
+      await client.leave({ signal })
+      await io.writeOut('Graceful leave complete\n')
+    })
+  },
+  {
+    name: 'force-leave',
+    describe: 'Remove a failed node permanently',
+    options: { prune: { type: 'boolean', describe: 'Remove the node from the list of members as well' } },
+    operands: { usage: '<node name>', min: 1, max: 1 },
+    run: likeConsul('force leaving', async (args, { client, signal }) => {
+      await client.forceLeave(args.operands[0] ?? '', { prune: args.flag('prune'), signal })
+    })
+  },
+  {
+    name: 'mirrors',
+    describe: 'Show how far the pins of other datacenters are copied',
+    run: async (_args, context) => {
+      const found = await Array.fromAsync(context.client.mirrors({ signal: context.signal }))
+      const header = ['From', 'State', 'Lag', 'Copied', 'Removed', 'Refused', 'Error']
+      await printColumns(context, mirrorCodec, found, header, mirrorRow)
+    }
+  },
+  {
+    name: 'workers',
+    describe: 'List the background work of the peer, with its progress and last error',
+    load: async () => (await import('./workers.ts')).workers
+  },
+  // Runs until the user interrupts it.
+  {
+    name: 'monitor',
+    describe: 'Print new log lines of the peer',
+    options: { 'log-level': { type: 'string', describe: `Lowest level to print: ${logLevels.join(', ')}` } },
+    run: likeConsul('monitoring', async (args, { client, io, signal }) => {
+      const word = args.text('log-level').toLowerCase() || 'info'
+      const level = logLevels.find((known) => known === (consulLevels.get(word) ?? word))
+      if (level === undefined)
+        throw new CtlError(`option --log-level must be one of ${logLevels.join(', ')}, not ${word}`)
+      try {
+        for await (const { line } of client.log({ level, signal })) await io.writeOut(`${line}\n`)
+      } catch (error) {
+        // The user has pressed Ctrl-C.
+        if (!signal.aborted) throw error
+      }
+    })
+  },
+  {
+    name: 'events',
+    describe: 'Print what happens in the cluster, as it happens',
+    load: async () => (await import('./events.ts')).events
+  },
+  {
+    name: 'reload',
+    describe: 'Let the peer reload its configuration',
+    run: likeConsul('reloading', async (_args, { client, print, signal }) => {
+      await print(reloadOutcomeCodec, await client.reload({ signal }), ({ applied, needRestart }) =>
+        [
+          'Configuration reload triggered',
+          ...applied.map((key) => `${key} has its new value now`),
+          ...needRestart.map((key) => `${key} has its new value after a restart`)
+        ].join('\n')
+      )
+    })
+  }
+]

@@ -1,0 +1,149 @@
+/** The commands of `peers`. `ipfs-cluster-ctl` has only `ls` and `rm`. */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import {
+  type DrainProgress,
+  drainProgressCodec,
+  formatTime,
+  invitationCodec,
+  parseDuration,
+  parsePeerId,
+  peerInfoCodec,
+  type RebalanceProgress,
+  raftLeaderCodec,
+  raftPeerCodec,
+  rebalanceProgressCodec
+} from '@quorate/client'
+import type { CommandEntry } from '../command-table.ts'
+import { findPeer } from '../find-peer.ts'
+import { CtlError } from '../io.ts'
+import { layoutPeer, layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
+
+const layoutDrain = ({ allocated, kept, stuck, removed = 0 }: DrainProgress): string =>
+  `${allocated} pins to move, ${kept} copies kept until others are confirmed${removed === 0 ? '' : ` (${removed} of removed pins)`}${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}`
+
+const steps: Readonly<Record<RebalanceProgress['step'], string>> = {
+  collecting: 'deleting blocks that no pin needs',
+  moving: 'moving pins',
+  confirming: 'waiting until the new copies are confirmed',
+  done: 'done'
+}
+
+function layoutRebalance({ step, movedPins, movedBytes, keptCopies, disks }: RebalanceProgress): string {
+  const line = `${steps[step]}: ${movedPins} pins moved (${formatBytes(movedBytes)}), ${keptCopies} copies kept until others are confirmed`
+  if (step !== 'done') return line
+  const full = disks.map(
+    ({ peer, usedBytes, totalBytes }) =>
+      `  > ${peer}: ${((100 * usedBytes) / Math.max(1, totalBytes)).toFixed(1)} % of ${formatBytes(totalBytes)} in use`
+  )
+  return [line, ...full].join('\n')
+}
+
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'peers ls',
+    describe: 'List all members and their addresses',
+    run: async (_args, context) => {
+      await context.printEach(peerInfoCodec, context.client.peers({ signal: context.signal }), layoutPeer)
+    }
+  },
+  {
+    name: 'peers raft',
+    describe: 'Show the leader, the voters and the log of each member',
+    run: async (_args, context) => {
+      await context.printEach(raftPeerCodec, context.client.peersRaft({ signal: context.signal }), layoutRaftPeer)
+    }
+  },
+  {
+    name: 'peers health',
+    describe: 'Show whether the servers are healthy, and how many more may fail',
+    load: async () => (await import('./peers-health.ts')).peersHealth
+  },
+  {
+    name: 'peers transfer',
+    describe: 'Transfer leadership to another member',
+    operands: { usage: '[<peer ID or name>]', min: 0, max: 1 },
+    run: async (args, context) => {
+      const [named] = args.operands
+      const to = named === undefined ? undefined : await findPeer(context, named)
+      const leader = await context.client.peersTransfer(to, { signal: context.signal })
+      await context.print(raftLeaderCodec, { leader }, layoutRaftLeader)
+    }
+  },
+  {
+    name: 'peers invite',
+    describe: 'Let a new machine join the cluster without its secret',
+    options: {
+      'expire-in': { type: 'string', default: '15m', describe: 'How long the invitation is valid, at most 24h' },
+      'store-only': {
+        type: 'boolean',
+        describe:
+          'The machine holds copies and may change nothing. The cluster then admits by invitation only, permanently'
+      },
+      'count-copies': { type: 'boolean', describe: 'With --store-only: its copies count towards the minimum of a pin' },
+      peer: { type: 'string', describe: 'Admit the peer with this ID, which has the secret, and print no invitation' }
+    },
+    run: async (args, context) => {
+      const expireInMs = args.parsed('expire-in', parseDuration)
+      if (args.flag('count-copies') && !args.flag('store-only')) throw new CtlError('--count-copies needs --store-only')
+      const storing = args.flag('count-copies') ? 'counted' : 'uncounted'
+      const options = { signal: context.signal, ...(args.flag('store-only') && ({ storing } as const)) }
+      if (args.text('peer') !== '') return await context.client.admit(args.parsed('peer', parsePeerId), options)
+      const invitation = await context.client.invite({ expireInMs, ...options })
+      const note = args.flag('store-only') ? '\nIt will only store. This cluster admits by invitation only.\n' : ''
+      await context.print(
+        invitationCodec,
+        invitation,
+        ({ token, expireAtMs }) =>
+          `Run this on the new machine before ${formatTime(expireAtMs)}. It works once:\n\n  quorate-service join ${token}\n${note}`
+      )
+    }
+  },
+  // Used before the removal or the maintenance of a member.
+  {
+    name: 'peers drain',
+    describe: 'Move the pins of a member to others',
+    options: { cancel: { type: 'boolean', describe: 'End the draining, so that the member can hold pins again' } },
+    operands: { usage: '<peer ID or name>', min: 1, max: 1 },
+    run: async (args, context) => {
+      const peer = await findPeer(context, args.operands[0] ?? '')
+      const { client, signal } = context
+      if (args.flag('cancel')) {
+        await client.peerUndrain(peer, { signal })
+        return
+      }
+      let [stuck, allocated, removed] = [0, 0, 0]
+      for await (const progress of client.peerDrain(peer, { signal })) {
+        ;({ stuck, allocated, removed = 0 } = progress)
+        await context.print(drainProgressCodec, progress, layoutDrain)
+      }
+      if (stuck > 0)
+        throw new CtlError(
+          `${stuck} pins stay on ${peer}: no other peer can take them. Add a peer, or lower their replication factor` +
+            (removed === 0
+              ? ''
+              : `. ${removed} of them are in the trash, which keeps their content: "pin purge" gives it up`)
+        )
+      if (allocated > 0)
+        await context.warn(
+          `${allocated} pins stay on ${peer}, because too few other peers can hold them. Each has a copy on another peer`
+        )
+    }
+  },
+  {
+    name: 'peers rebalance',
+    describe: 'Move pins from full disks to emptier ones',
+    run: async (_args, context) => {
+      await context.printEach(
+        rebalanceProgressCodec,
+        context.client.peersRebalance({ signal: context.signal }),
+        layoutRebalance
+      )
+    }
+  },
+  {
+    name: 'peers rm',
+    describe: 'Move the pins of a member to others, and remove it',
+    load: async () => (await import('./peers-rm.ts')).peersRm
+  }
+]

@@ -1,0 +1,97 @@
+/** The commands of `pin`. `ipfs-cluster-ctl` has only `add`, `rm`, `update` and `ls`. */
+
+import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
+import { checkFollowed, parseOption } from '../arguments.ts'
+import type { Command, CommandEntry } from '../command-table.ts'
+import { layoutPin, printable } from '../layout.ts'
+
+const protection = (method: 'protect' | 'unprotect'): Command => ({
+  operands: { usage: '<CID>', min: 1, max: 1 },
+  run: async (args, context) => {
+    const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
+    await context.print(pinCodec, await context.client[method](cid, { signal: context.signal }), layoutPin)
+  }
+})
+
+const layoutFollow = ({ path, cid, sinceMs, next, error }: Follow): string =>
+  [
+    printable(path),
+    cid,
+    `since ${formatTime(sinceMs)}`,
+    ...(next === undefined ? [] : [`next ${next}`]),
+    ...(error === '' ? [] : [printable(error)])
+  ].join(' | ')
+
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'pin add',
+    describe: 'Pin content by CID or path',
+    load: async () => (await import('./pin-add.ts')).pinAdd
+  },
+  {
+    name: 'pin import',
+    describe: 'Pin all CIDs in a file',
+    load: async () => (await import('./pin-import.ts')).pinImport
+  },
+  {
+    name: 'pin rm',
+    describe: 'Unpin content by CID or path',
+    load: async () => (await import('./pin-rm.ts')).pinRm
+  },
+  {
+    name: 'pin restore',
+    describe: 'Bring removed pins back from the trash',
+    load: async () => (await import('./pin-trash.ts')).pinRestore
+  },
+  {
+    name: 'pin purge',
+    describe: 'Delete pins from the trash, and release their content',
+    load: async () => (await import('./pin-trash.ts')).pinPurge
+  },
+  {
+    name: 'pin search',
+    describe: 'Find pins by name, metadata or status',
+    load: async () => (await import('./pin-search.ts')).pinSearch
+  },
+  {
+    name: 'pin why',
+    describe: 'Show who needs a CID: operators, versions, follows, mirrors, sharded roots, uploads, the trash',
+    load: async () => (await import('./pin-why.ts')).pinWhy
+  },
+  {
+    name: 'pin protect',
+    describe: 'Let nobody remove a pin',
+    ...protection('protect')
+  },
+  {
+    name: 'pin unprotect',
+    describe: 'Let a protected pin be removed again',
+    ...protection('unprotect')
+  },
+  {
+    name: 'pin update',
+    describe: 'Pin new content with the options and peers of an existing pin',
+    load: async () => (await import('./pin-update.ts')).pinUpdate
+  },
+  {
+    name: 'pin follows',
+    describe: 'List the pins that follow a name',
+    run: async (_args, context) => {
+      await context.printEach(followCodec, context.client.follows.list({ signal: context.signal }), layoutFollow)
+    }
+  },
+  {
+    name: 'pin unfollow',
+    describe: 'Stop following a name, and keep its pin',
+    operands: { usage: '</ipns/…>', min: 1, max: 1 },
+    run: async ({ operands: [path = ''] }, { client, signal }) => {
+      checkFollowed(path)
+      await client.follows.end(path, { signal })
+    }
+  },
+  {
+    name: 'pin ls',
+    describe: 'List the pinset, or show one pin',
+    load: async () => (await import('./pin-ls.ts')).pinLs
+  }
+]
