@@ -11,9 +11,10 @@ import {
 import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames, textFrame } from './api/block-frames.ts'
 import { classifyError, errorCodeHeader, streamErrorTrailer } from './api/error-codes.ts'
 import { createApiError } from './api/errors.ts'
-import { DecodeError, parseJson, readObject, readString } from './api/json.ts'
+import { DecodeError, parseJson } from './api/json.ts'
 import { maxLineBytes, splitLines } from './api/ndjson.ts'
 import { routes } from './api/routes.ts'
+import { object, text } from './api/shape.ts'
 import type { Payload } from './payloads.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
@@ -79,8 +80,9 @@ export class BackupCalls {
         const failure = frames.find(({ cid }) => cid.length === 0)
         yield failure === undefined ? frames : frames.slice(0, frames.indexOf(failure))
         if (failure === undefined) continue
-        const json = readObject(parseJson(new TextDecoder().decode(failure.bytes), 'the error'), 'the error')
-        throw lateError(readString(json, 'message', 'the error'), readString(json, 'code', 'the error'))
+        const json = parseJson(new TextDecoder().decode(failure.bytes), 'the error')
+        const { message, code } = object('the error', { message: text, code: text }).decode(json)
+        throw lateError(message, code)
       }
     } finally {
       exchange.close()

@@ -64,6 +64,10 @@ const copies = map(integer) as Field<StatusCounts>
 const disk: Codec<Omit<DiskUse, 'peer'>> = object('event.peers.disk', { usedBytes: integer, totalBytes: integer })
 /** A rounded number. JSON has no integers for averages. */
 const average: Field<number> = { ...number, encode: (value) => Math.round(value * 100) / 100 }
+const latency: Field<number | undefined> = {
+  ...orUndefined(average),
+  decode: (json, at) => (json === undefined || json === null ? undefined : average.decode(json, at))
+}
 
 const peerStats = {
   id: peerId,
@@ -89,7 +93,7 @@ const statsEvent = {
   pinsPerSecond: average,
   unpinsPerSecond: average,
   /** The average time from the proposal of a change until the leader has applied it. Undefined if there was no change since the previous event. */
-  commitLatencyMs: unlessBlank(average),
+  commitLatencyMs: latency,
   /** The sum over all peers that answer. */
   copies,
   peers: list(peerStatsCodec)

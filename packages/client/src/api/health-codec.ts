@@ -1,4 +1,4 @@
-import type { Codec } from './json.ts'
+import { type Codec, DecodeError } from './json.ts'
 import {
   boolean,
   documentOf,
@@ -84,6 +84,15 @@ const diskUse = {
 export interface DiskUse extends Shape<typeof diskUse> {}
 const diskUseCodec: Codec<DiskUse> = object('rebalance.disks', diskUse)
 
+/** Unlike other lists, it must be there. */
+const disks: Field<readonly DiskUse[]> = {
+  ...list(diskUseCodec),
+  decode(json, at) {
+    if (!Array.isArray(json)) throw new DecodeError(at, 'expected an array')
+    return json.map(diskUseCodec.decode)
+  }
+}
+
 export const rebalanceSteps = ['collecting', 'moving', 'confirming', 'done'] as const
 
 const rebalanceProgress = {
@@ -96,7 +105,7 @@ const rebalanceProgress = {
   /** Copies that are kept until the copies on other peers are confirmed. */
   keptCopies: integer,
   /** The last measured values. */
-  disks: list(diskUseCodec)
+  disks
 }
 /** The progress of a rebalance. */
 export interface RebalanceProgress extends Shape<typeof rebalanceProgress> {}

@@ -1,15 +1,12 @@
 /**
  * Writes JSON like the peers of IPFS Cluster, and reads theirs. The writer escapes `<`, `>`, `&` and the two line separators like Go's encoder, keeps
  * the order of the members of an object, and writes a bigint in full. It sorts the keys of a map bytewise. Maps are `Map` objects, because JavaScript
- * objects move keys that look like integers to the front. The readers accept null and missing members as the zero value, ignore unknown members, and
- * refuse a member of the wrong type.
+ * objects move keys that look like integers to the front.
  *
- * Called by the codecs in this folder, by `ndjson.ts`, and by the command line for `--enc json`.
+ * Called by `shape.ts`, which makes the codecs, by `ndjson.ts`, and by the command line for `--enc json`.
  *
  * @see https://pkg.go.dev/encoding/json#Marshal
  */
-
-import { errorMessage } from './error-message.ts'
 
 export type JsonValue =
   | null
@@ -110,11 +107,6 @@ export function mapToJson<T>(record: Readonly<Record<string, T>>, encode: (value
   return sorted
 }
 
-/** Returns undefined for an empty string, because Go omits some members if they are empty. */
-export function omitEmpty(text: string | undefined): string | undefined {
-  return text === '' ? undefined : text
-}
-
 // --- reading ----------------------------------------------------------------------------------------------------------------
 
 export type JsonObject = Readonly<Record<string, unknown>>
@@ -132,80 +124,4 @@ export const mismatch = (at: string, expected: string, value: unknown): DecodeEr
 export function readObject(value: unknown, at: string): JsonObject {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as JsonObject
   throw mismatch(at, 'an object', value)
-}
-
-/** Returns `''` if the member is missing or null. @throws {DecodeError} when it is not a string */
-export function readString(object: JsonObject, key: string, at: string): string {
-  const value = object[key] ?? ''
-  if (typeof value === 'string') return value
-  throw new DecodeError(`${at}.${key}`, `expected a string, got ${describe(value)}`)
-}
-
-/** Returns 0 if the member is missing or null. @throws {DecodeError} when it is not an integer, or too large to be exact */
-export function readInteger(object: JsonObject, key: string, at: string): number {
-  const value = object[key] ?? 0
-  if (Number.isSafeInteger(value)) return value as number
-  throw new DecodeError(
-    `${at}.${key}`,
-    `expected an integer, got ${typeof value === 'number' ? value : describe(value)}`
-  )
-}
-
-/** Returns false if the member is missing or null. @throws {DecodeError} when it is not a boolean */
-export function readBoolean(object: JsonObject, key: string, at: string): boolean {
-  const value = object[key] ?? false
-  if (typeof value === 'boolean') return value
-  throw new DecodeError(`${at}.${key}`, `expected a boolean, got ${describe(value)}`)
-}
-
-/**
- * Returns undefined if the member is missing, null or `''`. An error of `parse` becomes the cause. @throws {DecodeError} when the member is invalid
- */
-export function readOptional<T>(
-  object: JsonObject,
-  key: string,
-  at: string,
-  parse: (text: string) => T
-): T | undefined {
-  const text = readString(object, key, at)
-  return text === '' ? undefined : parsed(text, `${at}.${key}`, parse)
-}
-
-/** @throws {DecodeError} when the member is missing, null or empty, or `parse` throws */
-export function readRequired<T>(object: JsonObject, key: string, at: string, parse: (text: string) => T): T {
-  return parsed(readString(object, key, at), `${at}.${key}`, parse)
-}
-
-function parsed<T>(text: string, at: string, parse: (text: string) => T): T {
-  try {
-    return parse(text)
-  } catch (error) {
-    throw new DecodeError(at, errorMessage(error), { cause: error })
-  }
-}
-
-/** Returns `[]` if the member is missing or null. @throws {DecodeError} when it is not a list of valid strings */
-export function readStrings(object: JsonObject, key: string, at: string, parse: (text: string) => string): string[] {
-  return readList(object, key, at, (item) => {
-    if (typeof item !== 'string') throw new DecodeError(`${at}.${key}`, `expected strings, got ${describe(item)}`)
-    return parsed(item, `${at}.${key}`, parse)
-  })
-}
-
-/** Returns `[]` if the member is missing or null. @throws {DecodeError} when it is not a list */
-export function readList<T>(object: JsonObject, key: string, at: string, decode: (item: unknown) => T): T[] {
-  const value = object[key] ?? []
-  if (!Array.isArray(value)) throw new DecodeError(`${at}.${key}`, `expected an array, got ${describe(value)}`)
-  return value.map(decode)
-}
-
-/** Returns `{}` if the member is missing or null. Accepts every key, even `__proto__`. @throws {DecodeError} when it is not a map */
-export function readMap<T>(
-  object: JsonObject,
-  key: string,
-  at: string,
-  decode: (value: unknown, key: string) => T
-): Record<string, T> {
-  const value = readObject(object[key] ?? {}, `${at}.${key}`)
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, decode(item, name)]))
 }

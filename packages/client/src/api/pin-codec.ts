@@ -40,10 +40,12 @@ function readType(text: string): PinType {
 }
 
 function readMetadata(json: unknown, at: string): Record<string, string> {
-  const entries = Object.entries(readObject(json ?? {}, at))
-  const [key] = entries.find(([, value]) => typeof value !== 'string') ?? []
-  if (key !== undefined) throw new DecodeError(at, `the value of ${JSON.stringify(key)} is not a string`)
-  return Object.fromEntries(entries) as Record<string, string>
+  const entries = { ...readObject(json ?? {}, at) }
+  for (const key in entries) {
+    if (typeof entries[key] !== 'string')
+      throw new DecodeError(at, `the value of ${JSON.stringify(key)} is not a string`)
+  }
+  return entries as Record<string, string>
 }
 
 /** A map from strings to strings. Pins and their statuses contain such maps. */
@@ -136,6 +138,9 @@ export const pinCodec: Codec<Pin> = {
 
   decode: (json) => {
     const pin = declared.decode(json)
-    return Object.assign(pin, readDepth(json as JsonObject, pin.type))
+    const { mode, max_depth: depth } = json as JsonObject
+    // Peers send both members, and then there is nothing to fill in.
+    const isComplete = mode === pin.mode && depth === pin.maxDepth
+    return isComplete ? pin : { ...pin, ...readDepth(json as JsonObject, pin.type) }
   }
 }

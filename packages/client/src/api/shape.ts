@@ -3,7 +3,7 @@
  *
  *     const stalledPin = {
  *       cid,
- *       idleMs: integer,                      // "idle_ms"
+ *       idleMs: integer,                      // "idle_ms" in JSON
  *       sinceMs: named('since', time)
  *     }
  *     export interface StalledPin extends Shape<typeof stalledPin> {}
@@ -197,10 +197,12 @@ export function strings(item: Field<string> = text): Field<readonly string[]> {
 export function map<T>(item: Field<T>): Field<Readonly<Record<string, T>>> {
   return {
     encode: (record) => mapToJson(record, (value) => item.encode(value) ?? null),
-    decode: (json, at) =>
-      Object.fromEntries(
-        Object.entries(readObject(json ?? {}, at)).map(([key, value]) => [key, item.decode(value, at)])
-      ),
+    decode(json, at) {
+      // In a copy, `__proto__` is an own property, so the assignment does not change the prototype.
+      const record: Record<string, unknown> = { ...readObject(json ?? {}, at) }
+      for (const key of Object.keys(record)) record[key] = item.decode(record[key], at)
+      return record as Record<string, T>
+    },
     schema: { type: 'object', additionalProperties: item.schema ?? {} }
   }
 }

@@ -10,13 +10,19 @@ import {
   encodeJson,
   encodeLine,
   errorBodyCodec,
+  type GlobalPinInfo,
   globalPinInfoCodec,
   globalRepoGcCodec,
+  type Pin,
+  type PinInfoShort,
   peerAddCodec,
   peerInfoCodec,
   pinCodec,
+  pinTypes,
+  trackerStatuses,
   versionCodec
 } from '@quorate/client/api'
+import fc from 'fast-check'
 import { cidV0, cidV1, ipfsPeer, peer, peerA, peerB, pin, status } from './fixtures.ts'
 
 function text<T>(codec: Codec<T>, value: T): string {
@@ -143,6 +149,68 @@ describe('the JSON of a state', () => {
   it('reads a status of a newer peer as undefined', () => {
     const decoded = globalPinInfoCodec.decode({ cid: cidV0, peer_map: { [peerA]: { status: 'levitating' } } })
     assert.equal(decoded.peerMap[peerA]?.status, 'undefined')
+  })
+})
+
+describe('the tuned encoders of long lists', () => {
+  const words = fc.oneof(fc.constantFrom('', '"<\n', '"timestamp":"'), fc.string({ unit: 'binary' }))
+  const timeMs = fc.integer({ min: 0, max: 2 ** 42 })
+  const peers = fc.subarray([peerB, peerA])
+  const shared = {
+    cid: fc.constantFrom(cidV0, cidV1),
+    name: words,
+    allocations: peers,
+    origins: fc.subarray([...pin.origins]),
+    metadata: fc.dictionary(words, words, { maxKeys: 3 })
+  }
+  const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 })
+
+  /** The generators name each field, so that a new field does not compile without one. */
+  const valuesOf = <T>(fields: { [K in keyof Required<T>]: fc.Arbitrary<T[K]> }) => fc.record(fields) as fc.Arbitrary<T>
+
+  function assertAgreement<T>(codec: Codec<T>, values: fc.Arbitrary<T>): void {
+    const agrees = (value: T): void => assert.equal(codec.encodeLine?.(value), text(codec, value))
+    fc.assert(fc.property(values, agrees), { seed: 1 })
+  }
+
+  it('write a pin as its declaration does', () => {
+    const pins = valuesOf<Pin>({
+      ...shared,
+      replicationFactorMin: fc.integer(),
+      replicationFactorMax: fc.integer(),
+      mode: fc.constantFrom('recursive', 'direct'),
+      shardSizeBytes: fc.nat(),
+      userAllocations: peers,
+      expireAtMs: maybe(timeMs),
+      pinUpdate: maybe(shared.cid),
+      protected: maybe(fc.boolean()),
+      type: fc.constantFrom(...pinTypes),
+      maxDepth: fc.integer(),
+      reference: maybe(shared.cid),
+      timestampMs: timeMs
+    })
+    assertAgreement(pinCodec, pins)
+  })
+
+  it('write a status as its declaration does, also if a copy differs from the last one in a single field', () => {
+    const copies = valuesOf<PinInfoShort>({
+      peername: words,
+      ipfsPeerId: maybe(fc.constant(ipfsPeer)),
+      ipfsPeerAddresses: shared.origins,
+      status: fc.constantFrom(...trackerStatuses),
+      timestampMs: timeMs,
+      error: words,
+      next: words,
+      attemptCount: fc.nat(),
+      priorityPin: fc.boolean(),
+      storing: maybe(fc.constantFrom('counted', 'uncounted'))
+    })
+    const peerMap = fc.tuple(copies, copies, fc.nat()).map(([copy, other, choice]) => {
+      const keys = Object.keys(copy) as (keyof PinInfoShort)[]
+      const key = keys[choice % keys.length]!
+      return { [peerA]: copy, [peerB]: { ...copy, [key]: other[key] } }
+    })
+    assertAgreement(globalPinInfoCodec, valuesOf<GlobalPinInfo>({ ...shared, createdMs: timeMs, peerMap }))
   })
 })
 
