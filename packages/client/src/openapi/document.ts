@@ -6,7 +6,7 @@
  */
 
 import { blockFramesType } from '../api/block-frames.ts'
-import type { Codec, JsonValue } from '../api/json.ts'
+import type { JsonValue } from '../api/json.ts'
 import { ndjsonType } from '../api/ndjson.ts'
 import type { Answer } from '../api/route.ts'
 import { type RouteNotes, typesOf } from '../api/routes/declare.ts'
@@ -31,24 +31,11 @@ const parameterTypes: Readonly<Record<string, string>> = {
 /** Removes the links of Markdown, which lead to pages of the manual. */
 const plainText = (text: string): string => text.replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
 
-/** Derives a schema from an example. A `Map` has keys that are data, such as peer IDs. */
-function schemaOf(value: JsonValue | undefined): Json {
-  if (value === undefined || value === null) return {}
-  if (Array.isArray(value)) return { type: 'array', items: schemaOf((value as readonly JsonValue[])[0]) }
-  if (value instanceof Map) return { type: 'object', additionalProperties: schemaOf([...value.values()][0]) }
-  if (typeof value === 'string' || typeof value === 'boolean') return { type: typeof value }
-  if (typeof value === 'number' || typeof value === 'bigint')
-    return { type: Number.isInteger(Number(value)) ? 'integer' : 'number' }
-  const members = Object.entries(value as Readonly<Record<string, JsonValue | undefined>>)
-  const properties = members.flatMap(([key, member]) => (member === undefined ? [] : [[key, schemaOf(member)]]))
-  return { type: 'object', properties: Object.fromEntries(properties) }
-}
-
-function responseOf(answer: Answer, example: unknown): Json {
+function responseOf(answer: Answer): Json {
   if (answer.kind === 'none') return { '204': { description: 'Done' } }
   if (answer.kind === 'bytes')
     return { '200': { description: 'The content', content: { 'application/octet-stream': {} } } }
-  const schema = example === undefined ? {} : schemaOf((answer.codec as Codec<unknown>).encode(example))
+  const schema = answer.codec.schema ?? {}
   const [type, description] = {
     object: ['application/json', 'One object'],
     stream: ['application/json', 'One object in each line'],
@@ -67,7 +54,7 @@ const bodies = {
 } as const
 
 function operationOf(name: keyof Routes): Json {
-  const { path, query, body, answer, role, meaning, parameters, example } = routes[name]
+  const { path, query, body, bodyCodec, answer, role, meaning, parameters } = routes[name]
   const typeOf = (parameter: string): string => typesOf(query)[parameter] ?? parameterTypes[parameter] ?? 'string'
   const inPath = [...path.matchAll(/:(\w+)|\*/g)].map(([, parameter = 'path']) => ({
     name: parameter,
@@ -87,8 +74,8 @@ function operationOf(name: keyof Routes): Json {
     description: role === 'none' ? 'Needs no credentials.' : `Needs the role \`${role}\`.`,
     ...(role === 'none' && { security: [] }),
     ...(inPath.length + inQuery.length > 0 && { parameters: [...inPath, ...inQuery] }),
-    ...(type !== undefined && { requestBody: { required: true, content: { [type]: {} } } }),
-    responses: { ...responseOf(answer, example), default: { $ref: '#/components/responses/Error' } }
+    ...(type !== undefined && { requestBody: { required: true, content: { [type]: { schema: bodyCodec?.schema } } } }),
+    responses: { ...responseOf(answer), default: { $ref: '#/components/responses/Error' } }
   }
 }
 

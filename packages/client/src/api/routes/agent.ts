@@ -17,7 +17,6 @@ import { clusterEventCodec, type EventType, eventTypes } from '../event-codec.ts
 import { integerParameter, listParameter } from '../query.ts'
 import type { StoringCopies } from '../types.ts'
 import { eventsOf, nothing, objectOf, route, streamOf } from './declare.ts'
-import { cid, pin } from './examples.ts'
 import { localQuery, nameParams, peerParams } from './parameters.ts'
 import { type Parameter, queryChoice, queryFlag, queryOf, queryText, wordOf } from './query-of.ts'
 
@@ -211,7 +210,6 @@ export const agentRoutes = {
     role: 'read',
     query: eventsQuery,
     answer: eventsOf(clusterEventCodec),
-    example: { type: 'unpin', cid, name: pin.name },
     meaning: '[What happens in the cluster](#events), as server-sent events. Not part of IPFS Cluster’s API.'
   })
 }

@@ -24,7 +24,6 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
     answer: objectOf(notesCodec),
-    example: ['what was left out'],
     meaning: 'Adds the names of the body that are missing.'
   }),
   backupSeries: route('GET', '/backup/series', {
@@ -39,14 +38,12 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec),
-    example: ['what was left out'],
     meaning: 'Restores the list of versions or the follow in the body.'
   }),
   // The head of the pinset, then a line for each pin.
   backupPins: route('GET', '/backup/pins', {
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
-    example: { cluster: '5f0c1e9a7b3d4c62a8e1f04b9d7c3a25', index: 42, count: 1, version: 'a hash of the pins' },
     meaning: 'The pinset at one index of the log, for a [backup](#backups). Not part of IPFS Cluster’s API.'
   }),
   backupBlocks: route('POST', '/backup/blocks', {
@@ -59,7 +56,6 @@ export const backupRoutes = {
     role: 'admin',
     body: 'frames',
     answer: objectOf(storedCodec),
-    example: [true],
     meaning: 'Which CIDs of the body are pinned and have a copy.'
   }),
   // It sets what the role `pin` cannot, such as the time and the type of a pin.
@@ -69,7 +65,6 @@ export const backupRoutes = {
     parameters: ['allow-incomplete'],
     body: 'frames',
     answer: streamOf(restoredPinCodec),
-    example: { outcome: 'refused', note: 'the reason' },
     meaning: 'Stores the blocks of the body, restores its pins, and waits for their copies.'
   }),
   backupExtra: route('GET', '/backup/extras/:kind', {
@@ -84,7 +79,6 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
     answer: objectOf(notesCodec),
-    example: ['what was left out'],
     meaning: 'Adds the `services` or `tokens` of the body that are missing.'
   })
 }

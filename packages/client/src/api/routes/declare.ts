@@ -40,12 +40,6 @@ interface Declaration<Params, Query, Body, A>
   readonly parameters?: readonly string[]
   /** The codec of a JSON body, or the format of a body that the handler reads as a stream. */
   readonly body?: Codec<Body> | 'multipart' | 'ndjson' | 'frames'
-  /** One object of the answer. The OpenAPI schema is derived from its JSON, so the schema matches what the codec writes. */
-  readonly example?: A extends { readonly codec: Codec<infer T> } ? T : never
-}
-
-export interface DeclaredRoute<Params, Query, Body, A> extends Route<Params, Query, Body, A>, RouteNotes {
-  readonly example?: unknown
 }
 
 /** @param path - in the syntax of fastify: `:name` matches one segment, and `*` the rest */
@@ -53,7 +47,7 @@ export function route<A extends Answer, Params = None, Query = None, Body = unde
   method: 'GET' | 'POST' | 'DELETE',
   path: string,
   { body, ...declared }: Declaration<Params, Query, Body, A>
-): NoInfer<DeclaredRoute<Params, Query, Body, A>> {
+): NoInfer<Route<Params, Query, Body, A>> & RouteNotes {
   const query = declared.query ?? (noQuery as QueryCodec<None> as QueryCodec<Query>)
   return {
     method,

@@ -4,7 +4,6 @@ import { alertsCodec, bandwidthCodec, connectGraphCodec, metricNamesCodec, peerM
 import { mirrorCodec } from '../mirror-codec.ts'
 import { workerCodec } from '../worker-codec.ts'
 import { objectOf, route, streamOf } from './declare.ts'
-import { peer, timestampMs } from './examples.ts'
 import { nameParams } from './parameters.ts'
 
 export const healthRoutes = {
@@ -16,19 +15,6 @@ export const healthRoutes = {
   healthAlerts: route('GET', '/health/alerts', {
     role: 'read',
     answer: objectOf(alertsCodec),
-    example: [
-      {
-        name: 'ping',
-        peer,
-        value: 'the peer does not answer',
-        weight: 0,
-        partitionable: false,
-        valid: false,
-        receivedAtMs: timestampMs,
-        expireAtMs: timestampMs,
-        triggeredAtMs: timestampMs
-      }
-    ],
     meaning: 'The current problems, newest first. `value` explains each of them.'
   }),
   healthBandwidth: route('GET', '/health/bandwidth', {
@@ -58,17 +44,6 @@ export const healthRoutes = {
   workers: route('GET', '/workers', {
     role: 'admin',
     answer: streamOf(workerCodec),
-    example: {
-      name: 'repair',
-      state: 'idle',
-      detail: '3 moved',
-      progress: { done: 1200, total: 1200, unit: 'pins checked' },
-      finishedAtMs: Date.UTC(2026, 0, 1, 12, 1),
-      lastError: {
-        message: 'not enough peers are available. Pins with too few copies: 3',
-        atMs: Date.UTC(2026, 0, 1, 12)
-      }
-    },
     meaning:
       'The [background work](../operate/monitoring.md#background-work) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.'
   })

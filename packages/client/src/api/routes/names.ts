@@ -5,7 +5,6 @@
  */
 
 import {
-  type ClusterName,
   clusterNameCodec,
   keyFileCodec,
   keyFormatQuery,
@@ -14,34 +13,12 @@ import {
   newKeyQuery
 } from '../name-codec.ts'
 import { objectOf, route, streamOf } from './declare.ts'
-import { cid, peer, timestampMs } from './examples.ts'
 import { nameParams } from './parameters.ts'
-
-const ownName: ClusterName = {
-  label: 'blog',
-  name: 'k51…',
-  id: peer,
-  keyType: 'ed25519',
-  createdMs: timestampMs,
-  published: {
-    value: `/ipfs/${cid}`,
-    sequence: 7n,
-    ttlMs: 60_000,
-    lifetimeMs: 172_800_000,
-    publishedMs: timestampMs,
-    expiresAtMs: timestampMs + 172_800_000
-  }
-}
 
 export const nameRoutes = {
   names: route('GET', '/names', {
     role: 'read',
     answer: streamOf(clusterNameCodec),
-    example: {
-      ...ownName,
-      announcement: { state: 'failing', announcedMs: timestampMs, error: 'the reason' },
-      content: { state: 'not-kept', reason: 'the reason', advice: 'what to do' }
-    },
     meaning: 'The [IPNS names](names.md) of the cluster, without their keys.'
   }),
   nameCreate: route('POST', '/names/:name', {
@@ -50,14 +27,12 @@ export const nameRoutes = {
     query: newKeyQuery,
     parameters: ['type', 'size'],
     answer: objectOf(clusterNameCodec),
-    example: ownName,
     meaning: 'Creates a name with this label, and a new key.'
   }),
   nameRemove: route('DELETE', '/names/:name', {
     role: 'admin',
     params: nameParams,
     answer: objectOf(clusterNameCodec),
-    example: ownName,
     meaning: 'Removes a name and deletes its key. This cannot be undone.'
   }),
   // A job that deploys a site needs no more. An admin can undo it, because the key stays.
@@ -67,7 +42,6 @@ export const nameRoutes = {
     query: namePublishQuery,
     parameters: ['value', 'ttl', 'lifetime'],
     answer: objectOf(clusterNameCodec),
-    example: ownName,
     meaning: 'Points a name to a CID or path. It pins nothing.'
   }),
   nameRename: route('POST', '/names/:name/rename', {
@@ -76,7 +50,6 @@ export const nameRoutes = {
     query: nameRenameQuery,
     parameters: ['to'],
     answer: objectOf(clusterNameCodec),
-    example: ownName,
     meaning: 'Changes the label of a name.'
   }),
   nameImport: route('POST', '/names/:name/import', {
@@ -84,7 +57,6 @@ export const nameRoutes = {
     params: nameParams,
     body: keyFileCodec,
     answer: objectOf(clusterNameCodec),
-    example: ownName,
     meaning: 'Creates a name from a key file. The body is `{"key": "…"}`, in base64.'
   }),
   nameExport: route('POST', '/names/:name/export', {
@@ -93,7 +65,6 @@ export const nameRoutes = {
     query: keyFormatQuery,
     parameters: ['format'],
     answer: objectOf(keyFileCodec),
-    example: new Uint8Array(3),
     meaning: 'The private key of a name, in base64.'
   })
 }

@@ -4,7 +4,6 @@ import { readyCodec } from '../health-codec.ts'
 import type { Codec, JsonValue } from '../json.ts'
 import { peerInfoCodec, versionCodec } from '../peer-codec.ts'
 import { nothing, objectOf, route } from './declare.ts'
-import { peerInfo } from './examples.ts'
 
 const anyJson: Codec<JsonValue> = { encode: (value) => value, decode: (value) => value as JsonValue }
 
@@ -12,7 +11,6 @@ export const nodeRoutes = {
   id: route('GET', '/id', {
     role: 'read',
     answer: objectOf(peerInfoCodec),
-    example: peerInfo,
     meaning: 'The ID, addresses and IPFS node of the peer, and the members.'
   }),
   version: route('GET', '/version', {

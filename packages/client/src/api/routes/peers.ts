@@ -6,7 +6,6 @@ import { peerAddCodec, peerInfoCodec } from '../peer-codec.ts'
 import { raftLeaderCodec, raftPeerCodec } from '../raft-codec.ts'
 import type { PeerIdString } from '../types.ts'
 import { nothing, objectOf, route, streamOf } from './declare.ts'
-import { peer, peerInfo } from './examples.ts'
 import { peerParams } from './parameters.ts'
 import { queryOf, queryText } from './query-of.ts'
 
@@ -27,14 +26,12 @@ export const peerRoutes = {
   peers: route('GET', '/peers', {
     role: 'read',
     answer: streamOf(peerInfoCodec),
-    example: peerInfo,
     meaning: 'All members. `error` is set if a member does not answer.'
   }),
   peerAdd: route('POST', '/peers', {
     role: 'admin',
     body: peerAddCodec,
     answer: objectOf(peerInfoCodec),
-    example: peerInfo,
     meaning: 'Adds the peer with this ID as a member. The body is `{"peer_id": "…"}`.'
   }),
   peerRemove: route('DELETE', '/peers/:peer', {
@@ -46,28 +43,6 @@ export const peerRoutes = {
   peersRaft: route('GET', '/peers/raft', {
     role: 'read',
     answer: streamOf(raftPeerCodec),
-    example: {
-      id: peer,
-      peername: 'machine1',
-      error: '',
-      role: 'leader',
-      voice: 'voter',
-      term: 3,
-      leader: peer,
-      baseIndex: 0,
-      lastIndex: 12,
-      durableIndex: 12,
-      commitIndex: 12,
-      appliedIndex: 12,
-      voters: [peer],
-      learners: [peer],
-      outgoing: [peer],
-      followers: [
-        { id: peer, state: 'replicate', matchIndex: 12, nextIndex: 13, inflightMessages: 0, lastContactMs: 4 }
-      ],
-      notes: ['feature level: 2'],
-      commits: { count: 12, totalMs: 30 }
-    },
     meaning: 'The Raft state of each member. Not part of IPFS Cluster’s API.'
   }),
   peerDrain: route('POST', '/peers/:peer/drain', {

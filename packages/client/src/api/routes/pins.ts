@@ -11,11 +11,9 @@ import { pinOptionsQuery } from '../pin-options.ts'
 import { pinPageCodec, pinSearchQuery } from '../pin-search.ts'
 import { booleanParameter, integerParameter, listParameter, type QueryCodec, textParameter } from '../query.ts'
 import { formatStatusFilter, parseStatusFilter } from '../status.ts'
-import type { GlobalPinInfo, PinInfoShort } from '../status-codec.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from '../status-codec.ts'
 import type { CidString, TrackerStatus } from '../types.ts'
 import { addedEntries, objectOf, route, streamOf } from './declare.ts'
-import { added, address, cid, peer, pin, timestampMs } from './examples.ts'
 import {
   addParameters,
   allocationsQuery,
@@ -83,28 +81,6 @@ const statusQuery: QueryCodec<StatusQuery> = {
   }
 }
 
-const copy: PinInfoShort = {
-  peername: 'machine1',
-  ipfsPeerId: peer,
-  ipfsPeerAddresses: [address],
-  status: 'pinned',
-  timestampMs,
-  error: '',
-  next: '',
-  attemptCount: 0,
-  priorityPin: false
-}
-
-const status: GlobalPinInfo = {
-  cid,
-  name: pin.name,
-  allocations: [peer],
-  origins: pin.origins,
-  createdMs: timestampMs,
-  metadata: pin.metadata,
-  peerMap: { [peer]: copy }
-}
-
 type Namespace = 'ipfs' | 'ipns' | 'ipld'
 
 const pinPath = (namespace: Namespace, meaning: string) =>
@@ -114,7 +90,6 @@ const pinPath = (namespace: Namespace, meaning: string) =>
     query: pinOptionsQuery,
     parameters: pinParameters,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning
   })
 
@@ -123,7 +98,6 @@ const unpinPath = (namespace: Namespace, meaning: string) =>
     role: 'pin',
     params: pathParams(namespace),
     answer: objectOf(pinCodec),
-    example: pin,
     meaning
   })
 
@@ -134,7 +108,6 @@ export const pinRoutes = {
     parameters: addParameters,
     body: 'multipart',
     answer: addedEntries,
-    example: added,
     meaning: 'Adds the files and directories of a multipart form, and pins the root.'
   }),
   allocations: route('GET', '/allocations', {
@@ -142,7 +115,6 @@ export const pinRoutes = {
     query: allocationsQuery,
     parameters: ['filter', 'consistency'],
     answer: streamOf(pinCodec),
-    example: pin,
     meaning: 'The pinset.'
   }),
   allocation: route('GET', '/allocations/:cid', {
@@ -150,7 +122,6 @@ export const pinRoutes = {
     params: cidParams,
     query: consistencyQuery,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: 'One pin of the pinset.'
   }),
   statusAll: route('GET', '/pins', {
@@ -158,18 +129,12 @@ export const pinRoutes = {
     query: statusQuery,
     parameters: ['filter', 'cids', 'local'],
     answer: streamOf(globalPinInfoCodec),
-    example: status,
     meaning: 'The status of the copies of all pins, or of some.'
   }),
   statusCount: route('GET', '/pins/count', {
     role: 'read',
     query: localQuery,
     answer: objectOf(globalStatusCountCodec),
-    example: {
-      pins: 1,
-      copies: { pinned: 2 },
-      peerMap: { [peer]: { peername: 'machine1', copies: { pinned: 1 }, error: '' } }
-    },
     meaning: 'The number of copies in each state. Fast even with many pins. Not part of IPFS Cluster’s API.'
   }),
   search: route('GET', '/pins/search', {
@@ -177,7 +142,6 @@ export const pinRoutes = {
     query: pinSearchQuery,
     parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after'],
     answer: objectOf(pinPageCodec),
-    example: { pins: [pin], next: cid },
     meaning: '[Finds pins](#search) by name, metadata and status. Not part of IPFS Cluster’s API.'
   }),
   ...sizeRoutes,
@@ -186,7 +150,6 @@ export const pinRoutes = {
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
-    example: status,
     meaning: 'The status of the copies of one CID.'
   }),
   pin: route('POST', '/pins/:cid', {
@@ -195,7 +158,6 @@ export const pinRoutes = {
     query: pinOptionsQuery,
     parameters: pinParameters,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: 'Pins a CID.'
   }),
   pinMany: route('POST', '/pins', {
@@ -203,7 +165,6 @@ export const pinRoutes = {
     query: pinManyQuery,
     body: 'ndjson',
     answer: streamOf(pinAnswerCodec),
-    example: { line: 1, cid, error: 'the reason, if the pin was refused' },
     meaning:
       'Pins the CID in each line of the body, and [returns one line for each](#many-pins). Not part of IPFS Cluster’s API.'
   }),
@@ -214,28 +175,24 @@ export const pinRoutes = {
     role: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: 'Unpins a CID and returns the removed pin.'
   }),
   pinClaims: route('GET', '/pins/:cid/claims', {
     role: 'read',
     params: cidParams,
     answer: objectOf(pinClaimsCodec),
-    example: { cid: pin.cid, claims: [{ holder: 'version', id: 'www', pin }], names: ['www'] },
     meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
   }),
   protect: route('POST', '/pins/:cid/protection', {
     role: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: '[Protects](#protected-pins) a pin against removal. Not part of IPFS Cluster’s API.'
   }),
   unprotect: route('DELETE', '/pins/:cid/protection', {
     role: 'admin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: 'Removes the protection. Not part of IPFS Cluster’s API.'
   }),
   ...versionRoutes,
@@ -248,14 +205,12 @@ export const pinRoutes = {
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
-    example: status,
     meaning: 'Retries the failed pins and unpins of this CID immediately.'
   }),
   recoverAll: route('POST', '/pins/recover', {
     role: 'pin',
     query: localQuery,
     answer: streamOf(globalPinInfoCodec),
-    example: status,
     meaning: 'Retries all failed pins and unpins immediately.'
   }),
   repoGc: route('POST', '/ipfs/gc', {

@@ -9,7 +9,6 @@ import { listParameter, type QueryCodec } from '../query.ts'
 import { integer, list, named, nullable, object, omissible, orUndefined, peerId, text, unlessBlank } from '../shape.ts'
 import type { CidString, PeerIdString } from '../types.ts'
 import { objectOf, route, streamOf } from './declare.ts'
-import { peer, pin } from './examples.ts'
 import { type AllocationsQuery, allocationsQuery } from './parameters.ts'
 import { queryInteger, queryOf } from './query-of.ts'
 
@@ -75,22 +74,18 @@ const largestPinsCodec: Codec<LargestPins> = object('largest pins', {
   gaps: list(object('gap', { peer: peerId, peername: text, reason: text }))
 })
 
-const sized = { pin, bytes: 1024, reportedBy: peer }
-
 export const sizeRoutes = {
   sizes: route('GET', '/sizes', {
     role: 'read',
     query: sizesQuery,
     parameters: ['cids', 'filter'],
     answer: streamOf(sizedPinCodec),
-    example: sized,
     meaning: 'The pins with [their sizes](#sizes). Not part of IPFS Cluster’s API.'
   }),
   largestPins: route('GET', '/sizes/largest', {
     role: 'read',
     query: largestQuery,
     answer: objectOf(largestPinsCodec),
-    example: { pins: [sized], reported: [sized], gaps: [{ peer, peername: 'peer1', reason: 'it is down' }] },
     meaning: 'The [largest pins](#sizes). Not part of IPFS Cluster’s API.'
   })
 }

@@ -2,9 +2,6 @@
 
 import { removedPinCodec, trashOutcomeCodec, trashQuery } from '../trash-codec.ts'
 import { route, streamOf } from './declare.ts'
-import { pin, timestampMs } from './examples.ts'
-
-const removed = { pin, removedAtMs: timestampMs, by: 'token ci', keptUntilMs: timestampMs }
 
 export const trashRoutes = {
   removedPins: route('GET', '/trash', {
@@ -12,7 +9,6 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
-    example: removed,
     meaning: 'The pins in the [trash](#trash). Not part of IPFS Cluster’s API.'
   }),
   restorePins: route('POST', '/trash/restore', {
@@ -20,7 +16,6 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(trashOutcomeCodec),
-    example: { cid: pin.cid, name: pin.name, content: 'present', hadExpired: false, error: 'it is not in the trash' },
     meaning: 'Restores the selected pins of the trash.'
   }),
   purgePins: route('DELETE', '/trash', {
@@ -28,7 +23,6 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
-    example: removed,
     meaning: 'Deletes the selected pins from the trash, and releases their content.'
   })
 }

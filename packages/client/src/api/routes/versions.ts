@@ -6,7 +6,6 @@ import { pinOptionsQuery } from '../pin-options.ts'
 import type { ParamsCodec } from '../route.ts'
 import { followCodec, nameVersionsCodec, publishVersionQuery, rollBackQuery } from '../version-codec.ts'
 import { addedEntries, nothing, objectOf, route, streamOf } from './declare.ts'
-import { added, cid, pin, timestampMs } from './examples.ts'
 import {
   addParameters,
   type CidParams,
@@ -22,20 +21,11 @@ const versionParams: ParamsCodec<NameParams & CidParams> = {
   write: (params) => ({ ...nameParams.write(params), ...cidParams.write(params) })
 }
 
-const versions = {
-  name: 'blog',
-  key: 'k51…',
-  keep: 5,
-  versions: [{ number: 1, cid, publishedAtMs: timestampMs, by: 'token ci', isCurrent: true }],
-  pending: [{ cid, sinceMs: timestampMs }]
-}
-
 export const versionRoutes = {
   nameVersions: route('GET', '/versions/:name', {
     role: 'read',
     params: nameParams,
     answer: objectOf(nameVersionsCodec),
-    example: versions,
     meaning: 'The [versions](../start/website.md#versions) of a name.'
   }),
   uploadVersion: route('POST', '/versions/:name/upload', {
@@ -45,7 +35,6 @@ export const versionRoutes = {
     parameters: addParameters.filter((name) => !/^(?:expire-|protected|no-pin|shard|format)/.test(name)),
     body: 'multipart',
     answer: addedEntries,
-    example: added,
     meaning: 'Like `/add`, but pins the root as a pending version of a name. The name stays as it is.'
   }),
   publishVersion: route('POST', '/versions/:name/:cid', {
@@ -54,7 +43,6 @@ export const versionRoutes = {
     query: publishVersionQuery,
     parameters: ['keep', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
     answer: objectOf(nameVersionsCodec),
-    example: versions,
     meaning: 'Pins a CID, waits for its copies, switches the name to it, and unpins the oldest versions.'
   }),
   rollBack: route('POST', '/versions/:name/rollback', {
@@ -63,13 +51,11 @@ export const versionRoutes = {
     query: rollBackQuery,
     parameters: ['to'],
     answer: objectOf(nameVersionsCodec),
-    example: versions,
     meaning: 'Switches a name to an earlier version.'
   }),
   follows: route('GET', '/follows', {
     role: 'read',
     answer: streamOf(followCodec),
-    example: { path: '/ipns/example.org', cid, sinceMs: timestampMs, next: cid, error: 'the reason' },
     meaning: 'The pins that [follow a name](../start/website.md#keep-a-copy-of-another-site).'
   }),
   follow: route('POST', '/follows/ipns/*', {
@@ -78,7 +64,6 @@ export const versionRoutes = {
     query: pinOptionsQuery,
     parameters: pinParameters.filter((name) => name !== 'protected' && name !== 'pin-update'),
     answer: objectOf(pinCodec),
-    example: pin,
     meaning: 'Pins what a path points to, and keeps the pin up to date.'
   }),
   unfollow: route('DELETE', '/follows/ipns/*', {

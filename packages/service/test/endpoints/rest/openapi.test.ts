@@ -13,7 +13,8 @@ interface Operation {
 }
 
 interface Schema {
-  readonly type?: string
+  /** With `null` as the second, if that is allowed. */
+  readonly type?: string | readonly string[]
   readonly items?: Schema
   readonly properties?: Readonly<Record<string, Schema>>
   readonly additionalProperties?: Schema
@@ -25,17 +26,19 @@ const skipped =
 const samples: Readonly<Record<string, string>> = { cid: cidV1, peer: peerA, name: 'ping', path: cidV1, kind: 'tokens' }
 
 function assertMatches(schema: Schema, value: unknown, at: string): void {
-  if (schema.type === undefined || value === null) return
-  if (schema.type === 'array') {
+  const [type, other] = [schema.type].flat()
+  if (type === undefined) return
+  if (value === null) assert.equal(other, 'null', `${at} is null`)
+  else if (type === 'array') {
     assert.ok(Array.isArray(value), at)
     for (const item of value) assertMatches(schema.items ?? {}, item, `${at}[]`)
-  } else if (schema.type === 'object') {
+  } else if (type === 'object') {
     for (const [key, member] of Object.entries(value as object)) {
       const described = schema.additionalProperties ?? schema.properties?.[key]
       assert.ok(described !== undefined, `${at}.${key} is not described`)
       assertMatches(described, member, `${at}.${key}`)
     }
-  } else assert.equal(typeof value, schema.type === 'integer' ? 'number' : schema.type, at)
+  } else assert.equal(typeof value, type === 'integer' ? 'number' : type, at)
 }
 
 it('the OpenAPI document matches the answers of the API', async () => {
