@@ -8,7 +8,7 @@ import {
   type QuorateClient,
   TransportError
 } from '@quorate/client'
-import { inlineBytes } from '@quorate/ipfs/dag'
+import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { Block, RestoreDestination } from '../ports.ts'
 import { ClusterCalls, isUnknownCall } from './calls.ts'
 

@@ -2,7 +2,7 @@
 
 import { freeBytes } from '@quorate/base'
 import { ApiError, backupLimits, type QuorateClient, TransportError } from '@quorate/client'
-import { inlineBytes } from '@quorate/ipfs/dag'
+import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
 import { ClusterCalls, isUnknownCall } from './calls.ts'

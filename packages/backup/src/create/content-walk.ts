@@ -4,7 +4,7 @@
  */
 
 import { freeBytes, threadTurns } from '@quorate/base'
-import { hashFunctionOf } from '@quorate/ipfs/dag'
+import { hashFunctionOf } from '@quorate/ipfs/blocks'
 import { type BlockGraph, NONE, withRoom } from '../format/block-graph.ts'
 import { storedLinks } from '../format/block-index.ts'
 import { isIntact, MAX_STORED_BLOCK_BYTES } from '../format/car-file.ts'

@@ -9,7 +9,7 @@
 
 import { randomInt } from 'node:crypto'
 import { ByteReader } from '@quorate/base'
-import { DAG_PB, IDENTITY, isLeafCodec } from '@quorate/ipfs/dag'
+import { DAG_PB, IDENTITY, isLeafCodec } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import type { IndexEntry } from './block-index.ts'
 

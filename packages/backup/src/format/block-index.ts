@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import { inlineBytes, isLeafCodec, linksOf } from '@quorate/ipfs/dag'
+import { inlineBytes, isLeafCodec, linksOf } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 
 const CHECKSUM_BYTES = 32

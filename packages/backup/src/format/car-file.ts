@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto'
 import { encode } from '@ipld/dag-cbor'
 import { ByteReader, ByteWriter, errorMessage } from '@quorate/base'
-import { matchesCid } from '@quorate/ipfs/dag'
+import { matchesCid } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import { isDamage } from '../errors.ts'
 import type { Block, Target } from '../ports.ts'

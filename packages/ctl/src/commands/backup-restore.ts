@@ -26,10 +26,7 @@ export const backupRestore: Command = {
   },
   operands: { usage: `${targetOperand.usage} [<cid|name>…]`, min: 1, max: Number.POSITIVE_INFINITY },
   run: async (args, context) => {
-    const ofExpired = args.text('expired')
-    if (ofExpired !== 'skip' && ofExpired !== 'keep') {
-      throw new CtlError(`option --expired must be skip or keep, not ${JSON.stringify(ofExpired)}`)
-    }
+    const ofExpired = args.choice('expired', ['skip', 'keep'])
     const options = { backup: args.text('backup'), select: args.operands.slice(1), extras: readExtras(args) }
     const report = await withTarget(args, context, { doing }, ({ target, status, onWait }) => {
       const onProgress = ({ pins, totalPins, bytes }: RestoreProgress): void =>
