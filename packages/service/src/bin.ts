@@ -20,7 +20,10 @@ const exitCode = await main(
     drained: () => new Promise((resolve) => process.stdout.write('', () => resolve())),
     err: (text) => process.stderr.write(text)
   },
-  async () => (await import('./agent/run.ts')).runDaemon
+  async () => async (options) => {
+    await (await import('./agent/early-thread.ts')).prepareThreadFor(options.folder)
+    return await (await import('./agent/run.ts')).runDaemon(options)
+  }
 )
 
 // Everything is closed. Timers of libraries may still be pending, so the process exits as soon as its output is written.

@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { errorMessage, returnMemoryWhenIdle } from '@quorate/base'
 import { keepReserve } from '@quorate/base/disk'
+import { dropPreparedThread } from '@quorate/ipfs/thread'
 import { isCutShort } from '../bootstrap/recover.ts'
 import { withFormerNodes } from '../bootstrap/rejoin.ts'
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
@@ -78,6 +79,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
         ? undefined
         : await writePidFile(options.pidFile, options.names?.['pid-file'] ?? '--pid-file')
     const configured = await readConfig(options, stopping.signal)
+    if (configured.ipfsConnector.kind === 'ipfshttp') dropPreparedThread()
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     for (const line of isNew ? describeIpfsNode(config) : []) logger('config').info(line)
     for (const warning of warningsOf(config)) logger('config').warn(warning)

@@ -5,7 +5,7 @@
 
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
@@ -16,6 +16,7 @@ import type { EmbeddedNodeInit } from '../init.ts'
 import type { Calls, ComparisonLine } from './calls.ts'
 import { type ArgumentsOf, Caller, type ItemOf, type Message, type OptionsOf, type ResultOf } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
+import { newThread } from './new-thread.ts'
 import { PackReader } from './pack-reader.ts'
 import type { WorkerData, WorkerEvent } from './worker.ts'
 
@@ -23,11 +24,6 @@ const FIRST_RESTART_PAUSE_MS = 500
 const LONGEST_RESTART_PAUSE_MS = 30_000
 /** After this running time, a crash no longer increases the pause before the restart. */
 const STEADY_AFTER_MS = 60_000
-/**
- * Blocks are in short-lived buffers. With V8's default of 16 MB, garbage is collected after about every third block, and a transfer takes 50 %
- * longer.
- */
-const YOUNG_GENERATION_MB = 64
 /** A worker that has not stopped after this time is terminated. Pinned content is on disk in both cases. */
 const STOP_TIMEOUT_MS = 5000
 
@@ -109,16 +105,9 @@ export class NodeThread {
   }
 
   async #launch(): Promise<void> {
-    // The worker has the same extension as this file: .ts in the source, .js in the build.
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const init = this.#init
-    const worker = new Worker(new URL(`./worker.${extension}`, import.meta.url), {
-      name: 'quorate-ipfs',
-      workerData: { init, removals: this.#removals } satisfies WorkerData,
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
-      stdout: false,
-      stderr: false
-    })
+    const worker = newThread()
+    worker.postMessage({ init, removals: this.#removals } satisfies WorkerData)
     const running: Running = {
       worker,
       init,

@@ -1,11 +1,11 @@
 /**
- * The worker thread of the embedded node. It creates the node from `workerData` and runs the rows of `calls.ts` for `node-thread.ts`, which starts
+ * The worker thread of the embedded node. It creates the node from its first message and runs the rows of `calls.ts` for `node-thread.ts`, which starts
  * and stops the thread. An uncaught error ends the thread, and the connector then starts a new one.
  */
 
-import { addAbortListener } from 'node:events'
+import { addAbortListener, once } from 'node:events'
 import { flushCompileCache } from 'node:module'
-import { parentPort, workerData } from 'node:worker_threads'
+import { parentPort } from 'node:worker_threads'
 import type { Logger } from '@quorate/base'
 import { returnMemoryWhenIdle } from '@quorate/base'
 import type { AnnounceStatus } from '../../connector.ts'
@@ -74,7 +74,7 @@ async function* missingPins(signal: AbortSignal): AsyncGenerator<PinRoot> {
   }
 }
 
-const { init, removals } = workerData as WorkerData
+const [{ init, removals }] = (await once(port, 'message')) as [WorkerData]
 const node = new EmbeddedNode(init, logger, {
   missingPins,
   onRemoval: () => Atomics.add(removals, 0, 1),
