@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { errorMessage, returnMemoryWhenIdle } from '@quorate/base'
+import { errorMessage, type Logger, returnMemoryWhenIdle } from '@quorate/base'
 import { keepReserve } from '@quorate/base/disk'
 import { dropPreparedThread } from '@quorate/ipfs/thread'
 import { isCutShort } from '../bootstrap/recover.ts'
@@ -14,7 +14,7 @@ import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import { ConfigError } from '../config/errors.ts'
 import { KUBO_VARIABLE } from '../config/kubo-variable.ts'
 import { requireConfig } from '../config/load.ts'
-import { warningsOf } from '../config/schema.ts'
+import { type ServiceConfig, warningsOf } from '../config/schema.ts'
 import { prepareAgentFolder } from '../data-folder/agent-folder.ts'
 import { loadIdentity } from '../data-folder/identity.ts'
 import { saveLastStart } from '../data-folder/last-start.ts'
@@ -62,12 +62,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     for (const warning of options.warnings ?? []) logger('config').warn(warning)
     using dev = options.dev === true ? await openDevFolder() : undefined
     if (dev !== undefined) options = { ...options, folder: dev.path }
-    // A node that keeps no data must not pin and unpin in a Kubo that does.
-    if (dev !== undefined && process.env[KUBO_VARIABLE] !== undefined) {
-      logger('config').warn(`the environment variable ${KUBO_VARIABLE} is ignored: -dev uses the embedded IPFS node`)
-      delete process.env[KUBO_VARIABLE]
-    }
-    const secret = dev && { CLUSTER_SECRET: process.env.CLUSTER_SECRET || randomBytes(32).toString('hex') }
+    const secret = dev && prepareDevEnvironment(logger('config'))
     const isNew =
       options.createFolder &&
       (await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir']))
@@ -81,17 +76,9 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     const configured = await readConfig(options, stopping.signal)
     if (configured.ipfsConnector.kind === 'ipfshttp') dropPreparedThread()
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
-    for (const line of isNew ? describeIpfsNode(config) : []) logger('config').info(line)
-    for (const warning of warningsOf(config)) logger('config').warn(warning)
-    const open = openApiWarning(config.api)
-    if (open !== undefined) logger('config').warn(`${open.message}. To stop this, ${open.advice}`)
+    logConfig(config, isNew, logger('config'))
     const identity = await loadIdentity(options.folder, process.env)
-    await refuseForeignRaft(config.consensus.raft.dataFolder)
-    if (await isCutShort(options.folder)) {
-      throw new StartError(
-        'a recovery of the cluster was interrupted: run `quorate-service recover` again to finish it'
-      )
-    }
+    await refuseUnusableRaft(config, options.folder)
     const version = packageVersion()
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
@@ -124,11 +111,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     }
   } catch (error) {
     if (stopping.signal.aborted) return 0
-    const message = `the peer cannot run: ${errorMessage(error)}`
-    // The log escapes line breaks, which would put all invalid keys into one long line.
-    for (const line of error instanceof ConfigError ? message.split('\n') : [message]) log.error(line)
-    if (!(error instanceof StartError) && error instanceof Error)
-      log.debug({ stack: error.stack }, 'stack of the error')
+    logFailure(error, log)
     return 1
   } finally {
     lock?.release()
@@ -136,4 +119,35 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     process.off('SIGHUP', hangups.receive)
     unhook()
   }
+}
+
+/** @returns the variables for the configuration of a `-dev` node */
+function prepareDevEnvironment(log: Logger): NodeJS.ProcessEnv {
+  // A node that keeps no data must not pin and unpin in a Kubo that does.
+  if (process.env[KUBO_VARIABLE] !== undefined) {
+    log.warn(`the environment variable ${KUBO_VARIABLE} is ignored: -dev uses the embedded IPFS node`)
+    delete process.env[KUBO_VARIABLE]
+  }
+  return { CLUSTER_SECRET: process.env.CLUSTER_SECRET || randomBytes(32).toString('hex') }
+}
+
+function logConfig(config: ServiceConfig, isNew: boolean, log: Logger): void {
+  for (const line of isNew ? describeIpfsNode(config) : []) log.info(line)
+  for (const warning of warningsOf(config)) log.warn(warning)
+  const open = openApiWarning(config.api)
+  if (open !== undefined) log.warn(`${open.message}. To stop this, ${open.advice}`)
+}
+
+async function refuseUnusableRaft(config: ServiceConfig, folder: string): Promise<void> {
+  await refuseForeignRaft(config.consensus.raft.dataFolder)
+  if (await isCutShort(folder)) {
+    throw new StartError('a recovery of the cluster was interrupted: run `quorate-service recover` again to finish it')
+  }
+}
+
+function logFailure(error: unknown, log: Logger): void {
+  const message = `the peer cannot run: ${errorMessage(error)}`
+  // The log escapes line breaks, which would put all invalid keys into one long line.
+  for (const line of error instanceof ConfigError ? message.split('\n') : [message]) log.error(line)
+  if (!(error instanceof StartError) && error instanceof Error) log.debug({ stack: error.stack }, 'stack of the error')
 }

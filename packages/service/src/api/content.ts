@@ -99,37 +99,45 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
     try {
-      for (;;) {
-        const step = await added.next()
-        if (step.done === true) {
-          let shortfall: Shortfall | undefined
-          try {
-            const { root, others } = step.value
-            const repair = plan && root !== '' ? await copies.repairer([...others, root], call) : undefined
-            if (plan !== undefined && pinRoot !== undefined) {
-              if (others.length > 0)
-                throw new InvalidPinError(
-                  `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
-                )
-              const pin = await pinRoot(root, plan.pinOptions)
-              // The cluster may have the content in shards already.
-              if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
-            } else if (plan !== undefined && car !== undefined)
-              shortfall = await this.#pinCar(root === '' ? [] : [...others, root], car, plan, call)
-            else if (plan !== undefined) shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
-            shortfall = worse(shortfall, await repair?.())
-          } finally {
-            step.value.release()
-          }
-          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
-          return
-        }
+      let step = await added.next()
+      for (; step.done !== true; step = await added.next()) {
         if (last !== undefined) yield last
         last = { ...step.value, allocations: step.value.cid === undefined ? [] : allocations }
       }
+      const upload = step.value
+      let shortfall: Shortfall | undefined
+      try {
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot }, call)
+      } finally {
+        upload.release()
+      }
+      if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } finally {
       await added.return?.(undefined as never)
     }
+  }
+
+  /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
+  async #pinUpload(
+    { root, others }: { readonly root: CidString; readonly others: readonly CidString[] },
+    { plan, car, pinRoot }: { plan: CopyPlan; car: CarBlocks | undefined; pinRoot: AddCall['pinRoot'] },
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    const { copies } = this.#parts
+    const roots = root === '' ? [] : [...others, root]
+    const repair = root === '' ? undefined : await copies.repairer(roots, call)
+    let shortfall: Shortfall | undefined
+    if (pinRoot !== undefined) {
+      if (others.length > 0)
+        throw new InvalidPinError(
+          `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
+        )
+      const pin = await pinRoot(root, plan.pinOptions)
+      // The cluster may have the content in shards already.
+      if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call)
+    else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
+    return worse(shortfall, await repair?.())
   }
 
   /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */

@@ -267,95 +267,74 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     writer.u8(KIND.withRemoval)
     writeRemoval(writer, operation.removal)
   }
+  return writeKind(writer, operation).finish()
+}
+
+function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
   switch (operation.kind) {
     case 'pin':
-      writer.u8(KIND.pin)
-      writer.raw(encodePin(operation.pin))
-      break
+      return writer.u8(KIND.pin).raw(encodePin(operation.pin))
     case 'unpin':
-      writer.u8(KIND.unpin)
-      writer.raw(cidToBytes(operation.cid))
-      break
+      return writer.u8(KIND.unpin).raw(cidToBytes(operation.cid))
     case 'unpin-unchanged':
-      writer.u8(KIND.unpinUnchanged)
-      writer.raw(encodePin(operation.pin))
-      break
+      return writer.u8(KIND.unpinUnchanged).raw(encodePin(operation.pin))
     case 'purge':
-      writer.u8(KIND.purge)
-      writer.varint(operation.entries.length)
-      for (const { cidBytes, removedAtMs } of operation.entries) {
-        writer.bytes(cidBytes)
-        writer.varint(removedAtMs)
-      }
-      break
+      writer.u8(KIND.purge).varint(operation.entries.length)
+      for (const { cidBytes, removedAtMs } of operation.entries) writer.bytes(cidBytes).varint(removedAtMs)
+      return writer
     case 'reallocate':
-      writer.u8(KIND.reallocate)
-      writer.bytes(cidToBytes(operation.cid))
-      for (const peers of [operation.from, operation.to]) {
-        writer.varint(peers.length)
-        for (const peer of peers) writer.string(peer)
-      }
-      break
+      writer.u8(KIND.reallocate).bytes(cidToBytes(operation.cid))
+      return writePeers(writePeers(writer, operation.from), operation.to)
     case 'protect':
-      writer.u8(KIND.protect)
-      writer.u8(operation.protected ? 1 : 0)
-      writer.raw(cidToBytes(operation.cid))
-      break
+      writer.u8(KIND.protect).u8(operation.protected ? 1 : 0)
+      return writer.raw(cidToBytes(operation.cid))
     case 'batch':
-      writer.u8(operation.untilMs === undefined ? KIND.batch : KIND.batchUntil)
-      if (operation.untilMs !== undefined) writer.varint(operation.untilMs)
-      for (const list of [operation.pins, operation.unpins]) {
-        writer.varint(list.length)
-        for (const bytes of list) writer.bytes(bytes)
-      }
-      break
+      if (operation.untilMs === undefined) writer.u8(KIND.batch)
+      else writer.u8(KIND.batchUntil).varint(operation.untilMs)
+      return writeList(writeList(writer, operation.pins), operation.unpins)
     case 'peer-record':
-      writer.u8(KIND.peerRecord)
-      writer.raw(encodePeerRecord(operation.record))
-      break
+      return writer.u8(KIND.peerRecord).raw(encodePeerRecord(operation.record))
     case 'client-join':
-      writer.u8(KIND.clientJoin)
-      writer.raw(encodePeerRecord(operation.record))
-      break
+      return writer.u8(KIND.clientJoin).raw(encodePeerRecord(operation.record))
     case 'peer-admit':
-      writer.u8(KIND.peerAdmit)
-      writer.raw(encodePeerRecord(operation.record))
-      break
+      return writer.u8(KIND.peerAdmit).raw(encodePeerRecord(operation.record))
     case 'peer-drain':
-      writer.u8(KIND.peerDrain)
-      writer.u8(operation.draining ? 1 : 0)
-      writer.string(operation.peerId)
-      break
+      writer.u8(KIND.peerDrain).u8(operation.draining ? 1 : 0)
+      return writer.string(operation.peerId)
     case 'peer-forget':
-      writer.u8(KIND.peerForget)
-      writer.string(operation.peerId)
-      break
+      return writer.u8(KIND.peerForget).string(operation.peerId)
     case 'token-create':
+      return writer.u8(KIND.tokenCreate).raw(encodeTokenRecord(operation.record))
     case 'token-restore':
-      writer.u8(operation.kind === 'token-create' ? KIND.tokenCreate : KIND.tokenRestore)
-      writer.raw(encodeTokenRecord(operation.record))
-      break
+      return writer.u8(KIND.tokenRestore).raw(encodeTokenRecord(operation.record))
     case 'token-revoke':
-      writer.u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
-      writer.string(operation.id)
-      break
+      return writer
+        .u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
+        .string(operation.id)
     case 'series-write':
       writeSeriesWrite(writer.u8(KIND.seriesWrite), operation)
-      break
+      return writer
     case 'name-create':
-      writer.u8(KIND.nameCreate).raw(encodeName(operation.name))
-      break
+      return writer.u8(KIND.nameCreate).raw(encodeName(operation.name))
     case 'name-update':
-      writer.u8(KIND.nameUpdate).raw(encodeName(withoutKey(operation.name)))
-      break
+      return writer.u8(KIND.nameUpdate).raw(encodeName(withoutKey(operation.name)))
     case 'name-remove':
-      writer.u8(KIND.nameRemove).string(operation.id)
-      break
+      return writer.u8(KIND.nameRemove).string(operation.id)
     case 'session-open':
-      writer.u8(KIND.sessionOpen)
-      break
+      return writer.u8(KIND.sessionOpen)
   }
-  return writer.finish()
+}
+
+function writePeers(writer: ByteWriter, peers: readonly PeerIdString[]): ByteWriter {
+  writer.varint(peers.length)
+  for (const peer of peers) writer.string(peer)
+  return writer
+}
+
+function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter {
+  writer.varint(list.length)
+  for (const bytes of list) writer.bytes(bytes)
+  return writer
 }
 
 /** Decodes a command. Returns any problem as `error`, and never throws. */
@@ -438,23 +417,16 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     case KIND.purge: {
       const length = reader.count(2)
       const entries = Array.from({ length }, () => ({ cidBytes: reader.bytes(), removedAtMs: reader.varint() }))
-      reader.end()
-      return { kind: 'purge', entries }
+      return ended(reader, { kind: 'purge', entries })
     }
     case KIND.pin:
       return decodePinned(reader.raw(reader.remaining))
     case KIND.unpin:
       return decodeUnpinned(reader.raw(reader.remaining))
     case KIND.batch:
-    case KIND.batchUntil: {
-      const untilMs = kind === KIND.batch ? undefined : reader.varint()
-      const changes: DecodedPinChange[] = []
-      for (const decode of [decodePinned, decodeUnpinned]) {
-        for (let left = reader.count(1); left > 0; left--) changes.push(decode(reader.bytes()))
-      }
-      reader.end()
-      return { kind: 'batch', changes, untilMs }
-    }
+      return decodeBatch(reader, undefined)
+    case KIND.batchUntil:
+      return decodeBatch(reader, reader.varint())
     case KIND.unpinUnchanged: {
       const record = reader.raw(reader.remaining)
       const { pin, cidBytes } = decodePin(record)
@@ -477,44 +449,45 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       return { kind: 'client-join', record: decodePeerRecord(reader.raw(reader.remaining)) }
     case KIND.peerAdmit:
       return { kind: 'peer-admit', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.peerDrain: {
-      const draining = reader.u8() === 1
-      const peerId = reader.string()
-      reader.end()
-      return { kind: 'peer-drain', peerId, draining }
-    }
-    case KIND.peerForget: {
-      const peerId = reader.string()
-      reader.end()
-      return { kind: 'peer-forget', peerId }
-    }
+    case KIND.peerDrain:
+      return ended(reader, { kind: 'peer-drain', draining: reader.u8() === 1, peerId: reader.string() })
+    case KIND.peerForget:
+      return ended(reader, { kind: 'peer-forget', peerId: reader.string() })
     case KIND.tokenCreate:
       return { kind: 'token-create', record: decodeTokenRecord(reader.raw(reader.remaining)) }
     case KIND.tokenRestore:
       return { kind: 'token-restore', record: decodeTokenRecord(reader.raw(reader.remaining)) }
     case KIND.tokenRevoke:
-    case KIND.tokenRevokeRemembered: {
-      const id = reader.string()
-      reader.end()
-      return { kind: 'token-revoke', id, ...(kind === KIND.tokenRevokeRemembered && { isRemembered: true }) }
-    }
+      return ended(reader, { kind: 'token-revoke', id: reader.string() })
+    case KIND.tokenRevokeRemembered:
+      return ended(reader, { kind: 'token-revoke', id: reader.string(), isRemembered: true })
     case KIND.seriesWrite:
       return readSeriesWrite(reader)
     case KIND.nameCreate:
       return { kind: 'name-create', name: decodeName(reader.raw(reader.remaining)) }
     case KIND.nameUpdate:
       return { kind: 'name-update', name: decodeName(reader.raw(reader.remaining)) }
-    case KIND.nameRemove: {
-      const id = reader.string()
-      reader.end()
-      return { kind: 'name-remove', id }
-    }
+    case KIND.nameRemove:
+      return ended(reader, { kind: 'name-remove', id: reader.string() })
     case KIND.sessionOpen:
-      reader.end()
-      return { kind: 'session-open' }
+      return ended(reader, { kind: 'session-open' })
     default:
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
   }
+}
+
+/** @throws {MalformedError} if bytes follow the operation */
+function ended(reader: ByteReader, operation: DecodedKind): DecodedKind {
+  reader.end()
+  return operation
+}
+
+function decodeBatch(reader: ByteReader, untilMs: number | undefined): DecodedKind {
+  const changes: DecodedPinChange[] = []
+  for (const decode of [decodePinned, decodeUnpinned]) {
+    for (let left = reader.count(1); left > 0; left--) changes.push(decode(reader.bytes()))
+  }
+  return ended(reader, { kind: 'batch', changes, untilMs })
 }
 
 const readPeers = (reader: ByteReader): PeerIdString[] => Array.from({ length: reader.count(1) }, () => reader.string())

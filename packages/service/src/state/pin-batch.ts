@@ -118,6 +118,10 @@ export class PinBatch {
     return result
   }
 
+  #refused(index: number, code: OpErrorCode, message: string): Performed {
+    return { result: this.#failed(index, refusal(code, message)) }
+  }
+
   #done(index: number, result: Extract<SessionResult, { ok: true }>, effect: Uint8Array): Performed {
     this.#chain(index, OUTCOME[result.kind], effect)
     return { result }
@@ -134,9 +138,6 @@ export class PinBatch {
   }
 
   #perform(index: number, operation: Exclude<DecodedOperation, { kind: 'session-open' }>): Performed {
-    const failed = (code: OpErrorCode, message: string): Performed => ({
-      result: this.#failed(index, refusal(code, message))
-    })
     switch (operation.kind) {
       case 'pin':
       case 'unpin':
@@ -149,83 +150,100 @@ export class PinBatch {
         return this.pins.perform(index, operation)
       case 'peer-record':
       case 'client-join':
-      case 'peer-admit': {
-        const before = this.peers.get(operation.record.peerId)
-        const record = nextPeerRecord(operation.kind, operation.record, before, index)
-        if ('code' in record) return failed(record.code, record.message)
-        if (!this.peers.has(record.peerId) && this.peers.size >= MAX_PEER_RECORDS) {
-          return failed(
-            'TOO_MANY_PEERS',
-            `cannot store the addresses of ${record.peerId}: there are already records of ${this.peers.size} peers`
-          )
-        }
-        if (before?.session !== record.session) {
-          if (before?.session !== undefined) this.#sessions.close(before.session)
-          if (record.session !== undefined) this.#sessions.open(record.session)
-        }
-        this.#ownPeers().set(record.peerId, record)
-        this.#touchedPeers.add(record.peerId)
-        return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(record))
-      }
-      case 'peer-drain': {
-        const { peerId, draining } = operation
-        const record = this.peers.get(peerId)
-        if (record === undefined) return failed('PEER_NOT_FOUND', `cannot drain ${peerId}: it is not a member`)
-        const { draining: _before, ...rest } = record
-        const next: PeerRecord = draining ? { ...rest, draining: true } : rest
-        this.#ownPeers().set(peerId, next)
-        this.#touchedPeers.add(peerId)
-        return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(next))
-      }
-      case 'peer-forget': {
-        if (operation.peerId === DIGEST_RESET.peerId) this.digest = 0
-        const before = this.peers.get(operation.peerId)
-        if (before !== undefined) {
-          if (before.session !== undefined) this.#sessions.close(before.session)
-          this.#ownPeers().delete(operation.peerId)
-          this.#touchedPeers.add(operation.peerId)
-        }
-        return this.#done(index, { ok: true, kind: 'peer-forget' }, Buffer.from(operation.peerId))
-      }
+      case 'peer-admit':
+        return this.#recordPeer(index, operation.kind, operation.record)
+      case 'peer-drain':
+        return this.#drainPeer(index, operation.peerId, operation.draining)
+      case 'peer-forget':
+        return this.#forgetPeer(index, operation.peerId)
       case 'token-create':
-      case 'token-restore': {
-        const { record } = operation
-        if (operation.kind === 'token-restore') {
-          if (this.tokens.has(record.id)) return failed('TOKEN_PRESENT', `the token ${record.id} exists`)
-          if (this.#values.get(REVOKED_PREFIX + record.id) !== undefined)
-            return failed('TOKEN_REVOKED', `the token ${record.id} was revoked`)
-        }
-        if (this.tokens.size >= MAX_TOKENS)
-          return failed('TOO_MANY_TOKENS', `cannot create a token: there are already ${MAX_TOKENS}. Revoke some first`)
-        // Readers use the old map until the batch is written.
-        this.tokens = new Map(this.tokens).set(record.id, record)
-        this.#touchedTokens.add(record.id)
-        return this.#done(index, { ok: true, kind: 'token' }, encodeTokenRecord(record))
-      }
-      case 'token-revoke': {
-        const { id } = operation
-        if (this.tokens.has(id)) {
-          this.tokens = new Map([...this.tokens].filter(([other]) => other !== id))
-          this.#touchedTokens.add(id)
-          if (operation.isRemembered === true) {
-            this.#set(REVOKED_PREFIX + id, Buffer.from(id))
-            this.#chain(index, OUTCOME.revoked)
-          }
-        }
-        return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
-      }
+        return this.#createToken(index, operation.record)
+      case 'token-restore':
+        return this.#restoreToken(index, operation.record)
+      case 'token-revoke':
+        return this.#revokeToken(index, operation.id, operation.isRemembered === true)
       case 'name-create':
       case 'name-update':
       case 'name-remove':
         return this.#changeName(index, operation)
       case 'error':
-        return failed(operation.code, operation.message)
+        return this.#refused(index, operation.code, operation.message)
     }
+  }
+
+  #recordPeer(index: number, kind: Parameters<typeof nextPeerRecord>[0], given: PeerRecord): Performed {
+    const before = this.peers.get(given.peerId)
+    const record = nextPeerRecord(kind, given, before, index)
+    if ('code' in record) return this.#refused(index, record.code, record.message)
+    if (!this.peers.has(record.peerId) && this.peers.size >= MAX_PEER_RECORDS) {
+      const message = `cannot store the addresses of ${record.peerId}: there are already records of ${this.peers.size} peers`
+      return this.#refused(index, 'TOO_MANY_PEERS', message)
+    }
+    if (before?.session !== record.session) {
+      if (before?.session !== undefined) this.#sessions.close(before.session)
+      if (record.session !== undefined) this.#sessions.open(record.session)
+    }
+    return this.#putPeer(index, record)
+  }
+
+  #drainPeer(index: number, peerId: PeerIdString, draining: boolean): Performed {
+    const record = this.peers.get(peerId)
+    if (record === undefined)
+      return this.#refused(index, 'PEER_NOT_FOUND', `cannot drain ${peerId}: it is not a member`)
+    const { draining: _before, ...rest } = record
+    return this.#putPeer(index, draining ? { ...rest, draining: true } : rest)
+  }
+
+  #putPeer(index: number, record: PeerRecord): Performed {
+    this.#ownPeers().set(record.peerId, record)
+    this.#touchedPeers.add(record.peerId)
+    return this.#done(index, { ok: true, kind: 'peer-record' }, encodePeerRecord(record))
+  }
+
+  #forgetPeer(index: number, peerId: PeerIdString): Performed {
+    if (peerId === DIGEST_RESET.peerId) this.digest = 0
+    const before = this.peers.get(peerId)
+    if (before !== undefined) {
+      if (before.session !== undefined) this.#sessions.close(before.session)
+      this.#ownPeers().delete(peerId)
+      this.#touchedPeers.add(peerId)
+    }
+    return this.#done(index, { ok: true, kind: 'peer-forget' }, Buffer.from(peerId))
+  }
+
+  #createToken(index: number, record: StoredToken): Performed {
+    if (this.tokens.size >= MAX_TOKENS) {
+      const message = `cannot create a token: there are already ${MAX_TOKENS}. Revoke some first`
+      return this.#refused(index, 'TOO_MANY_TOKENS', message)
+    }
+    // Readers use the old map until the batch is written.
+    this.tokens = new Map(this.tokens).set(record.id, record)
+    this.#touchedTokens.add(record.id)
+    return this.#done(index, { ok: true, kind: 'token' }, encodeTokenRecord(record))
+  }
+
+  #restoreToken(index: number, record: StoredToken): Performed {
+    if (this.tokens.has(record.id)) return this.#refused(index, 'TOKEN_PRESENT', `the token ${record.id} exists`)
+    if (this.#values.get(REVOKED_PREFIX + record.id) !== undefined)
+      return this.#refused(index, 'TOKEN_REVOKED', `the token ${record.id} was revoked`)
+    return this.#createToken(index, record)
+  }
+
+  #revokeToken(index: number, id: string, isRemembered: boolean): Performed {
+    if (this.tokens.has(id)) {
+      this.tokens = new Map([...this.tokens].filter(([other]) => other !== id))
+      this.#touchedTokens.add(id)
+      if (isRemembered) {
+        this.#set(REVOKED_PREFIX + id, Buffer.from(id))
+        this.#chain(index, OUTCOME.revoked)
+      }
+    }
+    return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
   }
 
   #changeName(index: number, operation: NameOperation): Performed {
     const next = nextName(this.names, operation, index)
-    if ('code' in next) return { result: this.#failed(index, refusal(next.code, next.message)) }
+    if ('code' in next) return this.#refused(index, next.code, next.message)
     const { id, name } = next
     const names = new Map(this.names)
     if (name === undefined) names.delete(id)

@@ -75,65 +75,97 @@ interface ObjectText {
   readonly line: number
 }
 
-/**
- * Returns the texts of the objects that end in each chunk. Only white space, and the brackets and commas of an array, may be between them.
- */
+/** Returns the texts of the objects that end in each chunk. */
 async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<readonly ObjectText[]> {
-  let rest = ''
-  /** The position in `rest` up to which the text was searched. */
-  let at = 0
-  let depth = 0
-  let inString = false
-  let inList = false
-  let line = 1
-  let firstLine = 1
-  // Programs write backups in Unicode, so other bytes are more likely damage than another encoding.
-  async function* decoded(): AsyncGenerator<string> {
-    try {
-      yield* decodeWithLineFeeds(chunks)
-    } catch (cause) {
-      if (!isInvalidText(cause)) throw cause
-      const advice = 'If it was saved as Windows-1252 (ANSI), save it as UTF-8'
-      throw new PinFileError(`${name} is not text in UTF-8 or UTF-16 (line ${line}). ${advice}`, { cause })
+  const splitter = new ObjectSplitter(name)
+  try {
+    for await (const chunk of decodeWithLineFeeds(chunks)) {
+      yield splitter.read(chunk)
+      splitter.keepRest()
     }
+  } catch (cause) {
+    if (!isInvalidText(cause)) throw cause
+    // Programs write backups in Unicode, so other bytes are more likely damage than another encoding.
+    const advice = 'If it was saved as Windows-1252 (ANSI), save it as UTF-8'
+    throw new PinFileError(`${name} is not text in UTF-8 or UTF-16 (line ${splitter.line}). ${advice}`, { cause })
   }
-  for await (const chunk of decoded()) {
-    rest += chunk
-    const texts: ObjectText[] = []
-    let start = 0
+  splitter.end()
+}
+
+/** Finds JSON objects in a text. Only white space, and the brackets and commas of an array, may be between them. */
+class ObjectSplitter {
+  line = 1
+  readonly #name: string
+  #text = ''
+  /** The position up to which the text was searched. */
+  #at = 0
+  /** The position and the line at which the current object begins. */
+  #start = 0
+  #firstLine = 1
+  #depth = 0
+  #inString = false
+  #inList = false
+
+  constructor(name: string) {
+    this.#name = name
+  }
+
+  read(chunk: string): ObjectText[] {
+    this.#text += chunk
+    const text = this.#text
+    const objects: ObjectText[] = []
     // Without a line feed, each object would search the whole chunk for one.
     const hasLines = chunk.includes('\n')
-    for (; at < rest.length; at++) {
-      const end = depth === 0 && hasLines ? endOfLine(rest, at) : undefined
+    for (; this.#at < text.length; this.#at++) {
+      const end = this.#depth === 0 && hasLines ? endOfLine(text, this.#at) : undefined
       if (end !== undefined) {
-        texts.push({ text: rest.slice(at, end), line: line++ })
-        at = end
+        objects.push({ text: text.slice(this.#at, end), line: this.line++ })
+        this.#at = end
         continue
       }
-      const code = rest.charCodeAt(at)
-      if (code === LINE_FEED) line++
-      if (inString) {
-        if (code === BACKSLASH) at++
-        else if (code === QUOTE) inString = false
-      } else if (code === QUOTE && depth > 0) inString = true
-      else if (code === OPEN) {
-        if (depth++ === 0) [start, firstLine] = [at, line]
-      } else if (code === CLOSE && depth > 0) {
-        if (--depth === 0) texts.push({ text: rest.slice(start, at + 1), line: firstLine })
-      } else if (depth > 0 || code <= SPACE || code === COMMA || code === BYTE_ORDER_MARK) continue
-      else if (code === OPEN_LIST || code === CLOSE_LIST) inList = code === OPEN_LIST
-      else {
-        const found = JSON.stringify(rest.slice(at, at + 40))
-        throw new PinFileError(`${name} does not hold pins: ${found} is not a JSON object (line ${line})`)
-      }
+      const code = text.charCodeAt(this.#at)
+      if (code === LINE_FEED) this.line++
+      if (this.#depth === 0) this.#readBetween(code)
+      else if (this.#endsObject(code))
+        objects.push({ text: text.slice(this.#start, this.#at + 1), line: this.#firstLine })
     }
-    yield texts
-    rest = depth === 0 ? '' : rest.slice(start)
-    at = depth === 0 ? 0 : at - start
-    if (rest.length > MAX_PIN_CHARACTERS)
-      throw new PinFileError(`${name} has an object of more than ${MAX_PIN_CHARACTERS} characters (line ${firstLine})`)
+    return objects
   }
-  // The import of the first part of a backup would unpin the rest.
-  if (depth > 0) throw new PinFileError(`${name} ends in the middle of a pin (line ${firstLine})`)
-  if (inList) throw new PinFileError(`${name} ends in the middle of its array: the closing bracket is missing`)
+
+  #readBetween(code: number): void {
+    if (code === OPEN) [this.#depth, this.#start, this.#firstLine] = [1, this.#at, this.line]
+    else if (code === OPEN_LIST || code === CLOSE_LIST) this.#inList = code === OPEN_LIST
+    else if (code > SPACE && code !== COMMA && code !== BYTE_ORDER_MARK) {
+      const found = JSON.stringify(this.#text.slice(this.#at, this.#at + 40))
+      throw new PinFileError(`${this.#name} does not hold pins: ${found} is not a JSON object (line ${this.line})`)
+    }
+  }
+
+  /** Reads a character within an object. */
+  #endsObject(code: number): boolean {
+    if (code === QUOTE) this.#inString = !this.#inString
+    else if (this.#inString) this.#at += code === BACKSLASH ? 1 : 0
+    else if (code === OPEN) this.#depth++
+    else if (code === CLOSE) this.#depth--
+    return this.#depth === 0
+  }
+
+  /** Drops the text before the object that has not ended yet. */
+  keepRest(): void {
+    const start = this.#depth === 0 ? this.#at : this.#start
+    this.#text = this.#text.slice(start)
+    this.#at -= start
+    this.#start = 0
+    if (this.#text.length > MAX_PIN_CHARACTERS)
+      throw new PinFileError(
+        `${this.#name} has an object of more than ${MAX_PIN_CHARACTERS} characters (line ${this.#firstLine})`
+      )
+  }
+
+  /** @throws {PinFileError} if the text is cut off, because the import of the first part of a backup would unpin the rest */
+  end(): void {
+    if (this.#depth > 0) throw new PinFileError(`${this.#name} ends in the middle of a pin (line ${this.#firstLine})`)
+    if (this.#inList)
+      throw new PinFileError(`${this.#name} ends in the middle of its array: the closing bracket is missing`)
+  }
 }

@@ -235,35 +235,8 @@ export class OperationStore {
     for (const { id, before, after, kept } of updates) {
       if (kept === false) batch.del(KEPT_PREFIX + id)
       else if (kept !== undefined) batch.put(KEPT_PREFIX + id, Buffer.from(JSON.stringify(kept)))
-      if (before.operation !== after.operation) {
-        const oldKey = before.operation === undefined ? undefined : this.#scheduleKey(id, before.operation)
-        const newKey = after.operation === undefined ? undefined : this.#scheduleKey(id, after.operation)
-        if (oldKey !== undefined && oldKey !== newKey) {
-          batch.del(oldKey)
-          moved.push({ lane: laneOf(before.operation!, this.#config), key: oldKey, stored: undefined, isNew: false })
-        }
-        if (after.operation === undefined) {
-          batch.del(OPERATION_PREFIX + id)
-        } else {
-          batch.put(OPERATION_PREFIX + id, encodeOperation(after.operation))
-          if (newKey !== oldKey) batch.put(newKey!, NOTHING)
-          moved.push({
-            lane: laneOf(after.operation, this.#config),
-            key: newKey!,
-            stored: { id, operation: after.operation },
-            isNew: newKey !== oldKey && after.operation.dueAtMs >= after.operation.changedAtMs
-          })
-        }
-        this.#tally(before.operation, -1)
-        this.#tally(after.operation, 1)
-      }
-      if (before.held !== after.held) {
-        const key = HELD_PREFIX + id
-        this.#reads.willWrite(key)
-        if (after.held) batch.put(key, NOTHING)
-        else batch.del(key)
-        this.#counts.held += after.held ? 1 : -1
-      }
+      if (before.operation !== after.operation) this.#reschedule(batch, id, before.operation, after.operation, moved)
+      if (before.held !== after.held) this.#hold(batch, id, after.held)
     }
     if (updates.length > 0) batch.put(COUNTS_KEY, Buffer.from(JSON.stringify(this.#counts)))
     try {
@@ -283,6 +256,39 @@ export class OperationStore {
       if (isNew) this.#remember(lane, stored!.id)
     }
     this.onWritten(updates)
+  }
+
+  /** Replaces an operation and its key in the schedule. Adds the changes of the lanes to `moved`. */
+  #reschedule(
+    batch: ReturnType<typeof beginBatch>,
+    id: string,
+    before: Operation | undefined,
+    after: Operation | undefined,
+    moved: Move[]
+  ): void {
+    const oldKey = before && this.#scheduleKey(id, before)
+    const newKey = after && this.#scheduleKey(id, after)
+    if (before !== undefined && oldKey !== newKey) {
+      batch.del(oldKey!)
+      moved.push({ lane: laneOf(before, this.#config), key: oldKey!, stored: undefined, isNew: false })
+    }
+    if (after === undefined) batch.del(OPERATION_PREFIX + id)
+    else {
+      batch.put(OPERATION_PREFIX + id, encodeOperation(after))
+      if (newKey !== oldKey) batch.put(newKey!, NOTHING)
+      const isNew = newKey !== oldKey && after.dueAtMs >= after.changedAtMs
+      moved.push({ lane: laneOf(after, this.#config), key: newKey!, stored: { id, operation: after }, isNew })
+    }
+    this.#tally(before, -1)
+    this.#tally(after, 1)
+  }
+
+  #hold(batch: ReturnType<typeof beginBatch>, id: string, isHeld: boolean): void {
+    const key = HELD_PREFIX + id
+    this.#reads.willWrite(key)
+    if (isHeld) batch.put(key, NOTHING)
+    else batch.del(key)
+    this.#counts.held += isHeld ? 1 : -1
   }
 
   /** Returns the first operation of a lane for which `skip` is false, even if it is not due yet. Only one call for a lane at a time. */

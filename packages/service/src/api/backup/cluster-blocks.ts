@@ -35,6 +35,14 @@ export interface ClusterBlocksComponents {
 /** A block after its position in the request. */
 type Found = [at: number, bytes: Uint8Array]
 
+/** An object, because a request may name a block twice. */
+interface Wanted {
+  readonly cid: CID
+}
+
+/** `bytes` is undefined if no member has the block. */
+type Read = { cid: CID; bytes: Uint8Array | undefined }
+
 /** The failures of a member since its last answer, by `performance.now()`. */
 interface Absence {
   readonly sinceMs: number
@@ -67,46 +75,48 @@ export class ClusterBlocks {
     )
   }
 
-  async *read(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<{ cid: CID; bytes: Uint8Array | undefined }> {
+  async *read(cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Read> {
     for (let from = 0; from < cids.length; from += MAX_CIDS) {
-      const wanted = new Set<{ readonly cid: CID }>()
+      const wanted = new Set<Wanted>()
       for (const cid of cids.slice(from, from + MAX_CIDS)) {
         const bytes = inlineBytes(cid)
         if (bytes === undefined) wanted.add({ cid })
         else yield { cid, bytes }
       }
-      const all = [...wanted]
       try {
-        for await (const [at, bytes] of this.#readHere(
-          all.map(({ cid }) => cid),
-          false,
-          signal
-        ))
-          if (wanted.delete(all[at]!)) yield { cid: all[at]!.cid, bytes }
+        yield* take(wanted, (asked) => this.#readHere(asked, false, signal))
       } catch {
         // This peer is asked again below, and awaited like any other.
         signal.throwIfAborted()
       }
-      for (let open = this.#order(); wanted.size > 0 && open.length > 0; ) {
-        const awaited: Member[] = []
-        for (const member of open) {
-          if (wanted.size === 0) break
-          const asked = [...wanted]
-          try {
-            for await (const [at, bytes] of this.#ask(member, asked, signal))
-              if (wanted.delete(asked[at]!)) yield { cid: asked[at]!.cid, bytes }
-            this.#absences.delete(member.id)
-            if (wanted.size < asked.length && member.id !== this.#self) this.#lastSender = member.id
-          } catch (error) {
-            signal.throwIfAborted()
-            if (wanted.size < asked.length) this.#absences.delete(member.id)
-            if (this.#isAwaited(member, error)) awaited.push(member)
-          }
-        }
-        open = this.#order().filter(({ id }) => awaited.some((member) => member.id === id))
-        if (wanted.size > 0 && open.length > 0) await delay(RETRY_MS, undefined, { signal })
-      }
+      yield* this.#takeFromMembers(wanted, signal)
       for (const { cid } of wanted) yield { cid, bytes: undefined }
+    }
+  }
+
+  /** Asks each member, and then again those that have failed and are awaited. */
+  async *#takeFromMembers(wanted: Set<Wanted>, signal: AbortSignal): AsyncGenerator<Read> {
+    for (let open = this.#order(); wanted.size > 0 && open.length > 0; ) {
+      const awaited = new Set<PeerIdString>()
+      for (const member of open)
+        if (wanted.size > 0 && (yield* this.#takeFrom(member, wanted, signal))) awaited.add(member.id)
+      open = this.#order().filter(({ id }) => awaited.has(id))
+      if (wanted.size > 0 && open.length > 0) await delay(RETRY_MS, undefined, { signal })
+    }
+  }
+
+  /** @returns whether the member has to be asked again */
+  async *#takeFrom(member: Member, wanted: Set<Wanted>, signal: AbortSignal): AsyncGenerator<Read, boolean> {
+    const askedCount = wanted.size
+    try {
+      yield* take(wanted, (asked) => this.#ask(member, asked, signal))
+      this.#absences.delete(member.id)
+      if (wanted.size < askedCount && member.id !== this.#self) this.#lastSender = member.id
+      return false
+    } catch (error) {
+      signal.throwIfAborted()
+      if (wanted.size < askedCount) this.#absences.delete(member.id)
+      return this.#isAwaited(member, error)
     }
   }
 
@@ -146,8 +156,7 @@ export class ClusterBlocks {
     return false
   }
 
-  async *#ask(member: Member, asked: readonly { readonly cid: CID }[], signal: AbortSignal): AsyncGenerator<Found> {
-    const cids = asked.map(({ cid }) => cid)
+  async *#ask(member: Member, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Found> {
     if (member.id === this.#self) return yield* this.#readHere(cids, true, signal)
     // Each attempt would cost a timeout.
     if (this.#absences.get(member.id)?.isGivenUp === true && member.status !== 'alive')
@@ -217,4 +226,11 @@ export class ClusterBlocks {
       throw error
     }
   }
+}
+
+/** Asks for all wanted blocks. Yields each that is found once, and removes it from `wanted`. */
+async function* take(wanted: Set<Wanted>, ask: (cids: readonly CID[]) => AsyncIterable<Found>): AsyncGenerator<Read> {
+  const asked = [...wanted]
+  for await (const [at, bytes] of ask(asked.map(({ cid }) => cid)))
+    if (wanted.delete(asked[at]!)) yield { cid: asked[at]!.cid, bytes }
 }

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { CidString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { nameOfPeer } from '../../peer-names.ts'
-import { awaitCopies, copyStatusOf, holderIds, holdersOf, leastCopies } from '../../pins/upload/copies.ts'
+import { awaitCopy, copyStatusOf, holderIds, holdersOf, leastCopies } from '../../pins/upload/copies.ts'
 import type { Members, PinTracker } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
@@ -121,7 +121,7 @@ export class ManyCopies {
       // The content may be large, the peer may be down, or its release may not know the call for many pins.
       const [first] = open()
       if (first === undefined) return
-      const cause = await this.#awaitOne(peer, first.pin.cid, signal)
+      const cause = await awaitCopy(peer, copyStatusOf(first.pin.cid, this.#self, this.#parts), signal)
       if (cause === undefined) {
         this.#confirm(peer, [first])
         failures = 0
@@ -133,21 +133,6 @@ export class ManyCopies {
         count.cause = `${nameOfPeer(peer)} has none, because ${count === first || confirmed === undefined ? cause : `it fails with other pins: ${cause}`}`
       }
     }
-  }
-
-  /** @returns why the peer has no copy; undefined when it has one */
-  async #awaitOne(peer: PeerIdString, cid: CidString, signal: AbortSignal): Promise<string | undefined> {
-    let cause: (() => string) | undefined
-    const copies = await awaitCopies({
-      holders: [peer],
-      count: 1,
-      statusOf: copyStatusOf(cid, this.#self, this.#parts),
-      onStatus: (_peer, latest) => {
-        cause = latest
-      },
-      signal
-    })
-    return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
   }
 
   #confirm(peer: PeerIdString, counts: readonly CopyCount[]): void {

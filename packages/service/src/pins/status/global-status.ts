@@ -149,6 +149,58 @@ function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel)
   return synthesize(label, status, '', pin.timestampMs, nextOfSettled(status))
 }
 
+/** The list of one peer while it is read. */
+class PeerList {
+  readonly label: PeerLabel
+  failure: { readonly error: unknown } | undefined
+  /** After a failure: what the peer shows for the current pin. */
+  unknownCopy: PinInfoShort | undefined
+  /** The names of the copies that are not listed. */
+  #others: CopyLabel | undefined
+
+  constructor(label: PeerLabel) {
+    this.label = label
+  }
+
+  async *untilFailure(pages: AsyncIterable<CopyPage>): AsyncGenerator<readonly UnsettledCopy[]> {
+    try {
+      for await (const page of pages) {
+        this.#others = page.others ?? this.#others
+        yield page.copies
+      }
+    } catch (error) {
+      this.failure = { error }
+    }
+  }
+
+  /** The copy that the peer has listed, or has left out because it is settled. @param isStored - the pin is from the pinset */
+  copyOf(
+    pin: Pin,
+    listed: UnsettledCopy | undefined,
+    isStored: boolean,
+    gap: Gap | undefined
+  ): PinInfoShort | undefined {
+    if (listed !== undefined) return withGap(copyAt(listed), gap)
+    if (this.failure !== undefined) return undefined
+    const label = (isStored ? this.#others : undefined) ?? (gap && this.label)
+    return label && withGap(settledCopy(pin, this.label.id, label), gap)
+  }
+}
+
+/** What the pinset, the roots of sharded content and each peer have for one ID. */
+type Row = readonly [stored: PinRecord | undefined, root: PinRecord | undefined, ...(UnsettledCopy | undefined)[]]
+
+/** Undefined if the row is not after `after`, or if it was pinned after the pinset was read. */
+function pinOf(row: Row, after: string): Pin | undefined {
+  const found = row.find((item) => item?.record !== undefined)
+  return found === undefined || found.id <= after ? undefined : decodePin(found.record!).pin
+}
+
+const remoteCopy = (pin: Pin, label: PeerLabel): PinInfoShort | undefined =>
+  pin.allocations.length > 0 && !pin.allocations.includes(label.id)
+    ? synthesize(label, 'remote', '', pin.timestampMs, nextOfSettled('remote'))
+    : undefined
+
 /**
  * Merges the lists of all peers. If the list of a peer fails, all further items show that peer as `cluster_error` with the reason.
  *
@@ -156,62 +208,66 @@ function settledCopy(pin: Pin, peer: PeerIdString, label: CopyLabel | PeerLabel)
  */
 export async function* mergeListings(
   listings: readonly Listing[],
-  { describeFailure, pinset = noPins(), roots = noPins(), gapOf, after = '', filter, withRemote = false }: MergeOptions
+  options: MergeOptions
 ): AsyncGenerator<readonly GlobalPinInfo[]> {
-  const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
-  const storing = listings.filter(({ label }) => label.storing !== undefined)
-  const failures = new Map<PeerLabel, unknown>()
-  /** By peer, the names of copies that are not listed. */
-  const others = new Map<PeerLabel, CopyLabel>()
-  async function* untilFailure({ label, pages }: Listing): AsyncGenerator<readonly UnsettledCopy[]> {
-    try {
-      for await (const page of pages) {
-        if (page.others !== undefined) others.set(label, page.others)
-        yield page.copies
-      }
-    } catch (error) {
-      others.delete(label)
-      failures.set(label, error)
-    }
+  const { pinset = noPins(), roots = noPins() } = options
+  const lists = listings.map(({ label }) => new PeerList(label))
+  const haveAllFailed = (): boolean => lists.every(({ failure }) => failure !== undefined)
+  const copies = lists.map((list, at) => list.untilFailure(listings[at]!.pages))
+  for await (const page of mergePages([pinset, roots, ...copies])) {
+    if (haveAllFailed()) break
+    yield* describeRows(page, lists, options)
   }
-  for await (const page of mergePages([pinset, roots, ...listings.map(untilFailure)])) {
-    if (failures.size === listings.length) break
-    let infos: GlobalPinInfo[] = []
-    for (const [stored, root, ...row] of page) {
-      if (infos.length === PINS_AT_ONCE) {
-        yield infos
-        infos = []
-      }
-      const first = stored ?? root ?? row.find((listed) => listed !== undefined)
-      if (first!.id <= after) continue
-      const record = (stored ?? root)?.record ?? row.find((listed) => listed?.record !== undefined)?.record
-      // It was pinned after the pinset was read.
-      if (record === undefined) continue
-      const { pin } = decodePin(record)
-      const gap = pin.type === 'meta-pin' ? await gapOf?.(pin) : undefined
-      const peerMap: Record<PeerIdString, PinInfoShort> = {}
-      let isListed = false
-      for (const [at, { label }] of listings.entries()) {
-        const listed = row[at]
-        const settled = (stored && others.get(label)) ?? (gap && !failures.has(label) ? label : undefined)
-        if (listed !== undefined || settled !== undefined) {
-          const copy = withGap(listed === undefined ? settledCopy(pin, label.id, settled!) : copyAt(listed), gap)
-          if (!isWanted(copy.status)) continue
-          peerMap[label.id] = copy
-          isListed = true
-        } else if (failures.has(label)) {
-          peerMap[label.id] = await describeFailure(label, failures.get(label), pin)
-          isListed ||= isWanted('cluster_error') && concerns(pin, label.id)
-        } else if (withRemote && pin.allocations.length > 0 && !pin.allocations.includes(label.id))
-          peerMap[label.id] = synthesize(label, 'remote', '', pin.timestampMs, nextOfSettled('remote'))
-      }
-      for (const { label } of storing) if (label.id in peerMap) peerMap[label.id] = markedAs(label, peerMap[label.id]!)
-      if (isListed) infos.push(globalOf(pin.cid, pin, peerMap, pin.timestampMs))
+  if (lists.length > 0 && haveAllFailed()) throw lists[0]!.failure!.error
+}
+
+/** Awaits only for sharded content and for failed peers, because a promise for each pin would slow the list down. */
+async function* describeRows(
+  rows: readonly Row[],
+  lists: readonly PeerList[],
+  options: MergeOptions
+): AsyncGenerator<readonly GlobalPinInfo[]> {
+  const { describeFailure, gapOf, after = '' } = options
+  const failed = lists.filter(({ failure }) => failure !== undefined)
+  let infos: GlobalPinInfo[] = []
+  for (const row of rows) {
+    if (infos.length === PINS_AT_ONCE) {
+      yield infos
+      infos = []
     }
-    yield infos
+    const pin = pinOf(row, after)
+    if (pin === undefined) continue
+    const gap = pin.type === 'meta-pin' ? await gapOf?.(pin) : undefined
+    for (const list of failed) list.unknownCopy = await describeFailure(list.label, list.failure!.error, pin)
+    const info = combineCopies(pin, row, gap, lists, options)
+    if (info !== undefined) infos.push(info)
   }
-  const [first] = listings
-  if (first !== undefined && failures.size === listings.length) throw failures.get(first.label)
+  yield infos
+}
+
+/** Undefined if no copy passes the filter. */
+function combineCopies(
+  pin: Pin,
+  row: Row,
+  gap: Gap | undefined,
+  lists: readonly PeerList[],
+  { filter, withRemote = false }: MergeOptions
+): GlobalPinInfo | undefined {
+  const peerMap: Record<PeerIdString, PinInfoShort> = {}
+  let isListed = false
+  for (const [at, list] of lists.entries()) {
+    const { label } = list
+    let copy = list.copyOf(pin, row[2 + at] as UnsettledCopy | undefined, row[0] !== undefined, gap)
+    if (copy !== undefined) {
+      if (filter?.has(copy.status) === false) continue
+      isListed = true
+    } else if (list.failure !== undefined) {
+      copy = list.unknownCopy
+      isListed ||= filter?.has('cluster_error') !== false && concerns(pin, label.id)
+    } else if (withRemote) copy = remoteCopy(pin, label)
+    if (copy !== undefined) peerMap[label.id] = markedAs(label, copy)
+  }
+  return isListed ? globalOf(pin.cid, pin, peerMap, pin.timestampMs) : undefined
 }
 
 async function* noPins(): AsyncGenerator<readonly PinRecord[]> {}

@@ -209,16 +209,9 @@ export class Copies {
     const statusOf = copyStatusOf(question.cid, this.#self, this.#components)
     const damaged = new Map<PeerIdString, string>()
     const repairs = peers.map(async (peer) => {
-      const awaitCopy = async (signal: AbortSignal): Promise<string | undefined> => {
-        let cause: (() => string) | undefined
-        const onStatus: AwaitCopiesInit['onStatus'] = (_peer, latest) => {
-          cause = latest
-        }
-        const copies = await awaitCopies({ holders: [peer], count: 1, statusOf, onStatus, signal })
-        return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
-      }
       const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
-      const cause = await repairCopy({ calls, peer, isStoring, question, awaitCopy }, call)
+      const awaitOwn = (signal: AbortSignal) => awaitCopy(peer, statusOf, signal)
+      const cause = await repairCopy({ calls, peer, isStoring, question, awaitCopy: awaitOwn }, call)
       if (cause !== undefined) damaged.set(peer, cause)
     })
     await Promise.all(repairs)
@@ -298,7 +291,7 @@ function causeOf({ status, error }: Answer, idleMs: number): string {
  * seconds, but keeps waiting for peers that still get blocks. @throws the reason of `signal`
  */
 export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
-  const { holders, count, statusOf, blockerTo, onStatus, signal } = init
+  const { holders, count, onStatus, signal } = init
   const finished = new AbortController()
   const either = AbortSignal.any([signal, finished.signal])
   let copies = 0
@@ -321,45 +314,13 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
       resolve()
     }
     const watch = async (peer: PeerIdString) => {
-      let waitedMs = 0
-      let progressAtMs = 0
-      // Each attempt counts from zero, so only a new maximum is progress.
-      let mostBlocks = 0
-      let blocker: string | undefined
-      let checkAtMs = 0
-      for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); !either.aborted; ) {
-        const askedAtMs = performance.now()
-        const answer: Answer = await statusOf(peer, either).catch(unreachable)
+      for await (const { isPinned, isHopeful, cause } of watchCopy(peer, init, either)) {
         if (either.aborted) return
-        const { status } = answer
-        const blockCount = blocksOf(answer)
-        waitedMs += performance.now() - askedAtMs
-        if (status === 'pinned') copies++
-        // The peer has not applied the pin yet, or the pin is queued there.
-        const isWaiting = status === 'unpinned' || status === 'pin_queued'
-        if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
-        mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
-        const idleMs = waitedMs - progressAtMs
-        // Blocks arrive, whatever the check has found.
-        if (idleMs < SUSPECT_MS) blocker = undefined
-        else if (status !== 'pinned' && waitedMs >= checkAtMs) {
-          checkAtMs = waitedMs + CHECK_AGAIN_MS
-          const blocksBefore = mostBlocks
-          void blockerTo?.(peer, either).then(
-            (found) => {
-              if (mostBlocks === blocksBefore) blocker = found
-            },
-            () => undefined
-          )
-        }
-        const isFetching = status === 'pinning' && idleMs < STALL_MS
-        if (blocker === undefined && (isFetching || (isWaiting && waitedMs < QUEUE_MS))) hopeful.add(peer)
+        if (isPinned) copies++
+        if (isHopeful) hopeful.add(peer)
         else hopeful.delete(peer)
-        onStatus?.(peer, status === 'pinned' ? undefined : () => blocker ?? causeOf(answer, idleMs))
+        onStatus?.(peer, isPinned ? undefined : cause)
         onChange()
-        if (status === 'pinned') return
-        waitedMs += backoff.ms
-        await backoff.wait(either)
       }
     }
     signal.addEventListener('abort', finish)
@@ -369,4 +330,62 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
   })
   signal.throwIfAborted()
   return copies
+}
+
+/** @returns why the peer has no copy; undefined when it has one */
+export async function awaitCopy(
+  peer: PeerIdString,
+  statusOf: AwaitCopiesInit['statusOf'],
+  signal: AbortSignal
+): Promise<string | undefined> {
+  let cause: (() => string) | undefined
+  const onStatus: AwaitCopiesInit['onStatus'] = (_peer, latest) => {
+    cause = latest
+  }
+  const copies = await awaitCopies({ holders: [peer], count: 1, statusOf, onStatus, signal })
+  return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
+}
+
+/** Asks a peer until it has the copy, and yields what follows from each answer. `isHopeful`: the peer may still complete its copy. */
+async function* watchCopy(
+  peer: PeerIdString,
+  { statusOf, blockerTo }: AwaitCopiesInit,
+  signal: AbortSignal
+): AsyncGenerator<{ isPinned: boolean; isHopeful: boolean; cause: () => string }> {
+  let waitedMs = 0
+  let progressAtMs = 0
+  // Each attempt counts from zero, so only a new maximum is progress.
+  let mostBlocks = 0
+  let blocker: string | undefined
+  let checkAtMs = 0
+  const lookForBlocker = async (): Promise<void> => {
+    checkAtMs = waitedMs + CHECK_AGAIN_MS
+    const blocksBefore = mostBlocks
+    const found = await blockerTo?.(peer, signal)
+    if (mostBlocks === blocksBefore) blocker = found
+  }
+  for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); !signal.aborted; await backoff.wait(signal)) {
+    const askedAtMs = performance.now()
+    const answer: Answer = await statusOf(peer, signal).catch(unreachable)
+    if (signal.aborted) return
+    const isPinned = answer.status === 'pinned'
+    const blockCount = blocksOf(answer)
+    waitedMs += performance.now() - askedAtMs
+    if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
+    mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
+    const idleMs = waitedMs - progressAtMs
+    // Blocks arrive, whatever the check has found.
+    if (idleMs < SUSPECT_MS) blocker = undefined
+    else if (!isPinned && waitedMs >= checkAtMs) lookForBlocker().catch(() => undefined)
+    const isHopeful = blocker === undefined && isUnderWay(answer, waitedMs, idleMs)
+    yield { isPinned, isHopeful, cause: () => blocker ?? causeOf(answer, idleMs) }
+    if (isPinned) return
+    waitedMs += backoff.ms
+  }
+}
+
+function isUnderWay({ status }: Answer, waitedMs: number, idleMs: number): boolean {
+  if (status === 'pinning') return idleMs < STALL_MS
+  // The peer has not applied the pin yet, or the pin is queued there.
+  return (status === 'unpinned' || status === 'pin_queued') && waitedMs < QUEUE_MS
 }
