@@ -9,8 +9,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger } from '@quorate/base'
-import { retry } from '@quorate/base'
+import { type Logger, retry } from '@quorate/base'
 import { describeQuorum } from '../consensus/quorum-report.ts'
 import { StartError } from '../errors.ts'
 import type { Network } from '../network/network.ts'
@@ -70,7 +69,6 @@ export async function agreeOnPeerset(
   const { voters, signal } = init
   const others = new Set([...voters, ...init.peerstorePeers].filter((id) => id !== network.id))
   if (others.size === 0) return { type: 'agreed' }
-  const isAlone = voters.length === 1
   const verdicts = new Map<string, Verdict>()
   network.rpc.handle(rpcMethods.cluster.firstMembers, async (request, { peer }) => {
     if (others.has(peer)) verdicts.set(peer, judge({ type: 'starting', voters: request.voters }, init))
@@ -91,43 +89,50 @@ export async function agreeOnPeerset(
     )
   )
   try {
-    const startedMs = performance.now()
-    let reportedMs = startedMs + GRACE_MS - REPORT_INTERVAL_MS
-    for (;;) {
-      const nowMs = performance.now()
-      const agreeing = new Set([
-        network.id,
-        ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')
-      ])
-      if (verdicts.size === others.size || nowMs - startedMs > GRACE_MS) {
-        const blocker = findBlocker(verdicts, voters, agreeing)
-        if (blocker !== undefined) return await giveWay(network, blocker, voters)
-        if ((!isAlone || init.isMigrated) && hasMajority(voters, agreeing)) {
-          for (const line of differences(verdicts, voters))
-            init.logger.warn(`${line} The cluster starts without that peer until its list is the same`)
-          return { type: 'agreed' }
-        }
-      }
-      if (!isAlone && !init.isMigrated && nowMs - startedMs > init.timeoutMs) {
-        throw new StartError(
-          [
-            `no majority of init_peerset answered within ${Math.round(init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout):`,
-            describeQuorum(configOf(voters), agreeing),
-            ...differences(verdicts, voters),
-            'Nothing was changed. Start the other peers, then start this one again.'
-          ].join(' ')
-        )
-      }
-      if (nowMs - reportedMs > REPORT_INTERVAL_MS) {
-        reportedMs = nowMs
-        if (isAlone) init.logger.warn({ missing: [...others] }, WAITS_ALONE)
-        else init.logger.warn(`waiting for a majority of init_peerset: ${describeQuorum(configOf(voters), agreeing)}`)
-      }
-      await delay(LOOK_INTERVAL_MS, undefined, { signal })
-    }
+    const blocker = await awaitVerdicts(network.id, others, verdicts, init)
+    if (blocker !== undefined) return await giveWay(network, blocker, voters)
+    for (const line of differences(verdicts, voters))
+      init.logger.warn(`${line} The cluster starts without that peer until its list is the same`)
+    return { type: 'agreed' }
   } finally {
     done.abort()
     await Promise.all(asking)
+  }
+}
+
+/** @param verdicts - the caller fills it meanwhile @returns undefined if a majority agrees, and nobody forbids a new cluster */
+async function awaitVerdicts(
+  self: string,
+  others: ReadonlySet<string>,
+  verdicts: ReadonlyMap<string, Verdict>,
+  init: InitPeersetInit
+): Promise<Blocker | undefined> {
+  const { voters, isMigrated = false, logger, signal } = init
+  const isAlone = voters.length === 1
+  const timeoutMs = isAlone || isMigrated ? Number.POSITIVE_INFINITY : init.timeoutMs
+  const startedMs = performance.now()
+  for (let reportAtMs = GRACE_MS; ; await delay(LOOK_INTERVAL_MS, undefined, { signal })) {
+    const waitedMs = performance.now() - startedMs
+    const agreeing = new Set([self, ...[...verdicts.keys()].filter((peer) => verdicts.get(peer)?.type === 'agrees')])
+    const quorum = (): string => describeQuorum(configOf(voters), agreeing)
+    if (verdicts.size === others.size || waitedMs > GRACE_MS) {
+      const blocker = findBlocker(verdicts, voters, agreeing)
+      if (blocker !== undefined || ((!isAlone || isMigrated) && hasMajority(voters, agreeing))) return blocker
+    }
+    if (waitedMs > timeoutMs) {
+      throw new StartError(
+        [
+          `no majority of init_peerset answered within ${Math.round(timeoutMs / 1000)} s (raft.wait_for_leader_timeout):`,
+          quorum(),
+          ...differences(verdicts, voters),
+          'Nothing was changed. Start the other peers, then start this one again.'
+        ].join(' ')
+      )
+    }
+    if (waitedMs <= reportAtMs) continue
+    reportAtMs = waitedMs + REPORT_INTERVAL_MS
+    if (isAlone) logger.warn({ missing: [...others] }, WAITS_ALONE)
+    else logger.warn(`waiting for a majority of init_peerset: ${quorum()}`)
   }
 }
 

@@ -64,7 +64,6 @@ export type Plan =
 export function planStart(found: Found): Plan {
   const { group, membership, bootstrap } = found
   const lost = found.lost ?? group?.quarantined
-  const single = singleOption(found)
   if (bootstrap.length > 0) {
     return { type: 'join', addresses: bootstrap, current: lost === undefined ? group : undefined }
   }
@@ -91,11 +90,7 @@ export function planStart(found: Found): Plan {
     return { type: 'restart', group, forming: found.logIsEmpty, voters, note: noteOf(group, found) }
   }
   if (membership !== undefined) {
-    return {
-      type: 'rejoin',
-      clusterId: membership.clusterId,
-      why: lost ?? 'its consensus data is missing'
-    }
+    return { type: 'rejoin', clusterId: membership.clusterId, why: lost ?? 'its consensus data is missing' }
   }
   if (lost !== undefined) {
     return {
@@ -105,6 +100,12 @@ export function planStart(found: Found): Plan {
         'the old data is kept as a backup. To form a new cluster instead, move these files away.'
     }
   }
+  return planFirstStart(found)
+}
+
+/** For a peer that was never in a cluster. */
+function planFirstStart(found: Found): Plan {
+  const single = singleOption(found)
   if (found.hasPromised && found.bootstrapSingle) {
     return {
       type: 'refuse',

@@ -40,42 +40,60 @@ export function readCommandLine(args: readonly string[]): CommandLine {
   const warnings = new Map<string, string>()
   for (let at = start + 1; at < args.length; at++) {
     const word = args[at] ?? ''
-    const [, dashes, written, attached] = /^(--?)([a-z][\w-]+)(?:=(.*))?$/s.exec(word) ?? []
-    if (written === undefined) {
+    const option = readOption(word, args[at + 1])
+    if (option === undefined) {
       if (word === '-j' && command !== 'agent') requireAddress(word, args[at + 1])
       words.push(word)
       continue
     }
-    const asTyped = `${dashes}${written}`
-    const next = /^-\D/.test(args[at + 1] ?? '') ? undefined : args[at + 1]
-    const missing = missingOptions.get(written)
-    if (missing !== undefined) {
-      const takesNext = attached === undefined && missing.isSwitch !== true && next !== undefined
-      if (takesNext) at++
-      const warning = judge(asTyped, missing, takesNext ? next : attached)
-      if (warning !== undefined) warnings.set(written, warning)
+    const missing = missingOptions.get(option.written)
+    if (missing === undefined) {
+      words.push(rewrite(option, command, typed) ?? word)
       continue
     }
-    let name =
-      written === 'bootstrap' && command === 'agent' ? 'bootstrap-single' : (consulNames.get(written) ?? written)
-    // The word after an option of `join` may be the invitation, which is longer than any name or address.
-    const value =
-      attached ?? (command === 'join' && (next?.length ?? 0) > 64 && !next?.includes('{{') ? undefined : next)
-    const hasText = value !== undefined && !/^(?:true|false)$/i.test(value)
-    if (name === 'client' && hasText && truthOf(value) === undefined) name = 'client-addr'
-    if (name === 'auto-join' && hasText && truthOf(value) === undefined) name = 'auto-join-name'
-    if (name === 'bootstrap') requireAddress(asTyped, value)
-    const option = Object.hasOwn(nodeOptions, name) ? nodeOptions[name] : undefined
-    // Under `daemon`, another word with one dash is a group of letters, such as `-xd`.
-    if (option === undefined && command !== 'agent' && !['bootstrap', 'loglevel', 'help'].includes(name)) {
-      words.push(word)
-      continue
-    }
-    typed.set(name, asTyped)
-    if (attached === undefined) words.push(`--${name}`)
-    else words.push(`--${name}=${option?.type === 'boolean' ? requireTruth(asTyped, attached) : attached}`)
+    const takesNext = option.attached === undefined && missing.isSwitch !== true && option.next !== undefined
+    if (takesNext) at++
+    const warning = judge(option.asTyped, missing, takesNext ? option.next : option.attached)
+    if (warning !== undefined) warnings.set(option.written, warning)
   }
   return { words, typed, warnings: [...warnings.values()] }
+}
+
+/** Undefined unless the word is a long option, with one dash or two. `next` is the following word, unless that is an option. */
+function readOption(word: string, following: string | undefined) {
+  const [, dashes, written, attached] = /^(--?)([a-z][\w-]+)(?:=(.*))?$/s.exec(word) ?? []
+  if (written === undefined) return undefined
+  return {
+    written,
+    asTyped: `${dashes}${written}`,
+    attached,
+    next: /^-\D/.test(following ?? '') ? undefined : following
+  }
+}
+
+type LongOption = NonNullable<ReturnType<typeof readOption>>
+
+/** @param typed - gets the option @returns the word for yargs; undefined if it stays as it is */
+function rewrite(given: LongOption, command: string, typed: Map<string, string>): string | undefined {
+  const { written, asTyped, attached, next } = given
+  // The word after an option of `join` may be the invitation, which is longer than any name or address.
+  const isInvitation = command === 'join' && next !== undefined && next.length > 64 && !next.includes('{{')
+  const value = attached ?? (isInvitation ? undefined : next)
+  const name = longName(written, value, command)
+  if (name === 'bootstrap') requireAddress(asTyped, value)
+  const option = Object.hasOwn(nodeOptions, name) ? nodeOptions[name] : undefined
+  // Under `daemon`, another word with one dash is a group of letters, such as `-xd`.
+  if (option === undefined && command !== 'agent' && !['bootstrap', 'loglevel', 'help'].includes(name)) return undefined
+  typed.set(name, asTyped)
+  if (attached === undefined) return `--${name}`
+  return `--${name}=${option?.type === 'boolean' ? requireTruth(asTyped, attached) : attached}`
+}
+
+function longName(written: string, value: string | undefined, command: string): string {
+  const hasText = value !== undefined && truthOf(value) === undefined
+  if (written === 'client' && hasText) return 'client-addr'
+  if (written === 'auto-join' && hasText) return 'auto-join-name'
+  return written === 'bootstrap' && command === 'agent' ? 'bootstrap-single' : (consulNames.get(written) ?? written)
 }
 
 /** @returns the warning, unless the option asks for nothing. @throws {UsageError} if it is refused */

@@ -60,46 +60,14 @@ export interface AlertsComponents {
 }
 
 /** Returns all current problems. */
-export function findProblems({
-  id,
-  members,
-  monitor,
-  isAlive,
-  leader,
-  electionProblem,
-  backups
-}: AlertsComponents): Problem[] {
+export function findProblems(components: AlertsComponents): Problem[] {
+  const { id, members, monitor, isAlive, leader, electionProblem, backups } = components
   const problems: Problem[] = []
   if (leader() === undefined)
     problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
   for (const peer of members.ids()) {
-    if (!isAlive(peer)) {
-      problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
-      continue
-    }
-    const value = (name: string): number | undefined => {
-      const metric = monitor.unexpired(name, peer)
-      return metric && Number(metric.value)
-    }
-    const [free, used] = [value('freespace'), value('reposize')]
-    if (free === undefined && monitor.lastOf('freespace', peer) !== undefined)
-      problems.push({ name: 'ipfs', peer, reason: 'the IPFS node of the peer does not answer' })
-    if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
-      problems.push({ name: 'disk', peer, reason: `${free} bytes of its IPFS storage are free, of ${free + used}` })
-    const failed = value(FAILED_DISKS_METRIC) ?? 0
-    if (failed > 0) {
-      const reason = `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`
-      problems.push({ name: FAILED_DISKS_METRIC, peer, reason })
-    }
-    const refusal = monitor.unexpired(COLLECTION_METRIC, peer)?.value ?? ''
-    if (refusal !== '') problems.push({ name: COLLECTION_METRIC, peer, reason: `it collects no garbage: ${refusal}` })
-    const errors = value('pin_errors') ?? 0
-    const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
-    if (errors > 0) problems.push({ name: 'pin_errors', peer, reason: `${failing}: status --filter error` })
-    const missing = value('missing_copies') ?? 0
-    const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
-    if (missing > 0) problems.push({ name: 'missing_copies', peer, reason: `${which} should` })
-    if ((value(LOST_WRITES_METRIC) ?? 0) > 0) problems.push({ name: LOST_WRITES_METRIC, peer, reason: LOST_WRITES })
+    if (!isAlive(peer)) problems.push({ name: 'ping', peer, reason: 'the peer does not answer' })
+    else for (const [name, reason] of reportedProblems(peer, monitor)) problems.push({ name, peer, reason })
   }
   const schedule = backups?.()
   if (schedule !== undefined && backupsFail(schedule)) {
@@ -108,6 +76,34 @@ export function findProblems({
     problems.push({ name: 'backup', peer, reason: describeBackups(schedule, Date.now(), nameOfPeer) })
   }
   return problems
+}
+
+/** The names and reasons of the problems that the metrics of a peer show. */
+function* reportedProblems(
+  peer: PeerIdString,
+  monitor: AlertsComponents['monitor']
+): Generator<[Problem['name'], string]> {
+  const value = (name: string): number | undefined => {
+    const metric = monitor.unexpired(name, peer)
+    return metric && Number(metric.value)
+  }
+  const [free, used] = [value('freespace'), value('reposize')]
+  if (free === undefined && monitor.lastOf('freespace', peer) !== undefined)
+    yield ['ipfs', 'the IPFS node of the peer does not answer']
+  if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
+    yield ['disk', `${free} bytes of its IPFS storage are free, of ${free + used}`]
+  const failed = value(FAILED_DISKS_METRIC) ?? 0
+  if (failed > 0)
+    yield [FAILED_DISKS_METRIC, `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`]
+  const refusal = monitor.unexpired(COLLECTION_METRIC, peer)?.value ?? ''
+  if (refusal !== '') yield [COLLECTION_METRIC, `it collects no garbage: ${refusal}`]
+  const errors = value('pin_errors') ?? 0
+  const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
+  if (errors > 0) yield ['pin_errors', `${failing}: status --filter error`]
+  const missing = value('missing_copies') ?? 0
+  const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
+  if (missing > 0) yield ['missing_copies', `${which} should`]
+  if ((value(LOST_WRITES_METRIC) ?? 0) > 0) yield [LOST_WRITES_METRIC, LOST_WRITES]
 }
 
 interface Raised {

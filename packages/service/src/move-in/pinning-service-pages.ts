@@ -63,16 +63,9 @@ export async function* readAllPages<Item extends Listed>(
     const tied = items.filter(({ createdNs }) => createdNs === oldest.createdNs)
     const secondOldest = items.at(-1 - tied.length)
     const next = await readPage({ before: (secondOldest ?? oldest).created })
-    // A page of one time is complete if the counts say so.
-    const hasCounts = page.count > page.items.length
-    const mayLackSome = hasCounts
-      ? page.count - next.count > tied.length
-      : next.items.length > 0 &&
-        next.count <= next.items.length &&
-        tied.length >= Math.max(2, longestPage, next.items.length)
-    if (secondOldest === undefined && mayLackSome) {
+    const wanted = secondOldest === undefined ? countTied(page, next, tied.length, longestPage) : tied.length
+    if (wanted > tied.length) {
       const before = cursor?.created
-      const wanted = hasCounts ? page.count - next.count : Number.POSITIVE_INFINITY
       for (const { id } of tied) seen.add(id)
       for await (const item of searchTied((filter) => readPage({ before, ...filter }), tied, seen, wanted)) {
         read++
@@ -84,13 +77,31 @@ export async function* readAllPages<Item extends Listed>(
     cursor = secondOldest ?? oldest
     page = next
   }
+  const gap = describeGap(read, total, crowded, longestPage)
+  if (gap !== undefined) onGap(gap)
+}
+
+/** How many pins have the one time of a page that shows `shown` of them. Infinite if the page is full, and the service does not count. */
+function countTied(page: Page<Listed>, next: Page<Listed>, shown: number, longestPage: number): number {
+  if (page.count > page.items.length) return page.count - next.count
+  const { length } = next.items
+  const isFull = length > 0 && next.count <= length && shown >= Math.max(2, longestPage, length)
+  return isFull ? Number.POSITIVE_INFINITY : shown
+}
+
+function describeGap(
+  read: number,
+  total: number,
+  crowded: string | undefined,
+  longestPage: number
+): string | undefined {
   const cause =
     crowded === undefined
       ? 'Either pins were removed meanwhile, or it does not page by time'
       : `More pins were created at ${crowded} than its page of ${longestPage} holds, and its filters did not find all`
-  if (read < total) onGap(`the service counts ${total} pins, and has listed ${read}. ${cause}`)
-  else if (crowded !== undefined && read > total)
-    onGap(`the service may have more than the ${read} pins that it has listed. ${cause}`)
+  if (read < total) return `the service counts ${total} pins, and has listed ${read}. ${cause}`
+  if (crowded === undefined || read === total) return undefined
+  return `the service may have more than the ${read} pins that it has listed. ${cause}`
 }
 
 /**

@@ -117,37 +117,45 @@ function judge(entries: ReadonlyMap<string, Entry>): Omit<ConsulFiles, 'files' |
   const settings = new Map<string, Setting>()
   const refusals = new Map<string, ConfigProblem>()
   const warnings = new Map<string, string>()
-  const known = [...optionKeys.keys(), ...addressKeys, ...movedKeys.keys(), ...ownKeys]
   const aclSwitch = entries.get('acl.enabled')
   const isAclOff = aclSwitch !== undefined && isTurnedOff('acl.enabled', aclSwitch.value)
-  for (const [key, { value, origin }] of entries) {
+  /** @returns why the value is refused */
+  const take = (key: string, { value, origin }: Entry): string | undefined => {
     const [option, type] = optionKeys.get(key) ?? (addressKeys.has(key) ? ([key, 'text'] as const) : [])
-    const shown = /token|encrypt$/.test(key) ? 'the value (not shown)' : show(value)
-    if (option !== undefined && type !== undefined) {
-      const converted = convert(type, value)
-      if (converted === undefined)
-        refusals.set(key, { path: origin, value: shown, reason: `it must be ${ALLOWED[type]}` })
-      else if (converted === '' || (type === 'count' && converted === '0')) settings.delete(option)
-      else settings.set(option, { key, value: converted, origin })
-      continue
+    if (option === undefined || type === undefined) {
+      const refusal = refusalOf(key, value, isAclOff)
+      if (refusal === undefined) warnOfIgnored(key, origin, warnings)
+      return refusal
     }
-    if (BLOCKS.has(key) && !isTurnedOff(key, value)) {
-      refusals.set(key, { path: origin, value: shown, reason: 'it must be a block' })
-      continue
-    }
-    const refused = ruleFor(refusedKeys, key)
-    if (refused !== undefined && !isTurnedOff(key, value) && !(isAclOff && key.startsWith('acl'))) {
-      refusals.set(key, { path: origin, value: shown, reason: refused.advice })
-      continue
-    }
-    // One warning covers a whole block.
-    const rule = ruleFor(ignoredKeys, key) ?? (refused && { key, advice: 'It is turned off' })
-    const [top = key] = key.split('.')
-    const name = rule?.key ?? (BLOCKS.has(top) ? key : top)
-    if (warnings.has(name)) continue
-    warnings.set(name, rule === undefined ? unknownKey(origin, name, known) : `${origin} is ignored. ${rule.advice}`)
+    const converted = convert(type, value)
+    if (converted === undefined) return `it must be ${ALLOWED[type]}`
+    if (converted === '' || (type === 'count' && converted === '0')) settings.delete(option)
+    else settings.set(option, { key, value: converted, origin })
+    return undefined
+  }
+  for (const [key, entry] of entries) {
+    const reason = take(key, entry)
+    const shown = /token|encrypt$/.test(key) ? 'the value (not shown)' : show(entry.value)
+    if (reason !== undefined) refusals.set(key, { path: entry.origin, value: shown, reason })
   }
   return { settings, refusals, warnings: [...warnings.values()] }
+}
+
+/** Why a key that stands for no option must not be ignored; undefined if it may be. */
+function refusalOf(key: string, value: JsonValue, isAclOff: boolean): string | undefined {
+  if (isTurnedOff(key, value)) return undefined
+  if (BLOCKS.has(key)) return 'it must be a block'
+  return isAclOff && key.startsWith('acl') ? undefined : ruleFor(refusedKeys, key)?.advice
+}
+
+/** One warning covers a whole block. */
+function warnOfIgnored(key: string, origin: string, warnings: Map<string, string>): void {
+  const rule = ruleFor(ignoredKeys, key) ?? (ruleFor(refusedKeys, key) && { key, advice: 'It is turned off' })
+  const [top = key] = key.split('.')
+  const name = rule?.key ?? (BLOCKS.has(top) ? key : top)
+  if (warnings.has(name)) return
+  const known = [...optionKeys.keys(), ...addressKeys, ...movedKeys.keys(), ...ownKeys]
+  warnings.set(name, rule === undefined ? unknownKey(origin, name, known) : `${origin} is ignored. ${rule.advice}`)
 }
 
 /** Blocks with keys that are used or refused. Another value there, as in `acl = true`, must not pass as harmless. */

@@ -51,9 +51,8 @@ export function planFolder(
   env: Environment
 ): NewFolder {
   const self = old.identity.peerId.toString()
-  const idsOf = (role: string): string[] => roles.peers.filter((peer) => peer.role === role).map(({ id }) => id)
-  const trustsAll = roles.trusted.includes('*')
-  const isTrusted = (address: string): boolean => trustsAll || roles.trusted.includes(peerIdOf(address) ?? '')
+  const isTrusted = (address: string): boolean =>
+    roles.trusted.includes('*') || roles.trusted.includes(peerIdOf(address) ?? '')
   const current = listed.flatMap((peer) => peer.addresses).filter((address) => TCP_OR_DNSADDR.test(address))
   const addresses = [...new Set([...old.addresses, ...current])].filter(
     (address) =>
@@ -61,37 +60,54 @@ export function planFolder(
       peerIdOf(address) !== self &&
       (isTrusted(address) || address.startsWith('/dnsaddr/'))
   )
-  // IPFS Cluster also stores addresses of QUIC and of relays.
-  const reachable = [...old.config.cluster.peerAddresses, ...addresses].filter((address) =>
-    TCP_OR_DNSADDR.test(address)
-  )
-
   const document = structuredClone(old.document)
   const cluster = objectAt(document, ['cluster'])!
   const raft = objectAt(document, ['consensus', 'raft'])!
-  const notes: string[] = []
   for (const key of ['datastore', 'state']) delete document[key]
   for (const key of ['id', 'private_key', 'peerstore_file']) delete cluster[key]
   delete raft.data_folder
-  raft.init_peerset = roles.own === 'server' ? idsOf('server') : []
-  if (!trustsAll) cluster.trusted_peers = [...roles.trusted]
-  if (!trustsAll && roles.own !== 'follower') cluster.invite_only = true
-  if (!trustsAll && roles.own === 'server')
-    Object.assign(cluster, { storing_peers: idsOf('follower'), count_storing_peers: true })
-  if (roles.own !== 'server') {
-    const targets = roles.own === 'client' ? idsOf('server') : roles.trusted
-    const ways = reachable.filter(
-      (address) => targets.includes(peerIdOf(address) ?? '') || peerIdOf(address) === undefined
-    )
-    if (ways.length === 0)
-      throw new Error(
-        `no address of a peer to join is known. Add one of ${targets.join(', ')} to ${old.config.cluster.peerstoreFile}`
-      )
-    Object.assign(
-      cluster,
-      roles.own === 'client' ? { role: 'client', retry_join: ways, retry_interval: '5s' } : { role: 'storing' }
-    )
+  raft.init_peerset = roles.own === 'server' ? idsOf(roles, 'server') : []
+  Object.assign(cluster, trustKeys(roles), joinKeys(old, roles, addresses))
+  const notes = [...adaptCluster(cluster, old, roles), ...adaptApis(document, old, roles)]
+  const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
+  if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
+  const { CLUSTER_CRDT_TRUSTEDPEERS: _taken, ...others } = env
+  const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config))
+  return { path, document, addresses, notes: [...notes, ...warnings] }
+}
+
+const idsOf = ({ peers }: Roles, role: string): string[] =>
+  peers.filter((peer) => peer.role === role).map(({ id }) => id)
+
+/** The keys of `cluster` that say who has which rights. */
+function trustKeys(roles: Roles): JsonObject {
+  if (roles.trusted.includes('*')) return {}
+  return {
+    trusted_peers: [...roles.trusted],
+    ...(roles.own !== 'follower' && { invite_only: true }),
+    ...(roles.own === 'server' && { storing_peers: idsOf(roles, 'follower'), count_storing_peers: true })
   }
+}
+
+/** The keys of `cluster` with which a peer joins that is no server. */
+function joinKeys({ config }: OldFolder, roles: Roles, addresses: readonly string[]): JsonObject {
+  if (roles.own === 'server') return {}
+  const targets = roles.own === 'client' ? idsOf(roles, 'server') : roles.trusted
+  // IPFS Cluster also stores addresses of QUIC and of relays.
+  const ways = [...config.cluster.peerAddresses, ...addresses]
+    .filter((address) => TCP_OR_DNSADDR.test(address))
+    .filter((address) => targets.includes(peerIdOf(address) ?? '') || peerIdOf(address) === undefined)
+  if (ways.length === 0)
+    throw new Error(
+      `no address of a peer to join is known. Add one of ${targets.join(', ')} to ${config.cluster.peerstoreFile}`
+    )
+  return roles.own === 'client' ? { role: 'client', retry_join: ways, retry_interval: '5s' } : { role: 'storing' }
+}
+
+/** Changes the settings that would do harm in Quorate. @returns notes for the operator */
+function adaptCluster(cluster: JsonObject, old: OldFolder, roles: Roles): string[] {
+  const notes: string[] = []
+  const self = old.identity.peerId.toString()
   const { peername } = old.config.cluster
   if (roles.own === 'client' && roles.peers.some(({ id, name }) => id !== self && name === peername)) {
     cluster.peername = `${peername}-${self.slice(-6)}`
@@ -111,6 +127,12 @@ export function planFolder(
     notes.push(
       'pin_only_on_trusted_peers and pin_only_on_untrusted_peers have no effect: new pins may be allocated to any member'
     )
+  return notes
+}
+
+/** @returns notes for the operator */
+function adaptApis(document: JsonObject, old: OldFolder, roles: Roles): string[] {
+  const notes: string[] = []
   if (old.source !== undefined) notes.push(`the configuration of ${old.source} is copied, and is not fetched again`)
   // `ipfs-cluster-follow` ignores these sections, so the author of the source must not open ports here.
   if (old.source !== undefined && roles.own === 'follower') {
@@ -122,11 +144,7 @@ export function planFolder(
     for (const key of ['ssl_cert_file', 'ssl_key_file'])
       if (typeof section[key] === 'string' && section[key] !== '') section[key] = resolve(old.path, section[key])
   }
-  const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
-  if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
-  const { CLUSTER_CRDT_TRUSTEDPEERS: _taken, ...others } = env
-  const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config))
-  return { path, document, addresses, notes: [...notes, ...warnings] }
+  return notes
 }
 
 /** Whether a daemon has formed or joined a cluster with this folder. */
