@@ -1,10 +1,11 @@
 /** The age of the last good scheduled backup, on the first page. Nothing without a schedule. */
 
 import { backupScheduleIn, backupsFail, backupsMetric, describeBackups, nameOf, type PeerMetric } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { overview } from './live.ts'
 import { Mark } from './status.tsx'
+import { useRead } from './use-read.ts'
 
 const READ_INTERVAL_MS = 10_000
 
@@ -12,18 +13,10 @@ export function Backups() {
   const { members, alerts, stats } = overview.value
   const [metrics, setMetrics] = useState<readonly PeerMetric[]>([])
   const hasAlert = alerts.some(({ name }) => name === 'backup')
-  useEffect(() => {
-    const aborted = new AbortController()
-    const read = (): void => {
-      if (!document.hidden) client.metrics(backupsMetric, { signal: aborted.signal }).then(setMetrics, () => undefined)
-    }
-    read()
-    const timer = setInterval(read, READ_INTERVAL_MS)
-    return () => {
-      clearInterval(timer)
-      aborted.abort()
-    }
-  }, [hasAlert])
+  const read = async (signal: AbortSignal): Promise<void> => {
+    if (!document.hidden) setMetrics(await client.metrics(backupsMetric, { signal }))
+  }
+  useRead(read, [hasAlert], READ_INTERVAL_MS)
   // The clock of the browser may be wrong.
   const nowMs = stats?.timeMs ?? Date.now()
   const schedule = backupScheduleIn(metrics, nowMs)

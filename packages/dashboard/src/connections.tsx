@@ -1,9 +1,10 @@
 /** Draws which peers are connected. Missing connections are also listed as text. */
 
 import { type ConnectGraph, nameOf } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { overview } from './live.ts'
+import { useRead } from './use-read.ts'
 
 const SIZE = 320
 const RADIUS = 100
@@ -25,11 +26,7 @@ export function Connections() {
   const [graph, setGraph] = useState<ConnectGraph | undefined>(undefined)
   // Connections change together with the members and the alerts.
   const version = JSON.stringify([members.map(({ id, status }) => [id, status]), alerts.length, leader])
-  useEffect(() => {
-    const aborted = new AbortController()
-    client.healthGraph({ signal: aborted.signal }).then(setGraph, () => undefined)
-    return () => aborted.abort()
-  }, [version])
+  useRead((signal) => client.healthGraph({ signal }).then(setGraph), [version])
   // The drawing has its final size before the peers have answered.
   const ids = graph === undefined ? members.map(({ id }) => id) : Object.keys(graph.clusterLinks)
   const names = new Map(members.map((member) => [member.id, nameOf(member)]))

@@ -22,6 +22,15 @@ export function tell(text: string, isError = false): void {
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
 export const tellError = (error: unknown): void => tell(messageOf(error), true)
 
+/** Lets a read show why it has failed. `setError` gets the empty text after a success. */
+export const reporting =
+  (setError: (text: string) => void, read: (signal: AbortSignal) => Promise<void>) =>
+  (signal: AbortSignal): Promise<void> =>
+    read(signal).then(
+      () => setError(''),
+      (failure) => void (signal.aborted || setError(messageOf(failure)))
+    )
+
 export function Notices() {
   const current = notice.value
   return (

@@ -7,13 +7,6 @@ export const formatCount = (count: number): string => whole.format(count)
 export const formatShort = (count: number): string =>
   count < 10_000 ? whole.format(Math.round(count * 10) / 10) : short.format(count)
 
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
-  let [value, unit] = [bytes, 0]
-  for (; value >= 999.5 && unit < units.length - 1; unit++) value /= 1000
-  return `${unit > 0 && value < 9.95 ? value.toFixed(1) : Math.round(value)} ${units[unit]}`
-}
-
 export function formatAgo(ms: number, nowMs = Date.now()): string {
   const seconds = Math.max(0, Math.round((nowMs - ms) / 1000))
   if (seconds < 10) return 'just now'

@@ -3,7 +3,7 @@
 import { effect } from '@preact/signals'
 import { emptyOverview, nameOf } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Cluster } from './cluster.tsx'
 import { Notices } from './dialog.tsx'
@@ -14,6 +14,7 @@ import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
 import { Trash } from './trash.tsx'
 import { DropZone, Uploads } from './uploads.tsx'
+import { useRead } from './use-read.ts'
 
 const pages: Readonly<Record<PageRoute['page'], { readonly title: string; readonly Page: ComponentType }>> = {
   overview: { title: 'Overview', Page: Overview },
@@ -63,13 +64,7 @@ function App() {
 function Connection() {
   const state = connection.value
   const [name, setName] = useState('')
-  useEffect(() => {
-    if (state === 'live')
-      client.id().then(
-        (peer) => setName(nameOf(peer)),
-        () => undefined
-      )
-  }, [state])
+  useRead(async () => state === 'live' && setName(nameOf(await client.id())), [state])
   return (
     <p class={`connection ${state}`} role="status">
       {state === 'live' ? 'Live' : state === 'lost' ? 'No connection' : 'Connecting…'}
@@ -85,17 +80,12 @@ const ASK_AGAIN_MS = 5_000
 function Start() {
   const [reason, setReason] = useState('')
   const isLost = connection.value === 'lost'
-  useEffect(() => {
-    const ask = (): void => {
-      client.agent().then(
-        ({ waitingFor }) => setReason(waitingFor),
-        () => isLost && setReason('The peer does not answer.')
-      )
-    }
-    ask()
-    const timer = setInterval(ask, ASK_AGAIN_MS)
-    return () => clearInterval(timer)
-  }, [isLost])
+  const ask = () =>
+    client.agent().then(
+      ({ waitingFor }) => setReason(waitingFor),
+      () => isLost && setReason('The peer does not answer.')
+    )
+  useRead(ask, [isLost], ASK_AGAIN_MS)
   return (
     <main>
       {isLost || reason !== '' ? (

@@ -1,26 +1,25 @@
 /** The dialog with the versions that `quorate-ctl publish` has kept of a name. It goes back to one of them. */
 
 import type { NameVersion } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, messageOf, tell } from './dialog.tsx'
 import { formatDate, shortCid, shortName } from './format.ts'
 import type { NameDialogProps } from './name-dialogs.tsx'
+import { useRead } from './use-read.ts'
 
 export function Versions({ name: { label }, onClose }: NameDialogProps) {
   const [versions, setVersions] = useState<readonly NameVersion[]>([])
   const [note, setNote] = useState('Reading the versions…')
-  useEffect(() => {
-    const ending = new AbortController()
-    client.versions.list(label, { signal: ending.signal }).then(
+  const read = (signal: AbortSignal) =>
+    client.versions.list(label, { signal }).then(
       (list) => {
         setVersions(list.versions)
         setNote(list.versions.length === 0 ? 'There are none. "quorate-ctl publish" adds a folder as a version.' : '')
       },
       (failure) => setNote(messageOf(failure))
     )
-    return () => ending.abort()
-  }, [label])
+  useRead(read, [label])
   const switchTo = async (values: FormData): Promise<void> => {
     const to = Number(values.get('version'))
     await client.versions.rollBack(label, { to })

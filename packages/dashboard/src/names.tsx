@@ -2,12 +2,13 @@
 
 import type { ClusterName, NameAnnouncement } from '@quorate/client'
 import type { ComponentType } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client, nameUrl } from './api.ts'
-import { copyText, messageOf } from './dialog.tsx'
+import { copyText, reporting } from './dialog.tsx'
 import { formatDate } from './format.ts'
 import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
 import { Versions } from './name-versions.tsx'
+import { useRead } from './use-read.ts'
 
 /** A change of a name causes no event. */
 const ASK_AGAIN_MS = 5_000
@@ -33,24 +34,8 @@ export function Names() {
   const [names, setNames] = useState<readonly ClusterName[] | undefined>(undefined)
   const [error, setError] = useState('')
   const [open, setOpen] = useState<Open | undefined>(undefined)
-  useEffect(() => {
-    const ending = new AbortController()
-    let timer: ReturnType<typeof setTimeout> | undefined
-    const ask = async (): Promise<void> => {
-      try {
-        setNames(await client.names.list({ signal: ending.signal }))
-        setError('')
-      } catch (failure) {
-        if (!ending.signal.aborted) setError(messageOf(failure))
-      }
-      if (!ending.signal.aborted) timer = setTimeout(() => void ask(), ASK_AGAIN_MS)
-    }
-    void ask()
-    return () => {
-      ending.abort()
-      clearTimeout(timer)
-    }
-  }, [open])
+  const read = reporting(setError, (signal) => client.names.list({ signal }).then(setNames))
+  useRead(read, [open], ASK_AGAIN_MS)
   const onClose = (): void => setOpen(undefined)
   return (
     <main class="names">

@@ -1,5 +1,6 @@
 /** The first page: how the cluster is, and what needs attention. */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type ClusterName,
   type DatacenterInfo,
@@ -17,12 +18,13 @@ import { client } from './api.ts'
 import { Backups } from './backups.tsx'
 import { Chart } from './chart.tsx'
 import { Connections } from './connections.tsx'
-import { explain, formatAgo, formatBytes, formatCount, formatShort, shortCid, shortName } from './format.ts'
+import { explain, formatAgo, formatCount, formatShort, shortCid, shortName } from './format.ts'
 import { followCopies, overview, samples, summary } from './live.ts'
 import { failuresOf, readPins, readStatuses } from './pin-pages.ts'
 import { PublicNetwork } from './public-network.tsx'
 import { linkTo } from './route.ts'
 import { Mark, State, type Tone } from './status.tsx'
+import { useRead } from './use-read.ts'
 
 export function Overview() {
   const { members, leader, pins, stats } = overview.value
@@ -76,21 +78,8 @@ const NAMES_AGAIN_MS = 10_000
 /** The names whose content the cluster does not keep. */
 function useDeadNames(): readonly ClusterName[] {
   const [names, setNames] = useState<readonly ClusterName[]>([])
-  useEffect(() => {
-    const ending = new AbortController()
-    let timer: ReturnType<typeof setTimeout> | undefined
-    const ask = async (): Promise<void> => {
-      const found = await client.names.list({ signal: ending.signal }).catch(() => undefined)
-      if (found !== undefined) setNames(found.filter(({ content }) => content?.state === 'not-kept'))
-      if (!ending.signal.aborted) timer = setTimeout(() => void ask(), NAMES_AGAIN_MS)
-    }
-    void ask()
-    return () => {
-      ending.abort()
-      clearTimeout(timer)
-    }
-  }, [])
-  return names
+  useRead((signal) => client.names.list({ signal }).then(setNames), [], NAMES_AGAIN_MS)
+  return names.filter(({ content }) => content?.state === 'not-kept')
 }
 
 /** Without `cluster_error`, which says that nothing is known of a copy. */
@@ -338,15 +327,10 @@ function Disk({ usedBytes, totalBytes }: { readonly usedBytes: number; readonly 
 /** Only if there are several. */
 function Datacenters() {
   const [datacenters, setDatacenters] = useState<readonly DatacenterInfo[]>([])
-  useEffect(() => {
-    const aborted = new AbortController()
-    const read = async (): Promise<void> => {
-      const found: DatacenterInfo[] = []
-      for await (const datacenter of client.datacenters({ signal: aborted.signal })) found.push(datacenter)
-      setDatacenters(found)
-    }
-    read().catch(() => undefined)
-    return () => aborted.abort()
+  useRead(async (signal) => {
+    const found: DatacenterInfo[] = []
+    for await (const datacenter of client.datacenters({ signal })) found.push(datacenter)
+    setDatacenters(found)
   }, [])
   if (datacenters.length < 2) return null
   return (

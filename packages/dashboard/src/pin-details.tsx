@@ -1,9 +1,7 @@
-/** One pin: its copies, and what can be done with it. */
-
 import type { GlobalPinInfo, Pin } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client, contentUrl } from './api.ts'
-import { copyText, Dialog, messageOf, tell, tellError } from './dialog.tsx'
+import { copyText, Dialog, reporting, tell, tellError } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
 import { followCopies } from './live.ts'
 import { copiesOf, failuresOf } from './pin-pages.ts'
@@ -17,19 +15,12 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   const [status, setStatus] = useState<GlobalPinInfo | undefined>(undefined)
   const [error, setError] = useState('')
   const [isUnpinning, setUnpinning] = useState(false)
-  useEffect(() => {
-    const read = async (signal: AbortSignal): Promise<void> => {
-      try {
-        const [found, copies] = await Promise.all([client.allocation(cid, { signal }), client.status(cid, { signal })])
-        setPin(found.pin)
-        setStatus(copies)
-        setError('')
-      } catch (failure) {
-        if (!signal.aborted) setError(messageOf(failure))
-      }
-    }
-    return followCopies(read)
-  }, [cid])
+  const read = reporting(setError, async (signal) => {
+    const [found, copies] = await Promise.all([client.allocation(cid, { signal }), client.status(cid, { signal })])
+    setPin(found.pin)
+    setStatus(copies)
+  })
+  useEffect(() => followCopies(read), [cid])
 
   const retry = async (): Promise<void> => {
     setStatus(await client.recover(cid))

@@ -1,9 +1,10 @@
 /** The sizes of pins, in the list and in the open pin. */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import type { Pin, SizedPin } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { formatBytes, formatCount } from './format.ts'
+import { formatCount } from './format.ts'
 import { followCopies } from './live.ts'
 import { CIDS_PER_REQUEST } from './pin-pages.ts'
 

@@ -8,10 +8,11 @@ import {
   publicReachIn,
   publicReachMetric
 } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { overview } from './live.ts'
 import { Mark } from './status.tsx'
+import { useRead } from './use-read.ts'
 
 const READ_INTERVAL_MS = 15_000
 const MAX_NAMES = 4
@@ -19,23 +20,13 @@ const MAX_NAMES = 4
 export function PublicNetwork() {
   const { members } = overview.value
   const [found, setFound] = useState<readonly PublicReach[]>([])
-  useEffect(() => {
-    const aborted = new AbortController()
-    const read = (): void => {
-      if (document.hidden) return
-      const options = { signal: aborted.signal }
-      Promise.all([client.metrics(publicReachMetric, options), client.metrics(publicDetailsMetric, options)]).then(
-        ([states, details]) => setFound([...publicReachIn(states), ...publicDetailsIn(details)]),
-        () => undefined
-      )
-    }
-    read()
-    const timer = setInterval(read, READ_INTERVAL_MS)
-    return () => {
-      clearInterval(timer)
-      aborted.abort()
-    }
-  }, [])
+  const read = async (signal: AbortSignal): Promise<void> => {
+    if (document.hidden) return
+    const metrics = (name: string) => client.metrics(name, { signal })
+    const [states, details] = await Promise.all([metrics(publicReachMetric), metrics(publicDetailsMetric)])
+    setFound([...publicReachIn(states), ...publicDetailsIn(details)])
+  }
+  useRead(read, [], READ_INTERVAL_MS)
   if (found.length === 0) return null
   const subject = (peers: readonly string[]): string => {
     const names = peers.map((peer) => nameOf(members.find(({ id }) => id === peer) ?? { id: peer, peername: '' }))

@@ -3,7 +3,7 @@
 import type { RemovedPin, TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, messageOf, tell, tellError } from './dialog.tsx'
+import { Dialog, reporting, tell, tellError } from './dialog.tsx'
 import { formatAgo, formatCount, formatDate, shortCid, shortName } from './format.ts'
 import { followCopies } from './live.ts'
 import { linkTo, route } from './route.ts'
@@ -60,18 +60,8 @@ export function Trash() {
   const [error, setError] = useState('')
   const [restores, setRestores] = useState(0)
   const [asked, setAsked] = useState<Listing | undefined>(undefined)
-  useEffect(
-    () =>
-      followCopies(async (signal) => {
-        try {
-          setListing(await readTrash(period.ms, signal))
-          setError('')
-        } catch (failure) {
-          if (!signal.aborted) setError(messageOf(failure))
-        }
-      }),
-    [period, restores]
-  )
+  const read = reporting(setError, (signal) => readTrash(period.ms, signal).then(setListing))
+  useEffect(() => followCopies(read), [period, restores])
   const bringBack = (selection: Partial<TrashSelection>): Promise<void> =>
     restore(selection).finally(() => setRestores((count) => count + 1))
   return (

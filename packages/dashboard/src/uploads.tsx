@@ -1,11 +1,12 @@
 /** Adds dropped and chosen files, one pin for each file or folder, and shows the progress. */
 
 import { signal } from '@preact/signals'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { type AddSource, describeShortfall } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { contentUrl, uploadClient } from './api.ts'
 import { copyText, messageOf, tellError } from './dialog.tsx'
-import { formatBytes, shortCid } from './format.ts'
+import { shortCid } from './format.ts'
 import { linkTo } from './route.ts'
 import { Mark } from './status.tsx'
 

@@ -5,8 +5,7 @@
  * @see docs/decisions/0049-members-that-only-store.md
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { ServiceConfig } from '../config/schema.ts'
 import type { ClusterSection } from '../config/sections/cluster.ts'

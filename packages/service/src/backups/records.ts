@@ -12,6 +12,7 @@ import { type BackupRecord, backupRecordsIn, backupsMetric, type PeerIdString } 
 import * as z from 'zod'
 import { type BackupSection, includedBy } from '../config/sections/backup.ts'
 import { readChecked, writeChecked } from '../data-folder/group-file.ts'
+import { measured } from '../monitor/informers/measured.ts'
 import type { Informer, Members, Metric, PeerMonitor } from '../ports.ts'
 
 const FILE = 'backups.json'
@@ -136,7 +137,7 @@ export class BackupRecords {
         const value = JSON.stringify(this.#all())
         const isUnknown =
           value === '[]' && this.#parts.monitor.latest(backupsMetric).every((old) => old.value === value)
-        return isUnknown ? [] : [{ name: backupsMetric, value, weight: 0, partitionable: false, valid: true }]
+        return isUnknown ? [] : [measured(backupsMetric, value)]
       }
     }
   }

@@ -9,7 +9,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Logger, retry } from '@quorate/base'
+import { errorCode, type Logger, retry } from '@quorate/base'
 import { describeQuorum } from '../consensus/quorum-report.ts'
 import { StartError } from '../errors.ts'
 import type { Network } from '../network/network.ts'
@@ -159,7 +159,7 @@ async function ask(network: Network, peer: string, voters: readonly string[], si
     return { type: 'cluster', ...(await network.rpc.call(peer, rpcMethods.cluster.membership, null, options)) }
   } catch (error) {
     // Only a peer that has its cluster answers that.
-    if ((error as { code?: unknown }).code !== 'unknown-method') throw error
+    if (errorCode(error) !== 'unknown-method') throw error
   }
   return {
     type: 'starting',

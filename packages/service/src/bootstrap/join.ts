@@ -5,8 +5,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage, type Logger } from '@quorate/base'
 import { peerIdOf } from '../config/addresses/peer-address.ts'
 import {
   type Group,
@@ -82,7 +81,7 @@ export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: J
       const options = { signal: init.signal, timeoutMs: init.answerTimeoutMs }
       return await rpc.call(target, rpcMethods.cluster.join, request, options).catch((error: unknown) => {
         // Only a server that has its cluster answers this call.
-        if ((error as { code?: unknown }).code === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
+        if (errorCode(error) === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
         // libp2p may take the connection for open before the other side has decided.
         const refused = (error as Error).name === 'RpcUnreachableError' && connection.status !== 'open'
         throw refused ? new Error(CLOSED_AT_ONCE, { cause: error }) : error

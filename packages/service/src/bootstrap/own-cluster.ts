@@ -6,8 +6,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '@quorate/base'
 import type { ServiceConfig } from '../config/schema.ts'
-import { readClientFile } from '../data-folder/client-file.ts'
-import { readMembership } from '../data-folder/group-file.ts'
+import { roleIn } from '../data-folder/last-start.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { BootstrapContext } from './context.ts'
 
@@ -17,13 +16,7 @@ const ASK_TIMEOUT_MS = 5_000
 export type MembershipAnswer = RpcResponse<typeof rpcMethods.cluster.membership>
 
 /** Whether this peer was a server or a client of a cluster when it last ran. The start itself reports damaged files. */
-export async function wasMember({ folder }: ServiceConfig): Promise<boolean> {
-  const [server, client] = await Promise.all([
-    readMembership(folder).catch(() => undefined),
-    readClientFile(folder).catch(() => undefined)
-  ])
-  return server?.state === 'member' || client?.removed === false
-}
+export const wasMember = async ({ folder }: ServiceConfig): Promise<boolean> => (await roleIn(folder)) !== undefined
 
 /** Asks the peers of `--bootstrap` for their cluster. @returns the answers that came in time */
 export async function askNamedPeers({

@@ -1,7 +1,7 @@
 /** Reads the configuration for a command that works on the folder of a stopped peer. */
 
 import { type ServiceConfig, warningsOf } from '../config/schema.ts'
-import type { CommandIo } from './io.ts'
+import { type CommandIo, Questions } from './io.ts'
 
 /** Warns of variables without an effect, because one of them may have been meant to name the data. The daemon reports the other warnings. */
 export async function loadCommandConfig(folder: string, io: CommandIo): Promise<ServiceConfig> {
@@ -10,4 +10,25 @@ export async function loadCommandConfig(folder: string, io: CommandIo): Promise<
   for (const warning of warningsOf(config))
     if (warning.startsWith('the environment variable ')) io.err(`warning: ${warning}\n`)
   return config
+}
+
+/** Runs a command that changes the folder of a stopped peer, with its lock. @returns the exit code of the command */
+export async function withLockedFolder(
+  folder: string,
+  io: CommandIo,
+  command: (config: ServiceConfig, questions: Questions) => Promise<number>
+): Promise<number> {
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
+  const { requireConfig } = await import('../config/load.ts')
+  await requireConfig(folder)
+  const lock = await lockDataFolder(folder)
+  try {
+    using questions = new Questions(io)
+    const config = await loadCommandConfig(folder, io)
+    await refuseNewerStores(config)
+    return await command(config, questions)
+  } finally {
+    lock.release()
+  }
 }

@@ -1,8 +1,8 @@
 /** The options of `daemon` and `agent`, and their help. Used by `main.ts` and `daemon-words.ts`. */
 
 import type { Argv, Options } from 'yargs'
+import { flagOption, textOption as text } from './values.ts'
 
-const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
 // Without a default, because a file decides if the command line does not.
 const toggle = (describe: string) => ({ type: 'boolean', describe }) as const
 
@@ -64,7 +64,7 @@ export const daemonOptions = (command: Argv): Argv =>
       ...text('comma list of addresses of members to join through, each ending in /p2p/<peer ID>')
     })
     .option('leave', { alias: 'x', type: 'boolean', default: false, describe: 'leave the cluster at the end' })
-    .option('stats', { type: 'boolean', default: false, describe: 'gather metrics' })
+    .option('stats', flagOption('gather metrics'))
     .option('tracing', { type: 'boolean', default: false, hidden: true })
     .option('no-trust', { type: 'boolean', default: false, hidden: true })
     .option('upgrade', { alias: 'u', type: 'boolean', default: false, hidden: true })

@@ -31,7 +31,7 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
   }
   // Loaded only here, because the key functions of libp2p would slow down commands such as `version`.
   const { initFolder } = await import('../data-folder/init.ts')
-  const questions = new Questions(io)
+  using questions = new Questions(io)
   const options: InitOptions = {
     folder: init.folder,
     env: io.env,
@@ -51,11 +51,7 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
         }
       : {})
   }
-  try {
-    if (await initFolder(options)) return 0
-    io.err('nothing was changed\n')
-    return 1
-  } finally {
-    questions.close()
-  }
+  if (await initFolder(options)) return 0
+  io.err('nothing was changed\n')
+  return 1
 }

@@ -30,7 +30,7 @@ async function* linesOf(stdin: NodeJS.ReadableStream): AsyncGenerator<string> {
 }
 
 /** Asks questions and reads one line from stdin for each. A command must use a single instance, because it reads ahead. */
-export class Questions {
+export class Questions implements Disposable {
   readonly #io: CommandIo
   #reader: Interface | undefined
   #lines: AsyncIterator<string> | undefined
@@ -71,7 +71,7 @@ export class Questions {
   }
 
   /** Closes stdin, which would otherwise keep the process running. */
-  close(): void {
+  [Symbol.dispose](): void {
     this.#reader?.close()
     void this.#lines?.return?.()
   }

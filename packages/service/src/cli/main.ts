@@ -15,7 +15,7 @@ import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import type { CommandIo } from './io.ts'
 import { migrateSourceCommands } from './migrate-source-syntax.ts'
 import { migrateCommands } from './migrate-syntax.ts'
-import { copies, last, list, UsageError } from './values.ts'
+import { copies, flagOption, last, list, textOption, UsageError } from './values.ts'
 
 /** Runs the daemon until it ends; resolves with the exit code. */
 export type RunDaemon = (options: RunDaemonOptions) => Promise<number>
@@ -113,18 +113,11 @@ function withGlobalOptions(parser: Argv) {
       .version(`quorate-service version ${packageVersion()}`)
       .option('config', {
         alias: 'c',
-        type: 'string',
-        requiresArg: true,
-        describe: 'configuration folder [default: $QUORATE_PATH, $IPFS_CLUSTER_PATH or ~/.quorate]'
+        ...textOption('configuration folder [default: $QUORATE_PATH, $IPFS_CLUSTER_PATH or ~/.quorate]')
       })
-      .option('force', { alias: 'f', type: 'boolean', default: false, describe: 'answer questions with yes' })
-      .option('debug', { alias: 'd', type: 'boolean', default: false, describe: 'log everything' })
-      .option('loglevel', {
-        alias: 'l',
-        type: 'string',
-        requiresArg: true,
-        describe: 'comma list of level and component:level [default: info]'
-      })
+      .option('force', { alias: 'f', ...flagOption('answer questions with yes') })
+      .option('debug', { alias: 'd', ...flagOption('log everything') })
+      .option('loglevel', { alias: 'l', ...textOption('comma list of level and component:level [default: info]') })
       .fail((message: string | null, error: Error | undefined) => {
         // Without quotes, the words of `-retry-join provider=aws secret_access_key=…` are unknown arguments.
         const shown = message?.startsWith('Unknown') === true ? message.replace(/=[^\s,]+/g, '=…') : message
@@ -140,31 +133,23 @@ function addInit(cli: Cli, { io, exit }: Context): void {
     (init) =>
       init
         .positional('source-url', { type: 'string', describe: 'fetch the configuration from here at each start' })
-        .option('consensus', { type: 'string', default: 'raft', requiresArg: true, describe: 'raft is the only one' })
+        .option('consensus', { default: 'raft', ...textOption('raft is the only one') })
         .option('datastore', {
-          type: 'string',
-          requiresArg: true,
           choices: ['leveldb', 'pebble', 'badger', 'badger3'],
-          describe: 'accepted for ipfs-cluster-service; the datastore is LevelDB'
+          ...textOption('accepted for ipfs-cluster-service; the datastore is LevelDB')
         })
-        .option('ipfs', {
-          type: 'string',
-          requiresArg: true,
-          describe:
+        .option(
+          'ipfs',
+          textOption(
             'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
-        })
+          )
+        )
         .option('custom-secret', {
           alias: 's',
-          type: 'boolean',
-          default: false,
-          describe: 'ask for the secret of the cluster (or set CLUSTER_SECRET)'
+          ...flagOption('ask for the secret of the cluster (or set CLUSTER_SECRET)')
         })
-        .option('peers', {
-          type: 'string',
-          requiresArg: true,
-          describe: 'comma list of addresses of the other first peers, each ending in /p2p/<peer ID>'
-        })
-        .option('randomports', { type: 'boolean', default: false, describe: 'listen on ports that are free now' }),
+        .option('peers', textOption('comma list of addresses of the other first peers, each ending in /p2p/<peer ID>'))
+        .option('randomports', flagOption('listen on ports that are free now')),
     async (parsed) => {
       const { runInit } = await import('./init-command.ts')
       exit(
@@ -189,12 +174,9 @@ function addInit(cli: Cli, { io, exit }: Context): void {
 function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
   const read = async (parsed: Readonly<Record<string, unknown>>, isAgent: boolean): Promise<RunDaemonOptions> =>
     (await import('./daemon-command.ts')).readDaemonOptions(parsed, line, io.env, { isAgent })
+  const run = async (options: RunDaemonOptions): Promise<void> => exit(await (await loadDaemon())(options))
   cli
-    .command('daemon', 'run the peer', daemonOptions, async (parsed) => {
-      const options = await read(parsed, false)
-      const runDaemon = await loadDaemon()
-      exit(await runDaemon(options))
-    })
+    .command('daemon', 'run the peer', daemonOptions, async (parsed) => run(await read(parsed, false)))
     .command(
       'join <invitation>',
       'configure this machine with an invitation of `quorate-ctl peers invite`, and run it as a member',
@@ -204,19 +186,14 @@ function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
         if (options.dev === true) throw new UsageError('cannot use --dev with an invitation: it runs one server alone')
         const { prepareJoin } = await import('./join-command.ts')
         const bootstrap = await prepareJoin(options.folder, parsed.invitation, io)
-        const runDaemon = await loadDaemon()
-        exit(await runDaemon({ ...options, bootstrap }))
+        await run({ ...options, bootstrap })
       }
     )
     .command(
       'agent',
       'run the peer with the options of `consul agent`; it needs no `init`',
       agentOptions,
-      async (parsed) => {
-        const options = await read(parsed, true)
-        const runDaemon = await loadDaemon()
-        exit(await runDaemon(options))
-      }
+      async (parsed) => run(await read(parsed, true))
     )
 }
 
@@ -226,13 +203,9 @@ function addRecover(cli: Cli, { io, exit }: Context): void {
     'create a new cluster from the data of this server, when a majority of the voters is lost permanently',
     (recover) =>
       recover
-        .option('peers', {
-          type: 'string',
-          requiresArg: true,
-          describe: 'comma list of the IDs of the peers that are left, this one among them'
-        })
-        .option('dry-run', { type: 'boolean', default: false, describe: 'only say what this peer holds' })
-        .option('yes', { alias: 'y', type: 'boolean', default: false, describe: 'do not ask' }),
+        .option('peers', textOption('comma list of the IDs of the peers that are left, this one among them'))
+        .option('dry-run', flagOption('only say what this peer holds'))
+        .option('yes', { alias: 'y', ...flagOption('do not ask') }),
     async (parsed) => {
       const { runRecover } = await import('./recover-command.ts')
       const peers = list(parsed.peers)
@@ -258,12 +231,7 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
     .command(
       'export',
       'write all pins as JSON, one a line, as ipfs-cluster-service does',
-      (command) =>
-        command.option('file', {
-          type: 'string',
-          requiresArg: true,
-          describe: 'write to this file, also -f [default: stdout]'
-        }),
+      (command) => command.option('file', textOption('write to this file, also -f [default: stdout]')),
       async (parsed) => {
         const { runStateExport } = await import('./state-command.ts')
         exit(await runStateExport({ folder: folderOf(parsed), file: last(parsed.file) }, io))
@@ -277,23 +245,17 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
           .positional('file', { type: 'string', describe: 'what `state export` wrote' })
           .option('replication-min', {
             alias: 'rmin',
-            type: 'string',
             default: '0',
-            requiresArg: true,
-            describe: 'fewest copies of every pin; 0: as in the file, -1: on all peers'
+            ...textOption('fewest copies of every pin; 0: as in the file, -1: on all peers')
           })
           .option('replication-max', {
             alias: 'rmax',
-            type: 'string',
             default: '0',
-            requiresArg: true,
-            describe: 'most copies of every pin; 0: as in the file, -1: on all peers'
+            ...textOption('most copies of every pin; 0: as in the file, -1: on all peers')
           })
           .option('allocations', {
             alias: 'allocs',
-            type: 'string',
-            requiresArg: true,
-            describe: 'comma list of the IDs of the peers that are to hold every pin'
+            ...textOption('comma list of the IDs of the peers that are to hold every pin')
           }),
       async (parsed) => {
         if (parsed.file === undefined && parsed.force !== true) {

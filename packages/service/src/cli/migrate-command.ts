@@ -145,14 +145,10 @@ async function makePlan(
 }
 
 async function confirm(question: string, io: CommandIo): Promise<boolean> {
-  const questions = new Questions(io)
-  try {
-    if (await questions.confirm(question)) return true
-    io.err('Nothing was changed.\n')
-    return false
-  } finally {
-    questions.close()
-  }
+  using questions = new Questions(io)
+  if (await questions.confirm(question)) return true
+  io.err('Nothing was changed.\n')
+  return false
 }
 
 async function requireMigration(folder: string): Promise<MigrationRecord> {

@@ -54,7 +54,7 @@ async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promis
   const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim()
   const address = await clusterAddress(parsed, io, Boolean(token || basicAuth))
   const client = createClient({ ...address, ...(token && { token }), ...(basicAuth && { basicAuth }) })
-  const questions = new Questions(io)
+  using questions = new Questions(io)
   try {
     const outcome = await copyPins(source, client, {
       dryRun: parsed['dry-run'] === true,
@@ -74,8 +74,6 @@ async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promis
     const isDenied = error.code === 'unauthorized' || error.code === 'role-missing'
     const advice = isDenied ? '. Put an access token with the role pin into QUORATE_TOKEN' : ''
     throw new Error(`the cluster refuses: ${error.message}${advice}`, { cause: error })
-  } finally {
-    questions.close()
   }
 }
 

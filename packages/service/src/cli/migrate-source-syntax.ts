@@ -2,23 +2,20 @@
 
 import type { Argv } from 'yargs'
 import type { CommandIo } from './io.ts'
-
-const valueOption = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
+import { flagOption, textOption } from './values.ts'
 
 const withSharedOptions = (command: Argv): Argv =>
   command
     .option(
       'host',
-      valueOption(
-        'multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or that of the configuration]'
-      )
+      textOption('multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or that of the configuration]')
     )
     .option('wait', {
-      ...valueOption('stop waiting for content when no pin has become complete for this time'),
+      ...textOption('stop waiting for content when no pin has become complete for this time'),
       default: '2m'
     })
-    .option('dry-run', { type: 'boolean', default: false, describe: 'only show the plan' })
-    .option('yes', { alias: 'y', type: 'boolean', default: false, describe: 'do not ask' })
+    .option('dry-run', flagOption('only show the plan'))
+    .option('yes', { alias: 'y', ...flagOption('do not ask') })
     .epilog(
       'The cluster must run. Its access token is read from $QUORATE_TOKEN, or a user and password from $CLUSTER_CREDENTIALS.'
     )
@@ -34,7 +31,7 @@ export function migrateSourceCommands(migrate: Argv, io: CommandIo, exit: (code:
           .positional('address', { type: 'string', describe: 'multiaddress or URL of its RPC API' })
           .option(
             'api-auth-file',
-            valueOption('file with an AuthSecret of its API.Authorizations [default: $KUBO_API_AUTH]')
+            textOption('file with an AuthSecret of its API.Authorizations [default: $KUBO_API_AUTH]')
           ),
       async (parsed) => exit(await (await load()).runMigrateKubo(parsed, io))
     )
@@ -44,10 +41,10 @@ export function migrateSourceCommands(migrate: Argv, io: CommandIo, exit: (code:
       (command) =>
         withSharedOptions(command)
           .positional('url', { type: 'string', describe: 'its endpoint' })
-          .option('token-file', valueOption('file with its access token [default: $PINNING_SERVICE_TOKEN]'))
+          .option('token-file', textOption('file with its access token [default: $PINNING_SERVICE_TOKEN]'))
           .option(
             'gateway',
-            valueOption('copy the content from the gateway at this URL [default: the cluster fetches it]')
+            textOption('copy the content from the gateway at this URL [default: the cluster fetches it]')
           ),
       async (parsed) => exit(await (await load()).runMigratePinningService(parsed, io))
     )

@@ -3,12 +3,10 @@
 import type { Argv } from 'yargs'
 import { configFolder, namedFolder } from '../data-folder/paths.ts'
 import type { CommandIo } from './io.ts'
-import { last, list } from './values.ts'
+import { flagOption as flag, last, list, textOption as text } from './values.ts'
 
 export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: number) => void): Argv {
   const load = () => import('./migrate-command.ts')
-  const text = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
-  const flag = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
   return migrate
     .command(
       ['ipfs-cluster', '$0'],

@@ -6,8 +6,8 @@
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { FolderPosition, RecoverFolder } from '../bootstrap/recover.ts'
 import { StartError } from '../errors.ts'
-import { loadCommandConfig } from './command-config.ts'
-import { type CommandIo, Questions } from './io.ts'
+import { withLockedFolder } from './command-config.ts'
+import type { CommandIo } from './io.ts'
 
 export interface RecoverArguments {
   readonly folder: string
@@ -20,17 +20,9 @@ export interface RecoverArguments {
 
 /** @returns the exit code: 0 after a recovery or a dry run, 1 if the user declined */
 export async function runRecover(init: RecoverArguments, io: CommandIo): Promise<number> {
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { requireConfig } = await import('../config/load.ts')
   const { loadIdentity } = await import('../data-folder/identity.ts')
   const { examine, finish, isCutShort, recover } = await import('../bootstrap/recover.ts')
-  await requireConfig(init.folder)
-  const lock = await lockDataFolder(init.folder)
-  const questions = new Questions(io)
-  try {
-    const config = await loadCommandConfig(init.folder, io)
-    await refuseNewerStores(config)
+  return await withLockedFolder(init.folder, io, async (config, questions) => {
     const id = (await loadIdentity(init.folder, io.env)).peerId.toString()
     const { dataFolder, backupsRotate } = config.consensus.raft
     const at: RecoverFolder = { folder: init.folder, dataFolder, backupsRotate, id }
@@ -50,10 +42,7 @@ export async function runRecover(init: RecoverArguments, io: CommandIo): Promise
     const { clusterId } = await recover(at, awaited)
     io.out(`Done. What was here is in ${dataFolder}.old.0.\n${nextSteps(clusterId, id)}`)
     return 0
-  } finally {
-    questions.close()
-    lock.release()
-  }
+  })
 }
 
 /**

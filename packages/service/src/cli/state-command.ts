@@ -12,8 +12,8 @@ import type { ServiceConfig } from '../config/schema.ts'
 import type { FolderLock } from '../data-folder/folder-lock.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
-import { loadCommandConfig } from './command-config.ts'
-import { type CommandIo, Questions } from './io.ts'
+import { loadCommandConfig, withLockedFolder } from './command-config.ts'
+import type { CommandIo } from './io.ts'
 
 export interface ExportArguments {
   readonly folder: string
@@ -208,19 +208,11 @@ export interface ImportArguments {
 export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { requireConfig } = await import('../config/load.ts')
   const { refuseForeignRaft } = await import('../data-folder/raft-folder.ts')
   const { readClientFile } = await import('../data-folder/client-file.ts')
   const { stagePins } = await import('../state/imported-pins.ts')
   const { readPins } = await import('../state/pin-json.ts')
-  await requireConfig(init.folder)
-  const lock = await lockDataFolder(init.folder)
-  const questions = new Questions(io)
-  try {
-    const config = await loadCommandConfig(init.folder, io)
-    await refuseNewerStores(config)
+  return await withLockedFolder(init.folder, io, async (config, questions) => {
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
       throw new Error(
@@ -247,10 +239,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
       `${count} pins read in ${seconds.toFixed(1)} s. Start the peer to bring them into the cluster; its members stay as they are.\n`
     )
     return 0
-  } finally {
-    questions.close()
-    lock.release()
-  }
+  })
 }
 
 async function* changed(
@@ -282,17 +271,9 @@ export interface CleanupArguments {
 
 /** @returns the exit code: always 0, also if the user declined */
 export async function runStateCleanup({ folder, force }: CleanupArguments, io: CommandIo): Promise<number> {
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
-  const { requireConfig } = await import('../config/load.ts')
   const { backUpData } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')
-  await requireConfig(folder)
-  const lock = await lockDataFolder(folder)
-  const questions = new Questions(io)
-  try {
-    const config = await loadCommandConfig(folder, io)
-    await refuseNewerStores(config)
+  return await withLockedFolder(folder, io, async (config, questions) => {
     const what = 'This peer will forget the pins, the names and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0
     const backup = await backUpData(config)
@@ -308,10 +289,7 @@ export async function runStateCleanup({ folder, force }: CleanupArguments, io: C
     const aboutKeys = backup === undefined ? undefined : await saveKeysOfBackup(backup)
     if (aboutKeys !== undefined) io.err(`${aboutKeys}\n`)
     return 0
-  } finally {
-    questions.close()
-    lock.release()
-  }
+  })
 }
 
 /** The version of the format in which this release stores the pinset. */

@@ -1,4 +1,7 @@
-/** Reads the values that yargs returns for options. Used by the commands of `main.ts`. */
+/** Declares options for yargs, and reads the values that it returns. Used by the commands of `main.ts`. */
+
+export const textOption = (describe: string) => ({ type: 'string', requiresArg: true, describe }) as const
+export const flagOption = (describe: string) => ({ type: 'boolean', default: false, describe }) as const
 
 /** The arguments are invalid. */
 export class UsageError extends Error {

@@ -7,9 +7,9 @@
  * Each variable without an effect gets a warning.
  */
 
-import { environmentKey, type JsonObject, jsonKey, type Shape } from './field.ts'
+import { environmentKey, isObject, type JsonObject, jsonKey, type Shape } from './field.ts'
 import { similarName } from './parse.ts'
-import { ignoredPlaces, isObject, objectAt, type SectionSpec, type ServiceConfig, sections } from './schema.ts'
+import { ignoredPlaces, objectAt, type SectionSpec, type ServiceConfig, sections } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 

@@ -17,8 +17,23 @@ import { peerIdOf } from './addresses/peer-address.ts'
 import type { Field, FieldContext, FieldOptions, JsonObject, JsonValue } from './field.ts'
 
 const isEmptyText = (value: JsonValue) => value === ''
-const never = () => false
-const asIs = (text: string): JsonValue => text
+
+/** By default, the text of a variable is the value, and only null stands for the default. */
+function field<Value>(
+  fallback: Field<Value>['fallback'],
+  meaning: string,
+  type: Pick<Field<Value>, 'schema' | 'allowed' | 'options'> &
+    Partial<Pick<Field<Value>, 'fromText' | 'isAbsent' | 'finish'>>
+): Field<Value> {
+  return { kind: 'field', fallback, meaning, fromText: (text) => text, isAbsent: () => false, ...type }
+}
+
+/** A text that is refused if `faultOf` gives a reason. */
+const textWithout = (faultOf: (text: string) => string | undefined) =>
+  z.string().superRefine((value, context) => {
+    const message = faultOf(value)
+    if (message !== undefined) context.addIssue({ code: 'custom', message })
+  })
 
 /** The timers of Node fire at once if they are longer than 2^31 ms. Some callers add seconds. */
 const LONGEST_MS = 24 * 24 * 3_600_000
@@ -46,16 +61,12 @@ export function duration(
     context.addIssue({ code: 'custom', ...(reason === undefined ? {} : { message: reason }) })
     return z.NEVER
   })
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema,
-    fromText: asIs,
-    fallback,
     allowed: `a duration such as "1m30s" or "200ms", ${limit}`,
-    meaning,
-    isAbsent: isEmptyText,
-    options
-  }
+    isAbsent: isEmptyText
+  })
 }
 
 /** A whole number within bounds. */
@@ -73,30 +84,23 @@ export function integer(
     ...(min === Number.MIN_SAFE_INTEGER ? [] : [`${min} or more`]),
     ...(max === Number.MAX_SAFE_INTEGER ? [] : [`at most ${max}`])
   ]
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.int().min(min).max(max),
     fromText: (text) => (/^[+-]?\d+$/.test(text) || /^0x[\da-f]+$/i.test(text) ? Number(text) : text),
-    fallback,
     allowed: ['a whole number', ...bounds].join(', '),
-    meaning,
-    isAbsent: zeroIsDefault ? (value) => value === 0 : never,
-    options
-  }
+    isAbsent: (value) => zeroIsDefault && value === 0
+  })
 }
 
 /** A number from 0 to 1. */
 export function fraction(fallback: number, meaning: string, options: FieldOptions = {}): Field<number> {
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.number().min(0).max(1),
     fromText: (text) => (text.trim() !== '' && Number.isFinite(Number(text)) ? Number(text) : text),
-    fallback,
-    allowed: 'a number from 0 to 1',
-    meaning,
-    isAbsent: never,
-    options
-  }
+    allowed: 'a number from 0 to 1'
+  })
 }
 
 const truths: ReadonlyMap<string, boolean> = new Map([
@@ -105,16 +109,12 @@ const truths: ReadonlyMap<string, boolean> = new Map([
 ])
 
 export function boolean(fallback: boolean, meaning: string, options: FieldOptions = {}): Field<boolean> {
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.boolean(),
     fromText: (text) => truths.get(text) ?? text,
-    fallback,
-    allowed: 'true or false',
-    meaning,
-    isAbsent: never,
-    options
-  }
+    allowed: 'true or false'
+  })
 }
 
 export function text(
@@ -122,8 +122,8 @@ export function text(
   meaning: string,
   options: FieldOptions & { readonly emptyIsDefault?: boolean } = {}
 ): Field<string> {
-  const isAbsent = options.emptyIsDefault === true ? isEmptyText : never
-  return { kind: 'field', schema: z.string(), fromText: asIs, fallback, allowed: 'a text', meaning, isAbsent, options }
+  const isAbsent = (value: JsonValue): boolean => options.emptyIsDefault === true && value === ''
+  return field(fallback, meaning, { options, schema: z.string(), allowed: 'a text', isAbsent })
 }
 
 /** An IP address or a host name that other machines can reach; empty for none. */
@@ -144,31 +144,18 @@ export function choice<const Word extends string>(
   options: FieldOptions = {}
 ): Field<Word> {
   const allowed = words.map((word) => `"${word}"`).join(' or ')
-  return {
-    kind: 'field',
-    schema: z.enum(words),
-    fromText: asIs,
-    fallback,
-    allowed,
-    meaning,
-    isAbsent: isEmptyText,
-    options
-  }
+  return field(fallback, meaning, { options, schema: z.enum(words), allowed, isAbsent: isEmptyText })
 }
 
 /** A file or folder. A relative path is relative to the configuration folder. Undefined if empty. */
 export function path(fallback: string, meaning: string, options: FieldOptions = {}): Field<string | undefined> {
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.string().transform((value): string | undefined => value),
-    fromText: asIs,
-    fallback,
     allowed: 'a path, relative to the configuration folder or absolute',
-    meaning,
     isAbsent: isEmptyText,
-    finish: (value, context) => (value === undefined || value === '' ? undefined : inFolder(value, context)),
-    options
-  }
+    finish: (value, context) => (value === undefined || value === '' ? undefined : inFolder(value, context))
+  })
 }
 
 /** Like {@link path}, but never undefined: an empty value means the default. */
@@ -188,19 +175,15 @@ export function texts(
   meaning: string,
   { nonEmpty = false, ...options }: FieldOptions & { readonly nonEmpty?: boolean } = {}
 ): Field<readonly string[]> {
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z
       .array(z.string())
       .min(nonEmpty ? 1 : 0)
       .readonly(),
     fromText: splitList,
-    fallback,
-    allowed: nonEmpty ? 'a list of texts, not empty' : 'a list of texts',
-    meaning,
-    isAbsent: never,
-    options
-  }
+    allowed: nonEmpty ? 'a list of texts, not empty' : 'a list of texts'
+  })
 }
 
 const peerIdText = z.string().superRefine((value, context) => {
@@ -235,10 +218,7 @@ export function peerIds(fallback: string[], meaning: string, options: FieldOptio
   }
 }
 
-const addressText = z.string().superRefine((value, context) => {
-  const fault = multiaddrFault(value)
-  if (fault !== undefined) context.addIssue({ code: 'custom', message: fault })
-})
+const addressText = textWithout(multiaddrFault)
 
 /** Why a text is not a multiaddress; undefined if it is one. */
 export function multiaddrFault(value: string): string | undefined {
@@ -254,16 +234,7 @@ export function multiaddrFault(value: string): string | undefined {
 
 /** One multiaddress. */
 export function address(fallback: string, meaning: string, options: FieldOptions = {}): Field<string> {
-  return {
-    kind: 'field',
-    schema: addressText,
-    fromText: asIs,
-    fallback,
-    allowed: 'a multiaddress',
-    meaning,
-    isAbsent: isEmptyText,
-    options
-  }
+  return field(fallback, meaning, { options, schema: addressText, allowed: 'a multiaddress', isAbsent: isEmptyText })
 }
 
 /** A list of multiaddresses. The file may contain a single one as a string. */
@@ -273,16 +244,12 @@ export function addresses(
   { nonEmpty = false, ...options }: FieldOptions & { readonly nonEmpty?: boolean } = {}
 ): Field<readonly string[]> {
   const list = z.array(addressText).min(nonEmpty ? 1 : 0)
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.preprocess((value) => (typeof value === 'string' ? [value] : value), list).readonly(),
     fromText: splitList,
-    fallback,
-    allowed: `a multiaddress or a list of them${nonEmpty ? ', not empty' : ''}`,
-    meaning,
-    isAbsent: never,
-    options
-  }
+    allowed: `a multiaddress or a list of them${nonEmpty ? ', not empty' : ''}`
+  })
 }
 
 /** Nodes to join, as `join-address.ts` reads them. The file may contain a single one as a string. */
@@ -295,10 +262,7 @@ export const joinAddressesOrLookups = (meaning: string): Field<readonly string[]
 })
 
 function joinList(meaning: string, faultOfLookup: (text: string) => string | undefined): Field<readonly string[]> {
-  const item = z.string().superRefine((value, context) => {
-    const fault = isLookup(value) ? faultOfLookup(value) : joinAddressFault(value)
-    if (fault !== undefined) context.addIssue({ code: 'custom', message: fault })
-  })
+  const item = textWithout((value) => (isLookup(value) ? faultOfLookup(value) : joinAddressFault(value)))
   return {
     ...texts([], meaning, { omit: true }),
     schema: z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item)).readonly(),
@@ -324,16 +288,12 @@ export function textMap(
   meaning: string,
   options: FieldOptions = {}
 ): Field<Readonly<Record<string, string>>> {
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema: z.record(z.string(), z.string()).readonly(),
     fromText: splitMap,
-    fallback,
-    allowed: 'texts by name, {"name": "text"}',
-    meaning,
-    isAbsent: never,
-    options
-  }
+    allowed: 'texts by name, {"name": "text"}'
+  })
 }
 
 /** User names and passwords. Undefined: no authentication. An empty object is invalid. */
@@ -341,34 +301,26 @@ export function credentials(
   meaning: string,
   options: FieldOptions = {}
 ): Field<Readonly<Record<string, string>> | undefined> {
-  return {
-    kind: 'field',
+  return field(null, meaning, {
+    options: { ...options, secret: true },
     schema: z
       .record(z.string(), z.string())
       .refine((users) => Object.keys(users).length > 0)
       .nullable()
       .transform((users) => users ?? undefined),
     fromText: splitMap,
-    fallback: null,
-    allowed: 'null, or passwords by user name, {"user": "password"}, at least one',
-    meaning,
-    isAbsent: never,
-    options: { ...options, secret: true }
-  }
+    allowed: 'null, or passwords by user name, {"user": "password"}, at least one'
+  })
 }
 
 /** Roles by user name. */
 export function roles(meaning: string): Field<Readonly<Record<string, AccessRole>>> {
-  return {
-    kind: 'field',
+  return field({}, meaning, {
+    options: { omit: true },
     schema: z.record(z.string(), z.enum(accessRoles)).readonly(),
     fromText: splitMap,
-    fallback: {},
-    meaning,
-    isAbsent: never,
-    options: { omit: true },
     allowed: `roles by user name, {"user": "read"}, each ${accessRoles.join(', ')}`
-  }
+  })
 }
 
 /** Lists of texts by name, for additional HTTP response headers. Cannot be set by an environment variable. */
@@ -376,16 +328,11 @@ export function textListMap(
   meaning: string,
   options: FieldOptions = {}
 ): Field<Readonly<Record<string, readonly string[]>>> {
-  return {
-    kind: 'field',
+  return field({}, meaning, {
+    options: { ...options, fileOnly: true },
     schema: z.record(z.string(), z.array(z.string()).readonly()).readonly(),
-    fromText: asIs,
-    fallback: {},
-    allowed: 'lists of texts by name, {"name": ["text"]}',
-    meaning,
-    isAbsent: never,
-    options: { ...options, fileOnly: true }
-  }
+    allowed: 'lists of texts by name, {"name": ["text"]}'
+  })
 }
 
 const sizeUnits: ReadonlyMap<string, number> = new Map([
@@ -418,31 +365,22 @@ export function size(fallback: string, meaning: string, options: FieldOptions = 
     context.addIssue({ code: 'custom' })
     return z.NEVER
   })
-  return {
-    kind: 'field',
+  return field(fallback, meaning, {
+    options,
     schema,
-    fromText: asIs,
-    fallback,
     allowed: 'a size such as "10GB" or "512MiB", or a number of bytes, at least 1',
-    meaning,
-    isAbsent: isEmptyText,
-    options
-  }
+    isAbsent: isEmptyText
+  })
 }
 
 /** A key of 32 bytes in hexadecimal. Undefined if empty. */
 export function hexKey(meaning: string, options: FieldOptions = {}): Field<Uint8Array | undefined> {
-  return {
-    kind: 'field',
+  return field('', meaning, {
+    options: { ...options, secret: true },
     schema: z
       .string()
       .regex(/^(?:[\da-fA-F]{64})?$/)
       .transform((hex) => (hex === '' ? undefined : Uint8Array.from(Buffer.from(hex, 'hex')))),
-    fromText: asIs,
-    fallback: '',
-    allowed: '32 bytes in hexadecimal (64 digits), or empty for none',
-    meaning,
-    isAbsent: never,
-    options: { ...options, secret: true }
-  }
+    allowed: '32 bytes in hexadecimal (64 digits), or empty for none'
+  })
 }

@@ -12,6 +12,9 @@ import type { z } from 'zod'
 export type JsonValue = null | boolean | number | string | JsonValue[] | { [key: string]: JsonValue }
 export type JsonObject = { [key: string]: JsonValue }
 
+export const isObject = (value: unknown): value is JsonObject =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
 /** The context in which a value is read. */
 export interface FieldContext {
   /** The configuration folder, absolute: relative paths in the file are relative to it. */

@@ -6,11 +6,12 @@
  */
 
 import { join, resolve } from 'node:path'
+import { errorCode } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
 import { type ConsulFiles, readConsulKeys, withMovedKeys } from './consul/consul-files.ts'
 import { applyEnvironment, type Environment, textOf } from './environment.ts'
 import { ConfigError, ConfigFolderError, type ConfigProblem } from './errors.ts'
-import type { JsonObject, JsonValue, Shape, Values } from './field.ts'
+import { isObject, type JsonObject, type JsonValue, type Shape, type Values } from './field.ts'
 import { type ConfigFile, notUnicode, parseJsonFile, placeOf, readConfigFiles } from './files/config-files.ts'
 import { fileFault } from './files/file-fault.ts'
 import { mergeDocuments } from './files/merge.ts'
@@ -21,7 +22,6 @@ import { type Findings, parseSection, show, unknownKey } from './parse.ts'
 import {
   type IpfsConnectorSection,
   ignoredPlaces,
-  isObject,
   objectAt,
   rules,
   type SectionName,
@@ -150,7 +150,7 @@ async function readConfigFile(folder: string, file: string, onGuess: () => void)
   try {
     return await readTextFile(file, onGuess)
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') throw noConfig(folder, { cause: error })
+    if (errorCode(error) === 'ENOENT') throw noConfig(folder, { cause: error })
     throw new ConfigFolderError('CONFIG_UNREADABLE', `cannot read ${file}: ${fileFault(error)}`, { cause: error })
   }
 }

@@ -11,13 +11,13 @@ import {
   type FieldContext,
   fallbackOf,
   type Group,
+  isObject,
   type JsonObject,
   type JsonValue,
   jsonKey,
   type Shape,
   type Values
 } from './field.ts'
-import { isObject } from './schema.ts'
 
 /** The problems and warnings found while a document is read. */
 export interface Findings {

@@ -7,7 +7,7 @@
 
 import { tcpRule } from './addresses/listen-options.ts'
 import type { ConsulFiles } from './consul/consul-files.ts'
-import type { JsonObject, Shape } from './field.ts'
+import { isObject, type JsonObject, type Shape } from './field.ts'
 import {
   consulShape,
   type DnsSection,
@@ -314,10 +314,6 @@ export function objectAt(document: JsonObject, path: readonly string[]): JsonObj
     here = isObject(next) ? next : undefined
   }
   return here
-}
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** All that an operator is told about a configuration. */

@@ -9,11 +9,12 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
+import { errorCode, orUndefined } from '@quorate/base'
 import type { Environment } from '../config/environment.ts'
 import { ConfigFolderError } from '../config/errors.ts'
+import { isObject } from '../config/field.ts'
 import { fileFault } from '../config/files/file-fault.ts'
 import { jsonFault, plainJson, readTextFile } from '../config/files/text-file.ts'
-import { isObject } from '../config/schema.ts'
 import { saveJson } from './config-file.ts'
 import { folderLayout } from './paths.ts'
 
@@ -72,7 +73,7 @@ async function readKeys(file: string, section?: string): Promise<{ id?: string; 
     text = plainJson(await readTextFile(file))
     json = JSON.parse(text)
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
+    if (errorCode(error) === 'ENOENT') return undefined
     const why = error instanceof SyntaxError ? jsonFault(text) : fileFault(error)
     throw new ConfigFolderError('BAD_IDENTITY', `cannot read the identity in ${file}: ${why}. ${ADVICE}`)
   }
@@ -87,19 +88,11 @@ async function readKeys(file: string, section?: string): Promise<{ id?: string; 
 /** @throws {ConfigFolderError} if the key is invalid or does not match the ID */
 export function decodeIdentity(id: string, key: string, where: string): Identity {
   const refuse = (why: string) => new ConfigFolderError('BAD_IDENTITY', `cannot use the identity in ${where}: ${why}`)
-  let privateKey: PrivateKey
-  try {
-    privateKey = privateKeyFromProtobuf(Uint8Array.from(Buffer.from(key, 'base64')))
-  } catch {
-    throw refuse('the private key is not a libp2p key in base64 (the value is not shown)')
-  }
+  const privateKey = orUndefined(() => privateKeyFromProtobuf(Uint8Array.from(Buffer.from(key, 'base64'))))
+  if (privateKey === undefined) throw refuse('the private key is not a libp2p key in base64 (the value is not shown)')
   const peerId = peerIdFromPrivateKey(privateKey)
-  let stated: PeerId
-  try {
-    stated = peerIdFromString(id)
-  } catch {
-    throw refuse(`its id, ${JSON.stringify(id)}, is not a peer ID`)
-  }
+  const stated = orUndefined(() => peerIdFromString(id))
+  if (stated === undefined) throw refuse(`its id, ${JSON.stringify(id)}, is not a peer ID`)
   if (!stated.equals(peerId)) throw refuse(`its id is ${id}, but its private key is that of ${peerId.toString()}`)
   return { peerId, privateKey }
 }

@@ -5,6 +5,7 @@
 
 import { cp, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { errorCode } from '@quorate/base'
 import { exists, syncFile, syncFolder } from '@quorate/base/disk'
 
 /**
@@ -17,7 +18,7 @@ export async function moveFolder(from: string, to: string): Promise<void> {
   try {
     await rename(from, to)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error
+    if (errorCode(error) !== 'EXDEV') throw error
     // If `to` exists, it is complete: an earlier move was interrupted before it deleted the original.
     if (!(await exists(to))) await copyFolder(from, to)
     await rm(from, { recursive: true })

@@ -6,7 +6,7 @@
  * stops, which deletes comments and the addresses of peers that were offline.
  */
 
-import { errorMessage, Lock } from '@quorate/base'
+import { errorCode, errorMessage, Lock } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { peerAddressFault } from '../config/addresses/peer-address.ts'
 import { lineEndOf, readTextFile } from '../config/files/text-file.ts'
@@ -81,7 +81,7 @@ export class PeerstoreFile {
     try {
       return await readTextFile(this.path)
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
+      if (errorCode(error) === 'ENOENT') return undefined
       throw new Error(`cannot read ${this.path}: ${errorMessage(error)}`, { cause: error })
     }
   }

@@ -7,6 +7,7 @@
 
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { errorCode } from '@quorate/base'
 import { syncFolder } from '@quorate/base/disk'
 import { ConfigFolderError } from '../config/errors.ts'
 
@@ -69,7 +70,7 @@ async function namesIn(folder: string): Promise<readonly string[]> {
   try {
     return await readdir(folder)
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return []
+    if (errorCode(error) === 'ENOENT') return []
     throw error
   }
 }

@@ -8,6 +8,7 @@
 import { pause } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
+import { measured } from '../monitor/informers/measured.ts'
 import type { Informer } from '../ports.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../swarm/remote-metrics.ts'
 import { nodeIn } from '../swarm/swarm-keeper.ts'
@@ -136,8 +137,8 @@ export class RemoteIpfsNodes {
         // An empty list ends the permissions that the members remember.
         const hasReaders = this.#found.size > 0 || this.#parts.known.readers().length > 0
         return [
-          ...(addresses.length > 0 ? [metricOf(REMOTE_NODES_METRIC, addresses)] : []),
-          ...(hasReaders ? [metricOf(REMOTE_READERS_METRIC, readers)] : [])
+          ...(addresses.length > 0 ? [measured(REMOTE_NODES_METRIC, JSON.stringify(addresses))] : []),
+          ...(hasReaders ? [measured(REMOTE_READERS_METRIC, JSON.stringify(readers))] : [])
         ]
       }
     }
@@ -146,11 +147,3 @@ export class RemoteIpfsNodes {
 
 const idsOf = ({ ids, nodes }: Found): readonly PeerIdString[] =>
   ids ?? nodes.flatMap(([address = '']) => idsSchema.safeParse([nodeIn(address)]).data ?? [])
-
-const metricOf = (name: string, values: readonly string[]) => ({
-  name,
-  value: JSON.stringify(values),
-  weight: 0,
-  partitionable: false,
-  valid: true
-})

@@ -6,8 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,
@@ -47,9 +46,7 @@ export class ThroughServer implements HttpDatacenters {
     const alone = { name: this.local, reachable: true, servers: this.#servers().length, roundTripMs: 0 }
     if (this.#servers().length === 0) return [alone]
     const limit = AbortSignal.any([AbortSignal.timeout(LIST_TIMEOUT_MS), ...(signal === undefined ? [] : [signal])])
-    const found: DatacenterInfo[] = []
-    for await (const datacenter of this.client('').datacenters({ signal: limit })) found.push(datacenter)
-    return found
+    return await Array.fromAsync(this.client('').datacenters({ signal: limit }))
   }
 
   client(name: string): QuorateClient {

@@ -11,8 +11,7 @@ import type { Readable } from 'node:stream'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,

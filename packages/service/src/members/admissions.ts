@@ -3,8 +3,7 @@
  * Created by `agent/server/replicated-state.ts`.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage, retry } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, retry } from '@quorate/base'
 import { ApiError, BadRequestError, type PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RightsSource, Trust } from '../access/trust.ts'

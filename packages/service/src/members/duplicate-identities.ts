@@ -5,8 +5,7 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { ClusterHost } from '../network/host.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { rpcMethods } from '../rpc/methods.ts'

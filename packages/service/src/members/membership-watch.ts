@@ -8,8 +8,7 @@
  * is then one without this peer, so a single member cannot make a majority give up its data.
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { NodeId, NodeStart, Raft } from '@quorate/raft'
 import { namesIn } from '../consensus/member-names.ts'

@@ -3,11 +3,9 @@
  * others.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { PeerIdString, PeerInfo } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import { ipfsDeadline } from '@quorate/ipfs'
+import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { withPeerId } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'
 import type { Members } from '../ports.ts'

@@ -3,8 +3,7 @@
  * all members go into the address book, and from there into the `peerstore` file.
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'

@@ -8,8 +8,7 @@
 import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, orUndefined } from '@quorate/base'
 import { isDamage, syncFolder } from '@quorate/base/disk'
 import { BlockStore, noteLostPins, openIndex, PinStore, type StoredPin } from '@quorate/ipfs/store'
 import { LevelDatastore } from 'datastore-level'
@@ -110,9 +109,5 @@ async function movePins({ folder, logger, signal }: MigrationInit, blocks: Block
 /** Returns undefined if the value is damaged. */
 function decodePin(value: Uint8Array): StoredPin | undefined {
   const mode = ({ r: 'recursive', d: 'direct' } as const)[String.fromCharCode(value[0] ?? 0)]
-  try {
-    return mode && { mode, cid: CID.decode(value.slice(1)) }
-  } catch {
-    return undefined
-  }
+  return mode && orUndefined(() => ({ mode, cid: CID.decode(value.slice(1)) }))
 }

@@ -7,7 +7,7 @@
 
 import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import type { Logger } from '@quorate/base'
+import { errorCode, type Logger } from '@quorate/base'
 import { spaceOf } from '@quorate/base/disk'
 import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '@quorate/ipfs/dag'
 import type { BlockStore } from '@quorate/ipfs/store'
@@ -110,7 +110,7 @@ function readVerified(path: string, cid: CID): Uint8Array | undefined {
     const bytes = readFileSync(path)
     return matchesCid(cid, bytes) ? bytes : undefined
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EIO') return undefined
+    if (errorCode(error) === 'EIO') return undefined
     throw error
   }
 }

@@ -1,8 +1,7 @@
 /** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
 
 import { join } from 'node:path'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import { kuboAddressFile, readUsedNode } from '../config/kubo-variable.ts'
 import type { ServiceConfig } from '../config/schema.ts'

@@ -6,8 +6,7 @@
  * cluster, because each of them checks a few nodes.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorMessage, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, retry } from '@quorate/base'
 import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
 import { nameOfPeer } from '../peer-names.ts'
 import type { Datacenters, Member, Members } from '../ports.ts'
@@ -118,7 +117,7 @@ export class Checks {
         signal,
         firstPauseMs: 250,
         timeoutMs: RECONNECT_MS,
-        isTemporary: (error) => status === 'alive' || (error as { code?: unknown }).code !== 'dial-failed'
+        isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
       })
       if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
       return { ...node, state: 'checked', error: '', ...observed }

@@ -5,8 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import { ipfsDeadline } from '@quorate/ipfs'
+import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import type { ClusterHealth, HealthReport, Members } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'

@@ -2,6 +2,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
+import { orUndefined } from '@quorate/base'
 import { formatPing, parsePing } from './informers/ping.ts'
 import type { MeasuredMetric } from './metric-store.ts'
 
@@ -29,21 +30,15 @@ export function limitStoringMetric(metric: MeasuredMetric): MeasuredMetric | und
 /** Keeps the addresses of one IPFS node, and only if they spell its ID as other nodes compare it. */
 function withOneNode(value: string): string {
   const ping = parsePing(value)
-  const ipfsId = [ping?.ipfsId].find((id) => id !== undefined && holds(() => peerIdFromString(id).toString() === id))
+  const ipfsId = [ping?.ipfsId].find(
+    (id) => id !== undefined && orUndefined(() => peerIdFromString(id).toString() === id)
+  )
   const isOwn = (address: string): boolean => {
     const last = multiaddr(address).getComponents().at(-1)
     // Other members trust these addresses, and a WebSocket begins with an HTTP request to whatever listens there.
     if (/\/(?:wss?|unix)\//.test(address)) return false
     return last?.name === 'p2p' && last.value === ipfsId && address.endsWith(`/p2p/${ipfsId}`)
   }
-  const ipfsAddresses = (ping?.ipfsAddresses ?? []).filter((address) => holds(() => isOwn(address)))
+  const ipfsAddresses = (ping?.ipfsAddresses ?? []).filter((address) => orUndefined(() => isOwn(address)))
   return formatPing({ peername: ping?.peername ?? '', ipfsId, ipfsAddresses: ipfsAddresses.slice(0, MAX_ADDRESSES) })
-}
-
-function holds(check: () => boolean): boolean {
-  try {
-    return check()
-  } catch {
-    return false
-  }
 }

@@ -3,7 +3,7 @@
  * `delegates` of a pin, or the command copies it from a gateway.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, orUndefined } from '@quorate/base'
 import { parseMultiaddr, pinLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../state/marks.ts'
@@ -127,12 +127,9 @@ export function pinningServiceSource({ token, say, ...init }: PinningServiceInit
 
 function parsePage(text: string, { origin, pathname }: URL, token: string): Page<Item> {
   const refusal = `${origin}${pathname} does not answer as a Pinning Service API`
-  let json: unknown
-  try {
-    json = JSON.parse(text)
-  } catch {
+  const json: unknown = orUndefined(() => JSON.parse(text))
+  if (json === undefined)
     throw new SourceError(`${refusal}: ${JSON.stringify(shown(text, token).slice(0, 80))} is not JSON`)
-  }
   const { data, error } = pageSchema.safeParse(json)
   if (data !== undefined) return { count: data.count, items: (data.results ?? []).map(itemOf) }
   const { path, message } = error.issues[0]!
@@ -164,9 +161,6 @@ function itemOf({ requestid, status, created, delegates, pin }: PinStatus): Item
 
 /** An address is only a hint, so one that a peer cannot use does not fail the pin. */
 function usableOrigin(address: unknown): string[] {
-  try {
-    return [parseMultiaddr(String(address))].filter((valid) => valid.includes('/p2p/'))
-  } catch {
-    return []
-  }
+  const valid = orUndefined(() => parseMultiaddr(String(address)))
+  return valid?.includes('/p2p/') ? [valid] : []
 }

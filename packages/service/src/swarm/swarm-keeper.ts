@@ -5,8 +5,7 @@
  * A private node serves only the nodes that this class names. So they are stored (`known-nodes.ts`), and do not depend on a leader.
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { IpfsConnector, SwarmRoles } from '@quorate/ipfs'
 import type { Members } from '../ports.ts'

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { defaultDocument } from '../../src/config/document.ts'
 import { variablesOf } from '../../src/config/environment.ts'
-import { type JsonObject, type JsonValue, jsonKey, type Shape } from '../../src/config/field.ts'
+import { isObject, type JsonObject, type JsonValue, jsonKey, type Shape } from '../../src/config/field.ts'
 import { parseSize } from '../../src/config/field-types.ts'
-import { isObject, objectAt, type SectionSpec, sections } from '../../src/config/schema.ts'
+import { objectAt, type SectionSpec, sections } from '../../src/config/schema.ts'
 import { ipfsClusterDocument } from './ipfs-cluster-folder.ts'
 
 /** Returns the paths of all keys in an object. A map such as the tags counts as one value. */

@@ -5,16 +5,12 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, orUndefined } from '@quorate/base'
 
 /** The peer ID at the end of an address; undefined if there is no valid one. */
 export function peerIdOf(address: string): string | undefined {
-  try {
-    const last = multiaddr(address).getComponents().at(-1)
-    return last?.name === 'p2p' && last.value !== undefined ? peerIdFromString(last.value).toString() : undefined
-  } catch {
-    return undefined
-  }
+  const { name, value } = orUndefined(() => multiaddr(address).getComponents().at(-1)) ?? {}
+  return name === 'p2p' && value !== undefined ? orUndefined(() => peerIdFromString(value).toString()) : undefined
 }
 
 /** Why a text cannot be the address of a peer; undefined if it can. */

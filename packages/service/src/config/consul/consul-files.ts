@@ -6,11 +6,11 @@
  */
 
 import type { ConfigProblem } from '../errors.ts'
-import type { JsonObject, JsonValue } from '../field.ts'
+import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { type ConfigFile, placeOf } from '../files/config-files.ts'
 import { mergeDocuments } from '../files/merge.ts'
 import { show, unknownKey } from '../parse.ts'
-import { ignoredPlaces, isObject, objectAt, type SectionSpec, sections } from '../schema.ts'
+import { ignoredPlaces, objectAt, type SectionSpec, sections } from '../schema.ts'
 import {
   addressKeys,
   ignoredKeys,

@@ -6,8 +6,7 @@
  */
 
 import { getNodeValue, type Node, parseTree } from 'jsonc-parser'
-import type { JsonObject, JsonValue } from '../field.ts'
-import { isObject } from '../schema.ts'
+import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { lineEndOf, outlineJson, plainJson, withLineFeeds, withoutComments } from './text-file.ts'
 
 /**

@@ -6,7 +6,7 @@
  * @see https://github.com/hashicorp/hcl/tree/v1.0.0#syntax
  */
 
-import type { JsonObject, JsonValue } from '../field.ts'
+import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { strangeCharacter, withLineFeeds } from './text-file.ts'
 
 /** How many blocks and lists may be inside each other. Consul's deepest settings need fewer than 10. */
@@ -42,9 +42,6 @@ const HEREDOC = /<<(-?)([\p{L}\p{N}_]+)[ \t]*\n/uy
 const ESCAPE = /\\(?:[abfnrtv\\"]|u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]{4})/y
 const BYTE_ESCAPES = /(?:\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2})){1,4096}/y
 const ESCAPED: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
-
-const isObject = (value: unknown): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** Not by assignment, which would set the prototype for the key `__proto__`. */
 function set<T extends JsonValue>(object: JsonObject, key: string, value: T): T {

@@ -1,7 +1,6 @@
 /** Merges configuration files into `service.json`. Called by `load.ts` and `consul-files.ts`. */
 
-import type { JsonObject, JsonValue } from '../field.ts'
-import { isObject } from '../schema.ts'
+import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 
 /** Merges objects key by key. Any other value, a list too, replaces the earlier one. Neither argument is changed. */
 export function mergeDocuments(base: JsonObject, over: JsonObject): JsonObject {

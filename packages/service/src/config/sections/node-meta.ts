@@ -1,5 +1,6 @@
 /** The key `cluster.node_meta`, with the limits that Consul has for the metadata of a node. Used by `sections/cluster.ts`. */
 
+import { orUndefined } from '@quorate/base'
 import * as z from 'zod'
 import type { Field, JsonValue } from '../field.ts'
 import { textMap } from '../field-types.ts'
@@ -35,11 +36,6 @@ export const nodeMeta: Field<Readonly<Record<string, string>>> = {
     })
     .readonly(),
   // In JSON, a text may contain commas.
-  fromText: (text) => {
-    try {
-      return text.startsWith('{') ? (JSON.parse(text) as JsonValue) : map.fromText(text)
-    } catch {
-      return text
-    }
-  }
+  fromText: (text) =>
+    text.startsWith('{') ? (orUndefined(() => JSON.parse(text) as JsonValue) ?? text) : map.fromText(text)
 }

@@ -4,6 +4,7 @@
  */
 
 import { parseDuration } from '@quorate/client/api'
+import { isObject } from '../field.ts'
 
 const MAX_TEXT = 256
 const MAX_ITEMS = 64
@@ -145,9 +146,6 @@ export function isUnset(value: unknown, depth = 4): boolean {
 }
 
 const plain = (key: string): string => key.toLowerCase().replaceAll('_', '')
-
-const isObject = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 const isText = (value: unknown, maxLength: number): value is string =>
   typeof value === 'string' && value.length <= maxLength

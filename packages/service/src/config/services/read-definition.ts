@@ -6,8 +6,15 @@
 
 import { isIP } from 'node:net'
 import { blockOf, DefinitionError, isUnset, Keys, show } from './definition-keys.ts'
-import type { CheckDefinition, CheckStatus, Probe, Service, ServiceDefinition } from './types.ts'
-import { checkStatuses, MAX_PUBLISHED_TEXT } from './types.ts'
+import {
+  type CheckDefinition,
+  type CheckStatus,
+  checkStatuses,
+  MAX_PUBLISHED_TEXT,
+  type Probe,
+  type Service,
+  type ServiceDefinition
+} from './types.ts'
 
 export { DefinitionError }
 

@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorMessage, type Logger, pause, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
@@ -317,7 +317,7 @@ export class Mirror {
       const asked = this.#parts.theirs.allocation(cid, { consistency: 'linearizable', signal })
       const pin = await asked.then(
         (found) => found.pin,
-        (error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error))
+        (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
       )
       // If a change has arrived meanwhile, it is newer.
       if (this.#asking.has(cid)) this.#put(cid, pin)
@@ -359,6 +359,3 @@ export class Mirror {
     if (this.#probed !== undefined && position.index >= this.#probed.index) this.#behindSinceMs = undefined
   }
 }
-
-const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
-const isNotFound = (error: unknown): boolean => codeOf(error) === 'pin-not-found'

@@ -1,5 +1,6 @@
 /** The metric in which the leader tells all servers how far the mirrors are. `mirrors.ts` writes it. */
 
+import { orUndefined } from '@quorate/base'
 import type { MirrorStatus } from '@quorate/client/api'
 import type { MirrorPosition } from './mirror.ts'
 
@@ -13,12 +14,8 @@ export interface MirrorReport {
 }
 
 /** Reads one metric. Members are trusted to write it as `mirrors.ts` does. */
-export function readMirrors(value: string | undefined): readonly MirrorReport[] {
-  try {
-    return value === undefined ? [] : (JSON.parse(value) as readonly MirrorReport[])
-  } catch {
-    return []
-  }
+export function readMirrors(value = '[]'): readonly MirrorReport[] {
+  return orUndefined(() => JSON.parse(value) as readonly MirrorReport[]) ?? []
 }
 
 /** How far the mirrors are, by the latest metric. While the leader changes, there may be two. */

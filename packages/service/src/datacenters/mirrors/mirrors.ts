@@ -6,6 +6,7 @@
 import { Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
+import { measured } from '../../monitor/informers/measured.ts'
 import type { Datacenters, Informer, Members, PeerMonitor } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { Mirror, type MirrorPosition } from './mirror.ts'
@@ -124,7 +125,7 @@ export class Mirrors implements BackgroundWorker {
           const rules = JSON.stringify(this.#rules.get(status.from))
           return { status, rules, ...(position === undefined ? {} : { position }) }
         })
-        return [{ name: MIRRORS_METRIC, value: JSON.stringify(report), weight: 0, partitionable: false, valid: true }]
+        return [measured(MIRRORS_METRIC, JSON.stringify(report))]
       }
     }
   }

@@ -3,7 +3,7 @@
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { BoundedMap, errorMessage, type Logger } from '@quorate/base'
+import { BoundedMap, errorCode, errorMessage, type Logger } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
@@ -80,7 +80,7 @@ export class OtherCatalogs implements OtherCatalogReader {
         ''
       )
     } catch (error) {
-      catalog = (error as { code?: unknown }).code === 'unknown-datacenter' ? snapshotOf([], '') : 'unreachable'
+      catalog = errorCode(error) === 'unknown-datacenter' ? snapshotOf([], '') : 'unreachable'
       this.#logger.debug({ datacenter, error: errorMessage(error) }, 'cannot read the catalog of a datacenter')
     }
     this.#known.set(datacenter, { catalog, atMs: performance.now() })

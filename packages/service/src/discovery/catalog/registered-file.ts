@@ -1,8 +1,7 @@
 /** Reads `services.json`, in which `registry.ts` stores what clients have registered. */
 
 import { readFile, rename } from 'node:fs/promises'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { Definitions } from '../../config/services/types.ts'
 
 const NOTHING: Definitions = { services: [], checks: [] }

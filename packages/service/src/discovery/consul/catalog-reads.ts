@@ -6,6 +6,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { orUndefined } from '@quorate/base'
 import { ApiError, parseDuration } from '@quorate/client/api'
 import type { Revisions } from '../catalog/revisions.ts'
 import { type CatalogSnapshot, seenFromOutside } from '../catalog/snapshot.ts'
@@ -94,13 +95,8 @@ export class CatalogReads {
 function waitOf(query: URLSearchParams): { readonly index: number; readonly waitMs: number } | undefined {
   const [index, wait] = [query.get('index') ?? '', query.get('wait') ?? '']
   if (!/^\d{0,20}$/.test(index)) throw badRequest('Invalid index')
-  let waitMs = DEFAULT_WAIT_MS
-  try {
-    if (wait !== '') waitMs = Math.min(parseDuration(wait), MAX_WAIT_MS)
-  } catch {
-    throw badRequest('Invalid wait time')
-  }
-  if (waitMs < 0) throw badRequest('Invalid wait time')
+  const waitMs = wait === '' ? DEFAULT_WAIT_MS : orUndefined(() => Math.min(parseDuration(wait), MAX_WAIT_MS))
+  if (waitMs === undefined || waitMs < 0) throw badRequest('Invalid wait time')
   if (Number(index) === 0) return undefined
   // Waiting requests do not all end at the same time.
   return { index: Number(index), waitMs: Math.ceil(waitMs + (Math.random() * waitMs) / 16) }

@@ -6,6 +6,7 @@
  * answer over UDP has at most `MAX_UDP_BYTES`.
  */
 
+import { orUndefined } from '@quorate/base'
 import { type Answer, decode, encode } from 'dns-packet'
 
 const HEADER_BYTES = 12
@@ -60,12 +61,8 @@ export function readQuery(bytes: Buffer): Query | Buffer | undefined {
   const end = endOfQuestion(bytes)
   if (counts[0] !== 1 || counts[1] !== 0 || counts[2] !== 0 || counts[3]! > MAX_ADDITIONAL_RECORDS || end === undefined)
     return refusal(bytes, rcodes.FORMERR)
-  let packet: ReturnType<typeof decode>
-  try {
-    packet = decode(bytes)
-  } catch {
-    return refusal(bytes, rcodes.FORMERR)
-  }
+  const packet = orUndefined(() => decode(bytes))
+  if (packet === undefined) return refusal(bytes, rcodes.FORMERR)
   const { name, type, class: questionClass } = packet.questions![0]!
   const query = {
     id: packet.id!,

@@ -21,6 +21,7 @@ import {
   parseMultiaddr,
   type TrackerStatus
 } from '@quorate/client/api'
+import { isObject } from '../../config/field.ts'
 
 export type RequestStatus = 'queued' | 'pinning' | 'pinned' | 'failed'
 export const requestStatuses: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']
@@ -128,9 +129,6 @@ export function jsonObject(text: string, what: string): Readonly<Record<string, 
   if (!isObject(value)) throw new BadRequestError(`${what} must be a JSON object`)
   return value
 }
-
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
 
 function field<T>(name: string, read: () => T): T {
   try {

@@ -5,8 +5,7 @@
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage, Semaphore } from '@quorate/base'
+import { errorMessage, type Logger, Semaphore } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,

@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { isPrivateIp } from '@libp2p/utils'
-import { isLocalName, isLoopbackIp } from '@quorate/base'
+import { isLocalName, isLoopbackIp, orUndefined } from '@quorate/base'
 import { type MultiaddrString, parseMultiaddr } from '@quorate/client/api'
 import { hostOf, isLoopbackAddress, withoutPeerId } from '@quorate/wire/hosts'
 import { base58btc } from 'multiformats/bases/base58'
@@ -48,10 +48,4 @@ export function gatewayRecords(request: IncomingMessage): PeerRecord[] {
   return [{ Schema: 'peer', ID, Addrs: valid(address), Protocols: ['transport-ipfs-gateway-http'] }]
 }
 
-function valid(address: string): MultiaddrString[] {
-  try {
-    return [parseMultiaddr(address)]
-  } catch {
-    return []
-  }
-}
+const valid = (address: string): MultiaddrString[] => orUndefined(() => [parseMultiaddr(address)]) ?? []

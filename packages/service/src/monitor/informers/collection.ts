@@ -2,6 +2,7 @@
 
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export const COLLECTION_METRIC = 'collection'
 const MAX_REASON_LENGTH = 1_000
@@ -18,7 +19,7 @@ export function createCollectionInformer({ embedded }: IpfsConnector, ttlMs: num
       )
       hasFailed ||= failing !== undefined
       const value = failing?.detail.slice(0, MAX_REASON_LENGTH).toWellFormed() ?? ''
-      return hasFailed ? [{ name: COLLECTION_METRIC, value, weight: 0, partitionable: false, valid: true }] : []
+      return hasFailed ? [measured(COLLECTION_METRIC, value)] : []
     }
   }
 }

@@ -9,6 +9,7 @@
 import type { StatusCounts } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 /** The assumed size of a copy while the node has none. Any size spreads new pins evenly over empty disks. */
 const FIRST_COPY_BYTES = 1_000_000
@@ -41,17 +42,10 @@ export function createDiskInformer(
       const copyBytes = held === 0 ? FIRST_COPY_BYTES : Math.ceil(repoSizeBytes / held)
       // Failed pins are left out, because their content may never be found.
       const reserved = (pinning + queued) * copyBytes
-      const metric = (name: string, bytes: number, weight: number) => ({
-        name,
-        value: String(bytes),
-        weight,
-        partitionable: false,
-        valid: true
-      })
       return [
-        metric('freespace', free, free - reserved),
-        metric('reposize', repoSizeBytes, -repoSizeBytes - reserved),
-        metric('copysize', copyBytes, 0)
+        measured('freespace', free, free - reserved),
+        measured('reposize', repoSizeBytes, -repoSizeBytes - reserved),
+        measured('copysize', copyBytes)
       ]
     }
   }

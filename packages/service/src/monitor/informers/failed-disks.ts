@@ -2,6 +2,7 @@
 
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export const FAILED_DISKS_METRIC = 'failed_disks'
 
@@ -12,9 +13,7 @@ export const createFailedDisksInformer = ({ embedded }: IpfsConnector, ttlMs: nu
   measure: async (options) => {
     // Another alert reports a node that does not answer.
     const disks = (await embedded?.disks?.(options).catch(() => [])) ?? []
-    const value = String(disks.filter(({ detail }) => detail !== '').length)
-    return disks.length === 0
-      ? []
-      : [{ name: FAILED_DISKS_METRIC, value, weight: 0, partitionable: false, valid: true }]
+    const failed = disks.filter(({ detail }) => detail !== '')
+    return disks.length === 0 ? [] : [measured(FAILED_DISKS_METRIC, failed.length)]
   }
 })

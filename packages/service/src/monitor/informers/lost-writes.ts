@@ -4,6 +4,7 @@
  */
 
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export const LOST_WRITES_METRIC = 'lost_writes'
 
@@ -11,8 +12,5 @@ export const LOST_WRITES_METRIC = 'lost_writes'
 export const createLostWritesInformer = (alarms: () => Readonly<Record<string, number>>, ttlMs: number): Informer => ({
   name: LOST_WRITES_METRIC,
   ttlMs,
-  measure: async () => {
-    const value = String(alarms()['commit-lost'] ?? 0)
-    return [{ name: LOST_WRITES_METRIC, value, weight: 0, partitionable: false, valid: true }]
-  }
+  measure: async () => [measured(LOST_WRITES_METRIC, alarms()['commit-lost'] ?? 0)]
 })

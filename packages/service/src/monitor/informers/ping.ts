@@ -3,8 +3,10 @@
  * of IPFS Cluster (`cluster.go`, `PingValue`). Called by `monitor/exchange.ts`.
  */
 
+import { orUndefined } from '@quorate/base'
 import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export interface PingValue {
   readonly peername: string
@@ -31,7 +33,7 @@ export function createPingInformer(init: PingInformerInit): Informer {
     async measure() {
       const ipfs = init.ipfsId()
       const value = formatPing({ peername: init.peername, ipfsId: ipfs?.id, ipfsAddresses: ipfs?.addresses ?? [] })
-      return [{ name: 'ping', value, weight: 0, partitionable: false, valid: true }]
+      return [measured('ping', value)]
     }
   }
 }
@@ -46,12 +48,7 @@ export function formatPing(ping: PingValue): string {
 
 /** Reads the ping of another peer; undefined if it is not a JSON object. Fields that are invalid or too long are left out. */
 export function parsePing(value: string): PingValue | undefined {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(value)
-  } catch {
-    return undefined
-  }
+  const parsed: unknown = orUndefined(() => JSON.parse(value))
   if (typeof parsed !== 'object' || parsed === null) return undefined
   const { peer_name: peername, ipfs_id: ipfsId, ipfs_addresses: addresses } = parsed as Record<string, unknown>
   return {

@@ -4,6 +4,7 @@
  */
 
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export interface PinqueueInformerInit {
   readonly metricTtlMs: number
@@ -20,7 +21,7 @@ export function createPinqueueInformer(source: { queuedPinCount(): number }, ini
       const count = source.queuedPinCount()
       // `0 -` avoids a weight of -0 for an empty queue.
       const weight = 0 - Math.floor(count / bucketSize)
-      return [{ name: 'pinqueue', value: String(count), weight, partitionable: false, valid: true }]
+      return [measured('pinqueue', count, weight)]
     }
   }
 }

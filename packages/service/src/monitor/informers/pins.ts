@@ -4,6 +4,7 @@
  */
 
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export interface PinProblemsSource {
   readonly failedPinCount: () => number
@@ -12,19 +13,12 @@ export interface PinProblemsSource {
 }
 
 export function createPinProblemsInformer(source: PinProblemsSource, ttlMs: number): Informer {
-  const metric = (name: string, count: number) => ({
-    name,
-    value: String(count),
-    weight: 0,
-    partitionable: false,
-    valid: true
-  })
   return {
     name: 'pin_problems',
     ttlMs,
     measure: async () => [
-      metric('pin_errors', source.failedPinCount()),
-      metric('missing_copies', source.missingCopiesCount() ?? 0)
+      measured('pin_errors', source.failedPinCount()),
+      measured('missing_copies', source.missingCopiesCount() ?? 0)
     ]
   }
 }

@@ -3,6 +3,7 @@
 import { type PublicDetails, publicDetailsMetric, publicReachMetric } from '@quorate/client'
 import type { IpfsConnector, PublicStatus } from '@quorate/ipfs'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 /** Keeps the metric below the size that other nodes accept. */
 const MAX_ITEMS = 32
@@ -14,10 +15,9 @@ export function createPublicReachInformer({ embedded }: Pick<IpfsConnector, 'emb
     measure: async (options) => {
       const status = await embedded?.publicStatus?.(options)
       if (status === undefined) return []
-      const rest = { weight: 0, partitionable: false, valid: true }
       return [
-        { name: publicReachMetric, value: stateOf(status), ...rest },
-        { name: publicDetailsMetric, value: JSON.stringify(detailsOf(status)), ...rest }
+        measured(publicReachMetric, stateOf(status)),
+        measured(publicDetailsMetric, JSON.stringify(detailsOf(status)))
       ]
     }
   }

@@ -3,11 +3,13 @@
  * `monitor/exchange.ts`, and read by `discovery/catalog/catalog.ts` on the other nodes.
  */
 
+import { orUndefined } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
 import { MAX_PUBLISHED_TEXT, type NodeServices, type Service } from '../../config/services/types.ts'
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export const SERVICES_METRIC = 'services'
 /** The maximum size of a metric that nodes accept. */
@@ -43,7 +45,7 @@ export function createServicesInformer(source: { published(): NodeServices }, tt
       const full = JSON.stringify(all)
       const withoutOutput = { ...all, checks: all.checks.map((check) => ({ ...check, output: '' })) }
       const value = full.length > MAX_CHARACTERS ? JSON.stringify(withoutOutput) : full
-      return [{ name: SERVICES_METRIC, value, weight: 0, partitionable: false, valid: true }]
+      return [measured(SERVICES_METRIC, value)]
     }
   }
 }
@@ -63,17 +65,9 @@ export function createServicesReader(lastValue: (peer: PeerIdString) => string |
     }
     let known = read.get(peer)
     if (known?.value !== value) {
-      known = { value, services: parse(value) }
+      known = { value, services: orUndefined(() => schema.parse(JSON.parse(value))) }
       read.set(peer, known)
     }
     return known.services
-  }
-}
-
-function parse(value: string): NodeServices | undefined {
-  try {
-    return schema.safeParse(JSON.parse(value)).data
-  } catch {
-    return undefined
   }
 }

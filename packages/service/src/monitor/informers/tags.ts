@@ -4,6 +4,7 @@
  */
 
 import type { Informer } from '../../ports.ts'
+import { measured } from './measured.ts'
 
 export interface TagsInformerInit {
   readonly metricTtlMs: number
@@ -12,11 +13,8 @@ export interface TagsInformerInit {
 
 export function createTagsInformer(init: TagsInformerInit): Informer {
   const metrics = Object.entries(init.tags).map(([key, value]) => ({
-    name: `tag:${key}`,
-    value,
-    weight: 0,
-    partitionable: true,
-    valid: true
+    ...measured(`tag:${key}`, value),
+    partitionable: true
   }))
   return { name: 'tags', ttlMs: init.metricTtlMs, measure: async () => metrics }
 }

@@ -1,5 +1,6 @@
 /** Checks and finds the labels of the cluster's names, and describes a name without its key. */
 
+import { orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, type PeerIdString, parsePeerId } from '@quorate/client/api'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
@@ -15,11 +16,7 @@ export const shown = (text: string): string => JSON.stringify(text.length > 80 ?
 
 /** The ID in base58; undefined if the text is none. */
 export function idIn(text: string): PeerIdString | undefined {
-  try {
-    return text.length < MIN_ID_CHARACTERS ? undefined : parsePeerId(text.replace(/^\/ipns\//, ''))
-  } catch {
-    return undefined
-  }
+  return text.length < MIN_ID_CHARACTERS ? undefined : orUndefined(() => parsePeerId(text.replace(/^\/ipns\//, '')))
 }
 
 /** @throws {BadRequestError} */

@@ -2,8 +2,7 @@
 
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
-import type { NameValue } from '@quorate/client/api'
-import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
+import { BadRequestError, formatContentPath, type NameValue, parseContentPath } from '@quorate/client/api'
 import type { PublishOptions } from '../../ports.ts'
 import type { StoredName } from '../../state/stored-name.ts'
 import { idIn, shown } from './labels.ts'

@@ -93,7 +93,7 @@ it('an identity may have comments', async (t) => {
 
 it('answers may come from a file in UTF-16', async () => {
   const stdin = Readable.from([Buffer.from('\ufeffy\r\nsecret', 'utf16le')])
-  const questions = new Questions({ env: {}, stdin, out: () => {}, err: () => {} })
+  using questions = new Questions({ env: {}, stdin, out: () => {}, err: () => {} })
   assert.deepEqual(
     [await questions.confirm(''), await questions.ask(''), await questions.ask('')],
     [true, 'secret', undefined]

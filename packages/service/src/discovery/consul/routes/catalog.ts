@@ -3,8 +3,7 @@
 import { listed } from '../../catalog/built-in.ts'
 import { SNAPSHOT_PATH } from '../../catalog/interfaces.ts'
 import { type CatalogNode, type CatalogSnapshot, nodeMeta } from '../../catalog/snapshot.ts'
-import type { ConsulContext } from '../catalog-reads.ts'
-import { badRequest } from '../catalog-reads.ts'
+import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
 import { instanceJson, nodeJson, serviceJson } from '../json.ts'
 

@@ -2,8 +2,7 @@
 
 import { type Check, checkStatuses } from '../../../config/services/types.ts'
 import type { CatalogNode } from '../../catalog/snapshot.ts'
-import type { ConsulContext } from '../catalog-reads.ts'
-import { badRequest } from '../catalog-reads.ts'
+import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulRoutes } from '../context.ts'
 import { checkJson, nodeJson, serviceJson } from '../json.ts'
 import { findNode, nodeMetaFilter, present } from './catalog.ts'

@@ -1,12 +1,12 @@
 /** `/v1/agent/service…`, `/v1/agent/check…` and `/v1/agent/maintenance`: the services and checks of this node. */
 
+import { orUndefined } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { DefinitionError, isStatus, readCheck, readService } from '../../../config/services/read-definition.ts'
 import { type CheckStatus, MAX_PUBLISHED_TEXT, type Service } from '../../../config/services/types.ts'
 import { listed } from '../../catalog/built-in.ts'
 import { RegistryError } from '../../catalog/interfaces.ts'
-import type { ConsulContext } from '../catalog-reads.ts'
-import { badRequest } from '../catalog-reads.ts'
+import { badRequest, type ConsulContext } from '../catalog-reads.ts'
 import type { ConsulCall, ConsulRoute, ConsulRoutes } from '../context.ts'
 import { checkJson, serviceJson } from '../json.ts'
 import { localHealthRoutes } from './local-health.ts'
@@ -78,12 +78,8 @@ function isEnabled(text: string | null): boolean {
 }
 
 function bodyOf({ body }: ConsulCall): object {
-  try {
-    const value: unknown = JSON.parse(body)
-    if (typeof value === 'object' && value !== null) return value
-  } catch {
-    // Answered below.
-  }
+  const value: unknown = orUndefined(() => JSON.parse(body))
+  if (typeof value === 'object' && value !== null) return value
   throw badRequest('Request decode failed: the body must be a JSON object')
 }
 
