@@ -3,7 +3,7 @@
  * Backups are named `raft.old.N` (`data-folder/raft-folder.ts`); only the oldest ones beyond `backups_rotate` are deleted.
  */
 
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
@@ -11,7 +11,7 @@ import type { ServiceConfig } from '../config/schema.ts'
 import { PROMISE_FILE, readGroup } from '../data-folder/group-file.ts'
 import { moveFolder } from '../data-folder/move-folder.ts'
 import { folderLayout } from '../data-folder/paths.ts'
-import { backUpRaft, backupFolder } from '../data-folder/raft-folder.ts'
+import { backUpRaft, backupFolder, namesIn } from '../data-folder/raft-folder.ts'
 
 /** @returns the folder of the backup; undefined if there was no data */
 export async function backUpData(config: ServiceConfig, log?: Logger): Promise<string | undefined> {
@@ -71,9 +71,5 @@ async function moveInto(backup: string, config: ServiceConfig): Promise<void> {
 
 /** A disk of its own, mounted here, has a `lost+found` from the beginning, and cannot be moved. A promise is kept with the new data. */
 async function isEmpty(folder: string): Promise<boolean> {
-  const entries = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw error
-  })
-  return entries.every((name) => name === 'lost+found' || name === PROMISE_FILE)
+  return (await namesIn(folder)).every((name) => name === 'lost+found' || name === PROMISE_FILE)
 }

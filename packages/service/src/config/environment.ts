@@ -76,18 +76,18 @@ export function applyEnvironment(
   const ignore = (name: string, reason: string, list = warnings): number =>
     list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   if (textOf(env, `${sections.backup.prefix}TARGET`)) document.backup ??= {}
-  for (const section of Object.values<SectionSpec>(sections)) {
-    const target = objectAt(document, section.path)
-    for (const { name, keys, fromText, isInert } of variablesOf(section)) {
-      known.add(name)
-      const text = textOf(env, name)
-      if (text === undefined) continue
-      const key = [...section.path, ...keys].join('.')
-      if (isInert) ignore(name, `${key} has no effect in Quorate`, notices)
-      else if (target === undefined) ignore(name, `the section ${section.path.join('.')} is not in use`)
-      if (target !== undefined && setAt(target, keys, fromText(text))) variableOf.set(key, optionOf.get(name) ?? name)
-    }
+  const apply = (path: readonly string[], { name, keys, fromText, isInert }: Variable): void => {
+    known.add(name)
+    const text = textOf(env, name)
+    if (text === undefined) return
+    const target = objectAt(document, path)
+    const key = [...path, ...keys].join('.')
+    if (isInert) ignore(name, `${key} has no effect in Quorate`, notices)
+    else if (target === undefined) ignore(name, `the section ${path.join('.')} is not in use`)
+    if (target !== undefined && setAt(target, keys, fromText(text))) variableOf.set(key, optionOf.get(name) ?? name)
   }
+  for (const section of Object.values<SectionSpec>(sections))
+    for (const variable of variablesOf(section)) apply(section.path, variable)
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || !/^CLUSTER_/i.test(name) || known.has(name)) continue
     const [, reason] = foreignParts.find(([prefix]) => name.startsWith(prefix)) ?? []

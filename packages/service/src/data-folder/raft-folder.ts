@@ -66,7 +66,8 @@ export async function backUpRaft(dataFolder: string, backupsRotate: number): Pro
   return backup(0)
 }
 
-async function namesIn(folder: string): Promise<readonly string[]> {
+/** A missing folder counts as empty. */
+export async function namesIn(folder: string): Promise<readonly string[]> {
   try {
     return await readdir(folder)
   } catch (error) {

@@ -8,6 +8,7 @@
 import { pause } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
+import { readUpTo } from '../config/files/read-up-to.ts'
 import { measured } from '../monitor/informers/measured.ts'
 import type { Informer } from '../ports.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../swarm/remote-metrics.ts'
@@ -113,12 +114,8 @@ export class RemoteIpfsNodes {
     const signal = AbortSignal.any([stopped, AbortSignal.timeout(IDS_TIMEOUT_MS)])
     try {
       const request = { method: 'GET', target: IPFS_NODES_PATH, headers: {}, signal }
-      let text = ''
-      for await (const part of await this.#parts.datacenters.request(name, request)) {
-        text += String(part)
-        if (text.length > MAX_ANSWER_BYTES) return
-      }
-      found.ids = idsSchema.parse(JSON.parse(text))
+      const bytes = await readUpTo(await this.#parts.datacenters.request(name, request), MAX_ANSWER_BYTES)
+      if (bytes !== undefined) found.ids = idsSchema.parse(JSON.parse(bytes.toString()))
     } catch {
       // It does not answer, or runs an older release.
     }

@@ -1,6 +1,6 @@
 /** Keeps nodes of another cluster or datacenter out of the group that a node knows by gossip. Used by `pool.ts`. */
 
-import type { Logger } from '@quorate/base'
+import { BoundedMap, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Member as GossipMember } from '@quorate/gossip'
 import { wrongDatacenter } from './introductions.ts'
@@ -11,7 +11,7 @@ export class ClusterFilter {
   readonly #datacenter: string
   readonly #logger: Logger
   /** The last refusal of each node, which is logged once. Limited, because any node with the secret may come. */
-  readonly #logged = new Map<PeerIdString, string>()
+  readonly #logged = new BoundedMap<PeerIdString, string>(1_000)
 
   constructor(datacenter: string, logger: Logger) {
     this.#datacenter = datacenter
@@ -21,7 +21,6 @@ export class ClusterFilter {
   refusal(member: GossipMember): string | undefined {
     const reason = this.#reason(member)
     if (reason !== undefined && this.#logged.get(member.peerId) !== reason) {
-      if (this.#logged.size >= 1_000) this.#logged.clear()
       this.#logged.set(member.peerId, reason)
       this.#logger.error(reason)
     }

@@ -3,7 +3,7 @@
  * all members go into the address book, and from there into the `peerstore` file.
  */
 
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -33,9 +33,7 @@ export interface PeerRecordInit {
 export class PeerRecordKeeper {
   readonly #parts: PeerRecordComponents
   readonly #init: PeerRecordInit
-  readonly #stopping = new AbortController()
-  #timer: NodeJS.Timeout | undefined
-  #busy: Promise<void> | undefined
+  readonly #tasks = new Tasks()
   #notBeforeMs = 0
 
   constructor(components: PeerRecordComponents, init: PeerRecordInit) {
@@ -44,25 +42,16 @@ export class PeerRecordKeeper {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS)
-    this.#timer.unref()
-    this.#check()
+    const report = (error: unknown): void =>
+      this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot publish the addresses of this peer yet')
+    this.#tasks.run(async (signal) => {
+      do await this.#sync().catch(report)
+      while (await pause(CHECK_INTERVAL_MS, signal, { ref: false }))
+    })
   }
 
-  async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#stopping.abort()
-    await this.#busy
-  }
-
-  #check(): void {
-    this.#busy ??= this.#sync()
-      .catch((error: unknown) =>
-        this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot publish the addresses of this peer yet')
-      )
-      .finally(() => {
-        this.#busy = undefined
-      })
+  stop(): Promise<void> {
+    return this.#tasks.stop()
   }
 
   async #sync(): Promise<void> {
@@ -87,7 +76,7 @@ export class PeerRecordKeeper {
     if (performance.now() < this.#notBeforeMs) return
     const { result } = await consensus.commit(
       { kind: 'peer-record', record: { peerId: id, peername, addresses } },
-      { signal: AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(10_000)]) }
+      { signal: AbortSignal.any([this.#tasks.signal, AbortSignal.timeout(10_000)]) }
     )
     if (result.ok) return
     this.#notBeforeMs = performance.now() + REFUSED_PAUSE_MS

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, backoffMs, errorMessage } from '@quorate/base'
+import { readUpTo } from '../config/files/read-up-to.ts'
 import { SourceError } from './pin-source.ts'
 
 const MAX_REDIRECTS = 5
@@ -95,16 +96,11 @@ export const shown = (text: string, token: string): string =>
 
 /** @throws {SourceError} if the body is longer, or breaks off */
 export async function readText({ body, url }: Response, maxBytes: number): Promise<string> {
-  const parts: Uint8Array[] = []
-  let bytes = 0
   try {
-    for await (const part of body ?? []) {
-      bytes += part.length
-      if (bytes > maxBytes) throw new Error(`it has more than ${maxBytes} bytes`)
-      parts.push(part)
-    }
+    const bytes = await readUpTo(body, maxBytes)
+    if (bytes === undefined) throw new Error(`it has more than ${maxBytes} bytes`)
+    return new TextDecoder().decode(bytes)
   } catch (cause) {
     throw new SourceError(`cannot read the answer of ${new URL(url).origin}: ${errorMessage(cause)}`, { cause })
   }
-  return new TextDecoder().decode(Buffer.concat(parts))
 }

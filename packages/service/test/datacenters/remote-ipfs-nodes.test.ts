@@ -19,9 +19,9 @@ it('the leader tells the IPFS nodes of the datacenters in which it may read, and
       }
     }),
     request: async (name: string) => {
-      if (name !== 'flood') return streamOf([name === 'old' ? '{"code":404}' : `["${name}1","${name}2"]`])
+      if (name !== 'flood') return streamOf([Buffer.from(name === 'old' ? '{"code":404}' : `["${name}1","${name}2"]`)])
       return (async function* () {
-        for (;;) yield ' '.repeat(100_000)
+        for (;;) yield Buffer.alloc(100_000, ' ')
       })()
     },
     answerWith: () => undefined

@@ -7,7 +7,7 @@ import type { PeerRecord } from '../../src/state/peer-record.ts'
 import { silent, turn } from '../consensus/fakes.ts'
 
 function setUp(context: TestContext) {
-  context.mock.timers.enable({ apis: ['setInterval'] })
+  context.mock.timers.enable({ apis: ['setTimeout'] })
   const world = {
     peers: ['me', 'b'],
     leader: 'b' as string | undefined,

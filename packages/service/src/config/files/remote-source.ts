@@ -7,6 +7,7 @@ import { decodeText } from '@quorate/client/api'
 import { isLookup, lookupLabel, ONLY_LOCAL } from '../addresses/join-lookup.ts'
 import { ConfigError, ConfigFolderError } from '../errors.ts'
 import type { JsonObject, JsonValue } from '../field.ts'
+import { readUpTo } from './read-up-to.ts'
 
 const timeoutMs = 30_000
 /** A configuration has a few kilobytes. A larger response is something else. */
@@ -35,14 +36,9 @@ export async function fetchSource(
       await response.body?.cancel()
       throw refuse(`the answer was ${response.status} ${response.statusText}`)
     }
-    const chunks: Uint8Array[] = []
-    let length = 0
-    for await (const chunk of response.body ?? []) {
-      length += chunk.byteLength
-      if (length > maxBytes) throw refuse(`the answer is longer than ${maxBytes} bytes`)
-      chunks.push(chunk)
-    }
-    return decodeText(Buffer.concat(chunks), onGuess)
+    const bytes = await readUpTo(response.body, maxBytes)
+    if (bytes === undefined) throw refuse(`the answer is longer than ${maxBytes} bytes`)
+    return decodeText(bytes, onGuess)
   } catch (error) {
     if (error instanceof ConfigFolderError) throw error
     options.signal?.throwIfAborted()

@@ -1,11 +1,10 @@
 /** The catalogs of other datacenters, for DNS. Each is fetched when it is asked for, and kept for a few seconds. */
 
-import { PassThrough } from 'node:stream'
-import { text } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
+import { addAbortSignal } from 'node:stream'
 import { BoundedMap, errorCode, errorMessage, type Logger } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import * as z from 'zod'
+import { readUpTo } from '../../config/files/read-up-to.ts'
 import { checkSchema, metaSchema, serviceSchema } from '../../config/services/schema.ts'
 import type { HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { type OtherCatalog, type OtherCatalogReader, SNAPSHOT_PATH } from './interfaces.ts'
@@ -66,12 +65,8 @@ export class OtherCatalogs implements OtherCatalogReader {
       const signal = AbortSignal.timeout(TIMEOUT_MS)
       const request = { method: 'GET', target: `${SNAPSHOT_PATH}?stale`, headers: {}, signal }
       const answer = await this.#datacenters.request(datacenter, request)
-      let bytes = 0
-      const limited = new PassThrough().on('data', (chunk: Buffer) => {
-        bytes += chunk.length
-        if (bytes > MAX_BYTES) answer.destroy(new Error('the catalog is too large'))
-      })
-      const [json] = await Promise.all([text(limited), pipeline(answer, limited, { signal })])
+      const json = (await readUpTo(addAbortSignal(signal, answer), MAX_BYTES))?.toString()
+      if (json === undefined) throw new Error('the catalog is too large')
       if (answer.statusCode !== 200)
         throw Object.assign(new Error(json.slice(0, 200)), { code: answer.headers[errorCodeHeader.toLowerCase()] })
       const found = nodes.parse(JSON.parse(json))

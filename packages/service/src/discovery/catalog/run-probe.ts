@@ -1,5 +1,6 @@
 /** Runs an HTTP or TCP check once. Called by `running-check.ts`. */
 
+import { once } from 'node:events'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { errorMessage } from '@quorate/base'
@@ -32,17 +33,10 @@ export async function runProbe(probe: HttpProbe | TcpProbe, stopping: AbortSigna
 const describe = (probe: HttpProbe | TcpProbe): string =>
   probe.type === 'tcp' ? `TCP connect ${probe.host}:${probe.port}` : `HTTP ${probe.method} ${probe.url}`
 
-function connectOnce(probe: TcpProbe, signal: AbortSignal): Promise<ProbeResult> {
-  return new Promise((resolve, reject) => {
-    const { host, port } = probe
-    const socket = connect({ host, port })
-    signal.addEventListener('abort', () => socket.destroy(signal.reason as Error))
-    socket.on('error', reject)
-    socket.on('connect', () => {
-      socket.destroy()
-      resolve({ status: 'passing', output: `${describe(probe)}: Success` })
-    })
-  })
+async function connectOnce(probe: TcpProbe, signal: AbortSignal): Promise<ProbeResult> {
+  const socket = connect({ host: probe.host, port: probe.port })
+  await once(socket, 'connect', { signal }).finally(() => socket.destroy())
+  return { status: 'passing', output: `${describe(probe)}: Success` }
 }
 
 async function requestOnce(probe: HttpProbe, signal: AbortSignal): Promise<ProbeResult> {

@@ -7,6 +7,7 @@
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/
  */
 
+import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Logger, Startable } from '@quorate/base'
 import { backupScheduleIn, backupsMetric } from '@quorate/client'
@@ -100,18 +101,12 @@ export class MetricsServer implements Startable {
   async start(): Promise<void> {
     const { prometheusEndpoint, reportingIntervalMs } = this.#init.section
     const { host, port } = listenOptions(prometheusEndpoint)
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', (error) =>
-        reject(
-          new StartError(
-            `Cannot serve metrics on ${prometheusEndpoint}: ${error.message}. Change observations.metrics.prometheus_endpoint, or turn enable_stats off.`,
-            { cause: error }
-          )
-        )
+    await once(this.#server.listen({ host, port }), 'listening').catch((error: Error) => {
+      throw new StartError(
+        `Cannot serve metrics on ${prometheusEndpoint}: ${error.message}. Change observations.metrics.prometheus_endpoint, or turn enable_stats off.`,
+        { cause: error }
       )
-      this.#server.listen({ host, port }, resolve)
     })
-    this.#server.removeAllListeners('error')
     this.#server.on('error', (error) => this.#parts.logger.warn({ error: error.message }, 'the metrics server failed'))
     if (this.#init.process ?? true) addProcessMetrics(this.#registry)
     this.#timer = setInterval(() => this.#count(), reportingIntervalMs)

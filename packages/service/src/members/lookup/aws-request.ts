@@ -2,6 +2,7 @@
 
 import { formatDuration } from '@quorate/client/api'
 import type { Environment } from '../../config/environment.ts'
+import { readUpTo } from '../../config/files/read-up-to.ts'
 
 /** A page of instances has about 10 kB for each. */
 const MAX_ANSWER_BYTES = 8 << 20
@@ -34,14 +35,8 @@ export async function awsRequest(request: AwsRequest, context: AwsContext): Prom
   const where = `${name} at ${new URL(url).host}`
   try {
     const response = await fetch(url, { ...init, redirect: 'manual', signal: AbortSignal.any([signal, timeout]) })
-    const chunks: Uint8Array[] = []
-    let bytes = 0
-    for await (const chunk of response.body ?? []) {
-      bytes += chunk.byteLength
-      if (bytes > MAX_ANSWER_BYTES) break
-      chunks.push(chunk)
-    }
-    if (bytes <= MAX_ANSWER_BYTES) return { status: response.status, text: Buffer.concat(chunks).toString() }
+    const bytes = await readUpTo(response.body, MAX_ANSWER_BYTES)
+    if (bytes !== undefined) return { status: response.status, text: bytes.toString() }
   } catch (error) {
     signal.throwIfAborted()
     if (timeout.aborted) throw new Error(`${where} did not answer within ${formatDuration(timeoutMs)}`)

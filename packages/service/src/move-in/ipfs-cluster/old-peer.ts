@@ -37,11 +37,8 @@ export async function connectToOldPeer({ config, identity }: OldFolder): Promise
 }
 
 /** The peers that the old peer counts as members. One that is down is missing, or has an `error`. */
-export async function listPeers(client: QuorateClient): Promise<readonly PeerInfo[]> {
-  const peers: PeerInfo[] = []
-  for await (const peer of client.peers({ signal: AbortSignal.timeout(PEERS_TIMEOUT_MS) })) peers.push(peer)
-  return peers
-}
+export const listPeers = (client: QuorateClient): Promise<readonly PeerInfo[]> =>
+  Array.fromAsync(client.peers({ signal: AbortSignal.timeout(PEERS_TIMEOUT_MS) }))
 
 /** @throws {Error} if the list is incomplete, or Quorate cannot store one of its pins */
 export async function* listPins(client: QuorateClient): AsyncGenerator<readonly Pin[]> {

@@ -65,19 +65,17 @@ export type MetricSpec = Described &
       }
   )
 
-const gauge = (name: string, help: string, read: (observed: Observed) => number | undefined): MetricSpec => ({
-  type: 'gauge',
-  name,
-  help,
-  read
-})
+const single =
+  (type: 'counter' | 'gauge') =>
+  (name: string, help: string, read: (observed: Observed) => number | undefined): MetricSpec => ({
+    type,
+    name,
+    help,
+    read
+  })
 
-const counter = (name: string, help: string, read: (observed: Observed) => number): MetricSpec => ({
-  type: 'counter',
-  name,
-  help,
-  read
-})
+const gauge = single('gauge')
+const counter = single('counter')
 
 const labelled = (
   type: 'counter' | 'gauge',
@@ -102,13 +100,7 @@ const seconds = (name: string, help: string, snapshot: (raft: RaftMetrics) => Hi
   snapshot: ({ raft }) => snapshot(raft)
 })
 
-const sizes = (name: string, help: string, snapshot: (raft: RaftMetrics) => HistogramSnapshot): MetricSpec => ({
-  type: 'histogram',
-  name,
-  help,
-  scale: 1,
-  snapshot: ({ raft }) => snapshot(raft)
-})
+const sizes: typeof seconds = (...described) => ({ ...seconds(...described), scale: 1 })
 
 const healths = ['good', 'degraded', 'unfit'] as const
 const roles = ['follower', 'pre-candidate', 'candidate', 'leader'] as const
