@@ -57,8 +57,7 @@ export async function loadIndexes(
       if (!isDamage(error)) throw error
       onDamage?.(path, error)
     }
-    const release = await reading.acquire()
-    try {
+    await reading.run(async () => {
       const { blocks, damage } = await readCar(target, car, signal)
       if (damage !== undefined) onDamage?.(car, damage)
       if (repair && damage !== undefined) return void (await retire(target, car, 'damaged', signal))
@@ -67,8 +66,6 @@ export async function loadIndexes(
       if (!repair || !hasItsSize) return
       await target.put(path, [index], signal)
       sizes?.set(path, storedBytes(target, index.length))
-    } finally {
-      release()
-    }
+    })
   })
 }

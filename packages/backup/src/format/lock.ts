@@ -11,7 +11,7 @@
 import { readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Deadline } from '@quorate/base'
+import { backoffMs, Deadline } from '@quorate/base'
 import { BackupError, isDamage } from '../errors.ts'
 import type { Target } from '../ports.ts'
 import { parseObject, putFlag, randomName } from './layout.ts'
@@ -67,7 +67,7 @@ export async function lockTarget(
       throw new BackupError(`${target.name} is in use by ${holder}. Try again when it has ended`, 'locked')
     if (attempt === 0) onWait?.(holder)
     // The random part keeps two commands from meeting again and again.
-    await sleep(Math.min(20 * 2 ** attempt, 3000) * (0.5 + Math.random()), undefined, { signal })
+    await sleep(backoffMs(20, 3000, attempt) * (0.5 + Math.random()), undefined, { signal })
   }
 }
 

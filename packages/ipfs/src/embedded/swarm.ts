@@ -8,7 +8,7 @@ import type { Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { backoffMs, errorMessage, untilAborted, Wakeup } from '@quorate/base'
 import type { SwarmRoles } from '../connector.ts'
 
 const FIRST_PAUSE_MS = 250
@@ -23,10 +23,12 @@ interface Link {
   readonly id: PeerId
   addresses: readonly Multiaddr[]
   readonly stop: AbortController
+  /** Ends the pause in the loop. */
+  readonly wakeup: Wakeup
   /** Whether the last dial has failed. */
   isSilent: boolean
   /** Resolves after the first attempt, even if it failed. */
-  readonly firstAttempt: Promise<void>
+  readonly firstAttempt: PromiseWithResolvers<void>
 }
 
 export class Swarm {
@@ -38,13 +40,11 @@ export class Swarm {
   #remotes: ReadonlySet<string> = new Set()
   #readers: ReadonlySet<string> = new Set()
   #roles = ONLY_TRUSTED
-  /** Ends the pause in the loop of a node. */
-  readonly #wake = new Map<string, () => void>()
 
   constructor(libp2p: Libp2p, logger: Logger) {
     this.#libp2p = libp2p
     this.#logger = logger
-    libp2p.addEventListener('peer:disconnect', (event) => this.#wake.get(event.detail.toString())?.())
+    libp2p.addEventListener('peer:disconnect', (event) => this.#links.get(event.detail.toString())?.wakeup.wake())
   }
 
   /** True for the nodes that are asked for blocks: the trusted nodes and the remote nodes. */
@@ -127,22 +127,11 @@ export class Swarm {
       const known = this.#links.get(name)
       if (known !== undefined) {
         known.addresses = peerAddresses
-        this.#wake.get(name)?.()
-        attempts.push(known.firstAttempt)
+        known.wakeup.wake()
+        attempts.push(known.firstAttempt.promise)
       } else attempts.push(this.#add(name, peerAddresses))
     }
-    let stopWaiting = (): void => undefined
-    const aborted = new Promise<void>((_resolve, reject) => {
-      stopWaiting = () => reject(signal.reason)
-    })
-    aborted.catch(() => undefined)
-    signal.addEventListener('abort', stopWaiting)
-    try {
-      signal.throwIfAborted()
-      await Promise.race([Promise.all(attempts), aborted])
-    } finally {
-      signal.removeEventListener('abort', stopWaiting)
-    }
+    await untilAborted(Promise.all(attempts), signal)
   }
 
   stop(): void {
@@ -151,68 +140,50 @@ export class Swarm {
   }
 
   #add(name: string, addresses: readonly Multiaddr[]): Promise<void> {
-    let attempted = (): void => undefined
     const link: Link = {
       id: peerIdFromString(name),
       addresses,
       stop: new AbortController(),
+      wakeup: new Wakeup(),
       isSilent: false,
-      firstAttempt: new Promise((resolve) => {
-        attempted = resolve
-      })
+      firstAttempt: Promise.withResolvers()
     }
     this.#links.set(name, link)
-    void this.#keepConnected(name, link, attempted)
-    return link.firstAttempt
+    void this.#keepConnected(name, link)
+    return link.firstAttempt.promise
   }
 
-  async #keepConnected(name: string, link: Link, attempted: () => void): Promise<void> {
+  async #keepConnected(name: string, link: Link): Promise<void> {
     const stopped = link.stop.signal
-    let pauseMs = FIRST_PAUSE_MS
-    while (!stopped.aborted) {
-      if (this.#libp2p.getConnections(link.id).length === 0) {
-        try {
-          await this.#libp2p.dial([...link.addresses], {
-            signal: AbortSignal.any([stopped, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
-          })
-          this.#logger.debug({ peer: name }, 'connected to an IPFS node')
-          link.isSilent = false
-        } catch (error) {
-          if (stopped.aborted) break
-          if (!link.isSilent) {
-            const addressList = link.addresses.map(String)
-            const what = this.isSource(name) ? 'a known IPFS node' : 'an IPFS bootstrap node'
-            this.#logger.info(
-              { peer: name, addresses: addressList, error: errorMessage(error) },
-              `cannot reach ${what} yet`
-            )
-          }
-          link.isSilent = true
-        }
-      }
-      attempted()
-      const connected = this.#libp2p.getConnections(link.id).length > 0
+    const isConnected = (): boolean => this.#libp2p.getConnections(link.id).length > 0
+    for (let failures = 0; !stopped.aborted; ) {
+      if (!isConnected()) await this.#dial(name, link)
+      link.firstAttempt.resolve()
+      let pauseMs = LONGEST_PAUSE_MS
       // While connected, the loop waits for `peer:disconnect`. The long pause covers a missed event.
-      await this.#pause(name, connected ? LONGEST_PAUSE_MS : pauseMs * (0.75 + Math.random() / 2), stopped)
-      const longestMs = this.#roles.relays.includes(name) ? LONGEST_RELAY_PAUSE_MS : LONGEST_PAUSE_MS
-      pauseMs = connected ? FIRST_PAUSE_MS : Math.min(pauseMs * 2, longestMs)
+      if (isConnected()) failures = 0
+      else {
+        const longestMs = this.#roles.relays.includes(name) ? LONGEST_RELAY_PAUSE_MS : LONGEST_PAUSE_MS
+        pauseMs = backoffMs(FIRST_PAUSE_MS, longestMs, failures++) * (0.75 + Math.random() / 2)
+      }
+      await link.wakeup.wait(pauseMs, stopped)
     }
-    attempted()
   }
 
-  async #pause(name: string, pauseMs: number, stopped: AbortSignal): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const done = () => {
-        clearTimeout(timer)
-        stopped.removeEventListener('abort', done)
-        if (this.#wake.get(name) === done) this.#wake.delete(name)
-        resolve()
-      }
-      const timer = setTimeout(done, pauseMs)
-      stopped.addEventListener('abort', done)
-      this.#wake.set(name, done)
-      if (stopped.aborted) done()
-    })
+  /** Never rejects. */
+  async #dial(name: string, link: Link): Promise<void> {
+    try {
+      const signal = AbortSignal.any([link.stop.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
+      await this.#libp2p.dial([...link.addresses], { signal })
+      this.#logger.debug({ peer: name }, 'connected to an IPFS node')
+      link.isSilent = false
+    } catch (error) {
+      if (link.stop.signal.aborted || link.isSilent) return
+      const what = this.isSource(name) ? 'a known IPFS node' : 'an IPFS bootstrap node'
+      const facts = { peer: name, addresses: link.addresses.map(String), error: errorMessage(error) }
+      this.#logger.info(facts, `cannot reach ${what} yet`)
+      link.isSilent = true
+    }
   }
 }
 

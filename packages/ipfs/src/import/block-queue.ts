@@ -1,5 +1,6 @@
 /** A queue with a limit between the importer, which makes blocks, and the IPFS node, which stores them. One producer and one consumer. */
 
+import { Wakeup } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
 
 /** Limit of blocks that wait for the IPFS node. Reading the upload pauses when it is reached. */
@@ -10,24 +11,25 @@ export class BlockQueue implements AsyncIterable<IpfsBlock> {
   #bytes = 0
   #ended = false
   #failure: { readonly error: unknown } | undefined
-  #wake: (() => void) | undefined
+  /** Only one side waits at a time: the producer if the queue is full, the consumer if it is empty. */
+  readonly #wakeup = new Wakeup()
 
   async push(block: IpfsBlock): Promise<void> {
-    while (this.#bytes >= QUEUE_BYTES && this.#failure === undefined) await this.#wait()
+    while (this.#bytes >= QUEUE_BYTES && this.#failure === undefined) await this.#wakeup.wait()
     if (this.#failure !== undefined) throw this.#failure.error
     this.#blocks.push(block)
     this.#bytes += block.bytes.byteLength
-    this.#notify()
+    this.#wakeup.wake()
   }
 
   end(): void {
     this.#ended = true
-    this.#notify()
+    this.#wakeup.wake()
   }
 
   fail(error: unknown): void {
     this.#failure ??= { error }
-    this.#notify()
+    this.#wakeup.wake()
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<IpfsBlock> {
@@ -35,22 +37,10 @@ export class BlockQueue implements AsyncIterable<IpfsBlock> {
       const block = this.#blocks.shift()
       if (block !== undefined) {
         this.#bytes -= block.bytes.byteLength
-        this.#notify()
+        this.#wakeup.wake()
         yield block
       } else if (this.#ended) return
-      else await this.#wait()
+      else await this.#wakeup.wait()
     }
-  }
-
-  /** Only one side waits at a time: the producer if the queue is full, the consumer if it is empty. */
-  async #wait(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve
-    })
-  }
-
-  #notify(): void {
-    this.#wake?.()
-    this.#wake = undefined
   }
 }

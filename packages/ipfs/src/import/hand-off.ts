@@ -3,6 +3,8 @@
  * processed the value and requests the next one, so a slow reader slows down the producer. Called by `import-files.ts`.
  */
 
+import { Wakeup } from '@quorate/base'
+
 export type Emit<T> = (value: T) => Promise<void>
 
 interface Offer<T> {
@@ -14,23 +16,23 @@ interface Offer<T> {
 /** Returns the result of `work`, or throws its error. If the reader stops early, calls of `emit` reject, and the generator waits for `work` to end. */
 export async function* handOff<T, R>(work: (emit: Emit<T>) => Promise<R>): AsyncGenerator<T, R> {
   const offers: Offer<T>[] = []
-  let wake = (): void => undefined
+  const wakeup = new Wakeup()
   let left = false
   const emit: Emit<T> = (value) =>
     new Promise((taken, refused) => {
       if (left) refused(new Error('the reader of the generator has stopped'))
       else offers.push({ value, taken, refused })
-      wake()
+      wakeup.wake()
     })
   let outcome: { readonly result: R } | { readonly error: unknown } | undefined
   const working = work(emit).then(
     (result) => {
       outcome = { result }
-      wake()
+      wakeup.wake()
     },
     (error) => {
       outcome = { error }
-      wake()
+      wakeup.wake()
     }
   )
   try {
@@ -43,11 +45,7 @@ export async function* handOff<T, R>(work: (emit: Emit<T>) => Promise<R>): Async
       } else if (outcome !== undefined) {
         if ('error' in outcome) throw outcome.error
         return outcome.result
-      } else {
-        await new Promise<void>((resolve) => {
-          wake = resolve
-        })
-      }
+      } else await wakeup.wait()
     }
   } finally {
     left = true

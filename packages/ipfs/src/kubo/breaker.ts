@@ -5,6 +5,7 @@
  */
 
 import type { Logger } from '@quorate/base'
+import { Backoff } from '@quorate/base'
 import { IpfsDeniedError, IpfsUnavailableError } from '../errors.ts'
 
 const FIRST_PAUSE_MS = 250
@@ -17,6 +18,7 @@ export class Breaker {
   readonly #logger: Logger | undefined
   /** The commands whose refusal is in the log. */
   readonly #denied = new Set<string>()
+  readonly #backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
   /** Undefined while the daemon answers. */
   #down: { pauseMs: number; untilMs: number; readonly reason: string } | undefined
 
@@ -39,6 +41,7 @@ export class Breaker {
   reached(): void {
     if (this.#down === undefined) return
     this.#down = undefined
+    this.#backoff.reset()
     this.#logger?.info({ address: this.#address }, 'Kubo answers again')
   }
 
@@ -56,7 +59,7 @@ export class Breaker {
     const reason = messageOf(error)
     if (code !== undefined && !CODES_OF_ONE_CALL.has(code)) {
       if (this.#down === undefined) this.#logger?.warn({ address: this.#address, error: reason }, 'cannot reach Kubo')
-      const pauseMs = this.#down === undefined ? FIRST_PAUSE_MS : Math.min(this.#down.pauseMs * 2, LONGEST_PAUSE_MS)
+      const pauseMs = this.#backoff.next()
       this.#down = { pauseMs, untilMs: performance.now() + pauseMs, reason }
     }
     return new IpfsUnavailableError(`cannot reach Kubo at ${this.#address} for ${command}: ${reason}`, { cause: error })

@@ -3,7 +3,7 @@
  * meanwhile count as that. An update without a provider therefore ends only when the daemon has no other downloads. Called by `kubo-connector.ts`.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import type { IpfsPinOptions } from '../connector.ts'
 import type { CidString } from '../types.ts'
 import type { KuboRpc } from './rpc.ts'
@@ -46,6 +46,6 @@ async function watch(
   }
   while (!signal.aborted) {
     await rpc.run('bitswap/stat', { signal }, onLine).catch(() => undefined)
-    await delay(POLL_MS, undefined, { signal }).catch(() => undefined)
+    await pause(POLL_MS, signal)
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { CallGroups, errorMessage } from '@quorate/base'
+import { CallGroups, errorMessage, Lock } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
 import { parseCid } from '../dag/cids.ts'
 import { mayHaveLinks } from '../dag/links.ts'
@@ -46,7 +46,7 @@ export class UploadPins {
   /** The uploads that are stored and not released. `leaf` is the only block of an upload, if it has no links. */
   readonly #stored = new Set<{ readonly leaf: CidString | undefined }>()
   #removalTimer: NodeJS.Timeout | undefined
-  #removing = Promise.resolve()
+  readonly #removing = new Lock()
   /** Whether a removal waits for the running one. More would pile up while Kubo does not answer. */
   #isRemovalQueued = false
   readonly #groups = new CallGroups<Batch, boolean>((batches, signal) => this.#store(batches(), signal), {
@@ -116,12 +116,12 @@ export class UploadPins {
     this.#removalTimer = undefined
     if (!this.#isRemovalQueued) {
       this.#isRemovalQueued = true
-      this.#removing = this.#removing.then(() => {
+      void this.#removing.run(() => {
         this.#isRemovalQueued = false
         return this.#removeUnneeded()
       })
     }
-    return this.#removing
+    return this.#removing.idle()
   }
 
   /** @returns false if Kubo has refused several batches. Each must then be stored alone, so that an invalid block fails only its own upload */

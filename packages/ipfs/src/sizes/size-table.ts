@@ -6,6 +6,7 @@
  */
 
 import { crc32 } from 'node:zlib'
+import { Lock } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
@@ -56,7 +57,7 @@ const isIntact = (key: string, value: string): boolean => value === encode(key, 
 
 export class SizeTable {
   readonly #database: LevelDatastore['db']
-  #lastSearch: Promise<unknown> = Promise.resolve()
+  readonly #searching = new Lock()
   #searches = 0
 
   constructor(database: LevelDatastore) {
@@ -74,12 +75,7 @@ export class SizeTable {
     if (this.#searches >= MAX_SEARCHES)
       throw new IpfsRequestError(`${MAX_SEARCHES} searches for the largest pins are waiting already`)
     this.#searches++
-    const search = this.#lastSearch.then(() => this.#search(limit, after, signal)).finally(() => this.#searches--)
-    this.#lastSearch = search.then(
-      () => undefined,
-      () => undefined
-    )
-    return await search
+    return await this.#searching.run(() => this.#search(limit, after, signal)).finally(() => this.#searches--)
   }
 
   async #search(limit: number, after: MeasuredPin | undefined, signal?: AbortSignal): Promise<MeasuredPin[]> {

@@ -1,7 +1,4 @@
-/** Measures the pins that have no size, in the background: those of earlier releases, and all pins of a Kubo daemon. */
-
-import { setTimeout as delay } from 'node:timers/promises'
-import { Activity, type BackgroundWorker, type WorkerStatus } from '@quorate/base'
+import { LoopWorker, pause, Wakeup } from '@quorate/base'
 import { IpfsRequestError } from '../errors.ts'
 import { putSize, type SizeChange, type SizeTable } from './size-table.ts'
 
@@ -27,10 +24,8 @@ export interface SizeWorkerComponents {
   pause(signal: AbortSignal): Promise<void>
 }
 
-export class SizeWorker implements BackgroundWorker {
+export class SizeWorker extends LoopWorker {
   readonly #parts: SizeWorkerComponents
-  readonly #activity = new Activity('sizes')
-  readonly #stopped = new AbortController()
   readonly #queue = new Set<string>()
   /** The pins that leave the queue after the next save. */
   #taken = new Set<string>()
@@ -39,26 +34,16 @@ export class SizeWorker implements BackgroundWorker {
   #hasOverflowed = false
   #skipped = 0
   #retrySkipped: NodeJS.Timeout | undefined
-  #running: Promise<void> | undefined
-  #isStarted = false
+  readonly #wakeup = new Wakeup()
 
   constructor(components: SizeWorkerComponents) {
+    super('sizes')
     this.#parts = components
   }
 
-  start(): void {
-    this.#isStarted = true
-    this.#wake(0)
-  }
-
-  async stop(): Promise<void> {
-    this.#stopped.abort()
+  override stop(): Promise<void> {
     clearTimeout(this.#retrySkipped)
-    await this.#running
-  }
-
-  status(): WorkerStatus {
-    return this.#activity.status()
+    return super.stop()
   }
 
   /** Whether every pin has its size. */
@@ -72,39 +57,36 @@ export class SizeWorker implements BackgroundWorker {
     this.#taken.delete(id)
     if (this.#queue.size < MAX_QUEUED) this.#queue.add(id)
     else this.#hasOverflowed = true
-    this.#wake(GATHER_MS)
+    this.#wakeup.wake()
   }
 
   get #hasWork(): boolean {
     return this.#search !== undefined || this.#hasOverflowed || this.#queue.size > 0
   }
 
-  #wake(waitMs: number): void {
-    const { signal } = this.#stopped
-    if (!this.#isStarted || signal.aborted || this.#running !== undefined) return
-    const run = async (): Promise<void> => {
-      let nextMs = GATHER_MS
+  protected async run(signal: AbortSignal): Promise<void> {
+    for (let waitMs = 0; await pause(waitMs, signal); ) {
       try {
-        await delay(waitMs, undefined, { signal })
         await this.#work(signal)
+        waitMs = GATHER_MS
       } catch (error) {
-        if (!signal.aborted) this.#activity.fail(error)
-        nextMs = RETRY_MS
+        if (!signal.aborted) this.activity.fail(error)
+        waitMs = RETRY_MS
       }
-      this.#running = undefined
-      if (this.#hasWork) this.#wake(nextMs)
+      if (this.#hasWork) continue
+      await this.#wakeup.wait(undefined, signal)
+      waitMs = this.#search === undefined ? GATHER_MS : 0
     }
-    this.#running = run()
   }
 
   async #work(signal: AbortSignal): Promise<void> {
-    this.#activity.begin('pins measured')
+    this.activity.begin('pins measured')
     while (this.#hasWork) {
       if (this.#search === undefined && this.#hasOverflowed) this.searchAgain()
       await this.#findMissing(signal)
       await this.#measureQueued(signal)
     }
-    this.#activity.finish(this.#skipped === 0 ? '' : `pins that could not be measured: ${this.#skipped}`)
+    this.activity.finish(this.#skipped === 0 ? '' : `pins that could not be measured: ${this.#skipped}`)
     if (this.#skipped === 0 || signal.aborted) return
     this.#retrySkipped ??= setTimeout(() => {
       this.#retrySkipped = undefined
@@ -117,7 +99,7 @@ export class SizeWorker implements BackgroundWorker {
     this.#search = {}
     this.#hasOverflowed = false
     this.#skipped = 0
-    this.#wake(0)
+    this.#wakeup.wake()
   }
 
   /** Fills the queue. The list is closed before pins are measured, because that can take hours. */
@@ -153,7 +135,7 @@ export class SizeWorker implements BackgroundWorker {
       }
       if (changes.length > 0) await this.#parts.save(changes)
       for (const id of this.#taken) this.#queue.delete(id)
-      this.#activity.advance(changes.length)
+      this.activity.advance(changes.length)
     }
   }
 
@@ -163,7 +145,7 @@ export class SizeWorker implements BackgroundWorker {
     } catch (error) {
       if (!(error instanceof IpfsRequestError)) throw error
       this.#skipped++
-      this.#activity.noteError(error)
+      this.activity.noteError(error)
       return undefined
     }
   }

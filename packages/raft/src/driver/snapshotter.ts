@@ -5,6 +5,7 @@
  */
 
 import { crc32 } from 'node:zlib'
+import { backoffMs } from '@quorate/base'
 import { StorageFailedError } from '@quorate/base/disk'
 import type { RaftLogger } from '../api.ts'
 import type { Index, LogBase, NodeId } from '../core/types.ts'
@@ -340,7 +341,7 @@ export class Snapshotter {
         return await attempt()
       } catch (error) {
         if (tries === MAX_TRIES || signal.aborted) throw error
-        await delay(this.#init.clock, FIRST_RETRY_MS * 2 ** (tries - 1), signal)
+        await delay(this.#init.clock, backoffMs(FIRST_RETRY_MS, Number.POSITIVE_INFINITY, tries - 1), signal)
         signal.throwIfAborted()
       }
     }

@@ -3,6 +3,7 @@
  * proposed commands. The newest few are kept.
  */
 
+import { Lock } from '@quorate/base'
 import { type FileSystem, nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 import type { FlightRecordStore } from '../ports.ts'
 
@@ -23,7 +24,7 @@ const UNFINISHED = /^flight-[\dTZ-]+\.record\.new$/
 
 export function openFlightRecordFiles(init: FlightRecordFilesInit): FlightRecordStore {
   const { folder, keep = DEFAULT_KEEP, fileSystem = nodeFileSystem, now = () => new Date() } = init
-  let last: Promise<unknown> = Promise.resolve()
+  const writing = new Lock()
 
   const write = async (parts: Iterable<Uint8Array>): Promise<string> => {
     await fileSystem.makeFolder(folder)
@@ -39,13 +40,7 @@ export function openFlightRecordFiles(init: FlightRecordFilesInit): FlightRecord
     return `${folder}/${newName}`
   }
 
-  return {
-    save(parts) {
-      const saved = last.then(() => write(parts))
-      last = saved.catch(() => undefined)
-      return saved
-    }
-  }
+  return { save: (parts) => writing.run(() => write(parts)) }
 }
 
 /** A name with the time in milliseconds. If it is taken, uses the next free millisecond. */

@@ -11,6 +11,7 @@
  * In a later term they may be.
  */
 
+import { BoundedMap } from '@quorate/base'
 import type { Message } from '../core/messages.ts'
 import type { Index, NodeId, Term } from '../core/types.ts'
 import type { NodeStart } from '../ports.ts'
@@ -33,7 +34,7 @@ export interface Seen {
 }
 
 export class PeersSeen {
-  readonly #seen = new Map<NodeId, Seen>()
+  readonly #seen = new BoundedMap<NodeId, Seen>(MAX_NAMES)
   /** Increases with each change that should be written to disk. */
   changeCount = 0
 
@@ -71,12 +72,7 @@ export class PeersSeen {
     record.bootId = nodeStart.bootId
     record.term = Math.max(record.term, nodeStart.term)
     // Reinserts the record, so that the map stays sorted from the least to the most recently connected.
-    this.#seen.delete(name)
     this.#seen.set(name, record)
-    for (const oldest of this.#seen.keys()) {
-      if (this.#seen.size <= MAX_NAMES) break
-      this.#seen.delete(oldest)
-    }
     return record
   }
 

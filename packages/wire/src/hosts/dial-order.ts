@@ -8,6 +8,7 @@
 import type { Address, Transport } from '@libp2p/interface'
 import { isLoopback, isPrivate } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { BoundedMap } from '@quorate/base'
 
 /** An address that fails sooner does not hold up the others. */
 const SLOW_MS = 1000
@@ -16,7 +17,7 @@ const MAX_SLOW_ADDRESSES = 1024
 export class DialOrder {
   readonly #prefersPrivate: (address: Multiaddr) => boolean
   /** When each address failed slowly for the last time, by `performance.now()`. The oldest is first. */
-  readonly #failedAtMs = new Map<string, number>()
+  readonly #failedAtMs = new BoundedMap<string, number>(MAX_SLOW_ADDRESSES)
 
   /** @param prefersPrivate - whether the address is that of a peer whose private addresses come before its public ones */
   constructor(prefersPrivate: (address: Multiaddr) => boolean) {
@@ -43,17 +44,13 @@ export class DialOrder {
         try {
           return await transport.dial(address, options)
         } catch (error) {
-          if (performance.now() - beganMs >= SLOW_MS || options.signal.aborted) this.#noteFailure(key)
+          if (performance.now() - beganMs >= SLOW_MS || options.signal.aborted)
+            this.#failedAtMs.set(key, performance.now())
           throw error
         }
       }
       return Object.create(transport, { dial: { value: dial } }) as Transport
     }
-  }
-
-  #noteFailure(key: string): void {
-    this.#failedAtMs.set(key, performance.now())
-    if (this.#failedAtMs.size > MAX_SLOW_ADDRESSES) this.#failedAtMs.delete(this.#failedAtMs.keys().next().value!)
   }
 
   #lastFailureMs({ multiaddr }: Address): number {

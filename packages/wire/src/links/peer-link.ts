@@ -9,7 +9,7 @@
  * change. Otherwise two sides that only respond to each other would keep the link forever.
  */
 
-import { asError } from '@quorate/base'
+import { asError, backoffMs, Wakeup } from '@quorate/base'
 import { type Libp2pHost, peerAddress } from '../host.ts'
 import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 
@@ -57,7 +57,7 @@ export class PeerLink {
   #wanted: boolean
   /** Whether the peer was last told, on the current stream, that this side wants the link. */
   #toldWanted = false
-  #wake: (() => void) | undefined
+  readonly #wakeup = new Wakeup()
 
   /** @param wanted - whether this side wants the link, or only answers a peer that wants it */
   constructor(init: PeerLinkInit, wanted: boolean) {
@@ -94,7 +94,7 @@ export class PeerLink {
 
   /** Dials again at once, because the peer is probably reachable now. */
   hurry(): void {
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   /** Ends the link permanently. Sends the waiting data if this is possible within a short time. */
@@ -105,7 +105,6 @@ export class PeerLink {
     // Closes the stream before the abort below, which would discard the waiting data of a new stream.
     const closing = up?.close()
     this.#stopped.abort()
-    this.#wake?.()
     await closing
     if (up !== undefined) this.#init.onDown()
   }
@@ -172,18 +171,9 @@ export class PeerLink {
    * Waits before the next attempt. The pause doubles from `minRedialMs` to `maxRedialMs`. Half of it is random, so that peers do not dial at the same
    * time.
    */
-  #pause(): Promise<void> {
+  #pause(): Promise<boolean> {
     const { minRedialMs, maxRedialMs, random } = this.#init
-    const ceiling = Math.min(maxRedialMs, minRedialMs * 2 ** Math.min(this.#failures++, 20))
-    return new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, ceiling * (0.5 + random() / 2))
-      timer.unref()
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-    }).then(() => {
-      this.#wake = undefined
-    })
+    const ceilingMs = backoffMs(minRedialMs, maxRedialMs, this.#failures++)
+    return this.#wakeup.wait(ceilingMs * (0.5 + random() / 2), this.#stopped.signal, { ref: false })
   }
 }

@@ -3,18 +3,20 @@
  * size. Used by `rpc.ts`.
  */
 
+import { Wakeup } from '@quorate/base'
+
 export class ItemQueue {
   #items: Uint8Array[] = []
   /** The index of the next item. The items before it were removed. */
   #head = 0
   #ended = false
   #error: Error | undefined
-  #wake: (() => void) | undefined
+  readonly #wakeup = new Wakeup()
 
   push(item: Uint8Array): void {
     if (this.#ended) return
     this.#items.push(item)
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   /** Ends the sequence. Remaining items are still returned, unless there is an error. */
@@ -22,7 +24,7 @@ export class ItemQueue {
     if (this.#ended) return
     this.#ended = true
     this.#error = error
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   /**
@@ -31,7 +33,7 @@ export class ItemQueue {
    * @throws the error with which the sequence ended, or the error of `onTimeout` after `timeoutMs` without an item
    */
   async next(timeoutMs: number, onTimeout: () => Error): Promise<Uint8Array | undefined> {
-    if (this.#head === this.#items.length && !this.#ended) await this.#wait(timeoutMs, onTimeout)
+    if (this.#head === this.#items.length && !this.#ended && !(await this.#wakeup.wait(timeoutMs))) throw onTimeout()
     if (this.#error !== undefined) throw this.#error
     if (this.#head === this.#items.length) return undefined
     const item = this.#items[this.#head++]
@@ -40,19 +42,5 @@ export class ItemQueue {
       this.#head = 0
     }
     return item
-  }
-
-  #wait(timeoutMs: number, onTimeout: () => Error): Promise<void> {
-    return new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => {
-        this.#wake = undefined
-        reject(onTimeout())
-      }, timeoutMs)
-      this.#wake = () => {
-        this.#wake = undefined
-        clearTimeout(timer)
-        resolve()
-      }
-    })
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
+import { Wakeup } from '@quorate/base'
 import { type RpcRefusedCode, WireProtocolError } from '../errors.ts'
 import { FramedStream } from '../streams/framed-stream.ts'
 import {
@@ -36,8 +37,8 @@ interface Serving {
   readonly abort: AbortController
   /** The number of bytes that may still be sent. Items are sent as a whole, so it can become negative. */
   credit: number
-  /** Called when `credit` has increased, or the stream accepts data again. */
-  wake: (() => void) | undefined
+  /** Woken when `credit` has increased, or the stream accepts data again. */
+  readonly wakeup: Wakeup
 }
 
 const isAsyncIterable = (value: unknown): value is AsyncIterable<Uint8Array> =>
@@ -59,11 +60,11 @@ export class RpcServer {
       onFrame: (frame) => this.#onFrame(frame),
       onWritable: () => {
         this.#framed.resume()
-        for (const call of this.#serving.values()) call.wake?.()
+        for (const call of this.#serving.values()) call.wakeup.wake()
       },
       onClose: () => {
         for (const call of this.#serving.values()) call.abort.abort(new Error('the caller has disconnected'))
-        for (const call of this.#serving.values()) call.wake?.()
+        for (const call of this.#serving.values()) call.wakeup.wake()
         init.onClose()
       }
     })
@@ -103,12 +104,12 @@ export class RpcServer {
         }
         if (call === undefined) return
         call.credit = Math.min(call.credit + bytes, 0xffff_ffff)
-        call.wake?.()
+        call.wakeup.wake()
         return
       }
       case RpcFrame.cancel:
         call?.abort.abort(new Error('the caller cancelled the call'))
-        call?.wake?.()
+        call?.wakeup.wake()
         return
       default:
         this.#broken(`a frame of type ${head.type}`)
@@ -136,7 +137,7 @@ export class RpcServer {
       this.#refuse(id, 'busy', `Peer ${peer} has too many calls in progress`)
       return
     }
-    const call: Serving = { abort: new AbortController(), credit: request.credit, wake: undefined }
+    const call: Serving = { abort: new AbortController(), credit: request.credit, wakeup: new Wakeup() }
     this.#serving.set(id, call)
     void this.#run(id, call, run, request).finally(() => {
       this.#serving.delete(id)
@@ -163,7 +164,7 @@ export class RpcServer {
 
   async #sendItems(id: number, call: Serving, items: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const item of items) {
-      while (call.credit <= 0 && !call.abort.signal.aborted) await this.#wait(call)
+      while (call.credit <= 0 && !call.abort.signal.aborted) await call.wakeup.wait()
       if (call.abort.signal.aborted) return
       call.credit -= itemCost(item)
       await this.#sendPayload(RpcFrame.item, id, call, item)
@@ -182,17 +183,8 @@ export class RpcServer {
     while (!this.#framed.closed && !call.abort.signal.aborted && !this.#framed.send(frame)) {
       // No more requests are read from a peer that does not read its answers.
       this.#framed.pause()
-      await this.#wait(call)
+      await call.wakeup.wait()
     }
-  }
-
-  #wait(call: Serving): Promise<void> {
-    return new Promise((resolve) => {
-      call.wake = () => {
-        call.wake = undefined
-        resolve()
-      }
-    })
   }
 
   #refuse(id: number, code: RpcRefusedCode, message: string): void {

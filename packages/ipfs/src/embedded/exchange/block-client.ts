@@ -15,8 +15,8 @@ import type { Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
+import { inBatches, type Question } from '../batches.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
-import { inBatches, type Question } from './batches.ts'
 import { decodeRecords, encodeCids, encodeRelayed, MAX_CIDS } from './block-frames.ts'
 import { type Found, findThroughRelays } from './block-relay.ts'
 import { Holders } from './holders.ts'
@@ -100,7 +100,7 @@ export class BlockClient {
   readonly #components: BlockClientComponents
   readonly #sources = new Map<string, Source>()
   readonly #ahead = new AheadBlocks()
-  readonly #findConnected = inBatches<Holder>((questions) => this.#findAll(questions))
+  readonly #findConnected = inBatches<CID, Holder>(MAX_CIDS, (questions) => this.#findAll(questions))
   readonly #findUnreached: (cid: CID) => Promise<Found>
   readonly #holders = new Holders<Source>()
   #blockBytes = USUAL_BLOCK_BYTES
@@ -239,7 +239,7 @@ export class BlockClient {
   }
 
   /** Asks all connected sources, with one request to each. A block gets the first source that says that it has it. */
-  async #findAll(questions: readonly Question<Holder>[]): Promise<void> {
+  async #findAll(questions: readonly Question<CID, Holder>[]): Promise<void> {
     const request = encodeCids(questions.map(({ cid }) => cid))
     let silent = this.#components.sources().length
     const asking = this.#usable().map(async (source) => {

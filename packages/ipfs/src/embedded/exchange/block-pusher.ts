@@ -8,6 +8,7 @@
  */
 
 import type { Logger } from '@quorate/base'
+import { Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
@@ -66,7 +67,7 @@ export class BlockPusher {
   readonly #startMs = performance.now()
   #progressAtMs = this.#startMs
   #isFinishing = false
-  #wake: (() => void) | undefined
+  readonly #changed = new Wakeup()
 
   /** @param id - unique among the running uploads of this node */
   constructor(components: BlockPusherComponents, id: number, nodes: readonly string[]) {
@@ -97,7 +98,7 @@ export class BlockPusher {
       const inTime = open.filter(({ heldBytes }) => heldBytes < WAITING_BYTES)
       return inTime.length < Math.min(count, open.length)
     }
-    while (isBehind() && performance.now() - this.#progressAtMs < STALLED_MS) await this.#changeOrTimeout(STALLED_MS)
+    while (isBehind() && performance.now() - this.#progressAtMs < STALLED_MS) await this.#changed.wait(STALLED_MS)
   }
 
   /**
@@ -108,27 +109,21 @@ export class BlockPusher {
     this.#isFinishing = true
     for (const target of this.#targets) this.#send(target)
     let enoughAtMs: number | undefined
-    const onAbort = () => this.#wake?.()
-    signal.addEventListener('abort', onAbort)
-    try {
-      for (;;) {
-        const open = this.#targets.filter((target) => !target.isGivenUp && !isDone(target))
-        if (open.length === 0 || signal.aborted) break
-        const nowMs = performance.now()
-        const done = this.#targets.filter((target) => !target.isGivenUp && isDone(target)).length
-        if (done >= count) enoughAtMs ??= nowMs
-        const extraMs = Math.max(LEAST_EXTRA_MS, ((enoughAtMs ?? 0) - this.#startMs) * EXTRA_SHARE)
-        const untilMs = Math.min(
-          this.#progressAtMs + SILENCE_MS,
-          enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs
-        )
-        if (nowMs >= untilMs) break
-        await this.#changeOrTimeout(untilMs - nowMs)
-      }
-    } finally {
-      signal.removeEventListener('abort', onAbort)
-      for (const target of this.#targets) this.#clear(target)
+    for (;;) {
+      const open = this.#targets.filter((target) => !target.isGivenUp && !isDone(target))
+      if (open.length === 0 || signal.aborted) break
+      const nowMs = performance.now()
+      const done = this.#targets.filter((target) => !target.isGivenUp && isDone(target)).length
+      if (done >= count) enoughAtMs ??= nowMs
+      const extraMs = Math.max(LEAST_EXTRA_MS, ((enoughAtMs ?? 0) - this.#startMs) * EXTRA_SHARE)
+      const untilMs = Math.min(
+        this.#progressAtMs + SILENCE_MS,
+        enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs
+      )
+      if (nowMs >= untilMs) break
+      await this.#changed.wait(untilMs - nowMs, signal)
     }
+    for (const target of this.#targets) this.#clear(target)
   }
 
   /** Tells the nodes that the upload is over. From then on, only a pin protects its blocks from their garbage collection. */
@@ -138,16 +133,6 @@ export class BlockPusher {
       target.isGivenUp = true
       this.#components.rpc.call(target.node, 'end', this.#id, { timeoutMs: CALL_TIMEOUT_MS }).catch(() => undefined)
     }
-  }
-
-  #changeOrTimeout(timeoutMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, timeoutMs)
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-    })
   }
 
   /** While other calls are unanswered, blocks wait until they fill a message. Blocks that must be read from disk do not wait. */
@@ -170,13 +155,13 @@ export class BlockPusher {
         const message = this.#nextMessage(target)
         await this.#components.rpc.call(target.node, 'put', message, { timeoutMs: CALL_TIMEOUT_MS })
         this.#progressAtMs = performance.now()
-        this.#wake?.()
+        this.#changed.wake()
       }
     } catch (error) {
       this.#giveUp(target, (error as Error).message)
     }
     target.calls--
-    this.#wake?.()
+    this.#changed.wake()
   }
 
   #nextMessage(target: Target): readonly Uint8Array[] {

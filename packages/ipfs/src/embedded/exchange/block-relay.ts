@@ -8,9 +8,10 @@
 
 import { Semaphore } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
+import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
-import { inBatches } from './batches.ts'
-import { decodeRelayed, encodeCids, encodeRelayed, MAX_RELAYED_NODES } from './block-frames.ts'
+import { inBatches } from '../batches.ts'
+import { decodeRelayed, encodeCids, encodeRelayed, MAX_CIDS, MAX_RELAYED_NODES } from './block-frames.ts'
 
 /** How long a relay waits for the answers to `has`, and how long a node waits for the relay. */
 const HAS_TIMEOUT_MS = 1500
@@ -46,8 +47,7 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
     const signal = AbortSignal.timeout(HAS_TIMEOUT_MS)
     const asking = nodes.map(async (node, at) => {
       if (!isReachable(node)) return
-      const release = await callsOf(node).has.acquire()
-      const has = await firstItem(rpc.stream(node, 'has', question, { signal })).finally(release)
+      const has = await callsOf(node).has.run(() => firstItem(rpc.stream(node, 'has', question, { signal })))
       if (has?.length !== cids.length) return
       answer[at] = 1
       for (const i of cids.keys()) if (has[i] === 1) answer.writeUInt16LE(at + 1, nodes.length + 2 * i)
@@ -96,7 +96,7 @@ export interface FindComponents {
 
 /** Returns a function that looks for a block at the trusted nodes that are not connected. It asks one relay after the other, until all nodes have answered. */
 export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
-  return inBatches<Found>(async (questions) => {
+  return inBatches<CID, Found>(MAX_CIDS, async (questions) => {
     const cids = questions.map(({ cid }) => cid)
     const silent = new Set(unreached())
     const open = new Set(questions)

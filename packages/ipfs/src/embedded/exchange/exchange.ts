@@ -20,6 +20,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { withBitswap } from '@helia/bitswap'
 import type { Helia } from '@helia/interface'
 import type { Libp2p, PeerId } from '@libp2p/interface'
+import { Backoff, backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, hashFunctionOf, MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
@@ -262,20 +263,20 @@ export class Exchange {
 
   /** A node that did not answer in time, or did not have the block, may send it later. Ends soon after the signal, and never rejects. */
   async #askSourcesAgain(cid: CID, signal: AbortSignal): Promise<void> {
-    for (let pauseMs = FIRST_SOURCES_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_SOURCES_PAUSE_MS)) {
-      await this.#pause(pauseMs)
+    for (let count = 0; ; count++) {
+      await this.#sharedPause(backoffMs(FIRST_SOURCES_PAUSE_MS, LONGEST_SOURCES_PAUSE_MS, count))
       if (signal.aborted) return
       await this.#components.askSources(cid, signal)
     }
   }
 
   /** All blocks share the pause, so that one request asks for all of them. It has no signal, because aborting a timer costs more than a small block. */
-  #pause(pauseMs: number): Promise<unknown> {
-    const pause =
+  #sharedPause(pauseMs: number): Promise<unknown> {
+    const shared =
       this.#pauses.get(pauseMs) ??
       delay(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
-    this.#pauses.set(pauseMs, pause)
-    return pause
+    this.#pauses.set(pauseMs, shared)
+    return shared
   }
 
   /** Resolves when somebody can be asked by bitswap, or soon after the signal aborts. Bitswap takes much processor time for blocks that no peer has. */
@@ -299,12 +300,12 @@ export class Exchange {
     void this.#askSourcesAgain(cid, ended.signal)
     const { hasOtherPeers } = this.#components
     if (hasOtherPeers === undefined) return
-    let attemptMs = FIRST_ATTEMPT_MS
+    const attemptTime = new Backoff(FIRST_ATTEMPT_MS, LONGEST_ATTEMPT_MS)
     try {
       while (!ended.signal.aborted) {
         await this.#otherPeers(hasOtherPeers, ended.signal)
         if (ended.signal.aborted) return
-        const attempt = AbortSignal.any([ended.signal, AbortSignal.timeout(attemptMs)])
+        const attempt = AbortSignal.any([ended.signal, AbortSignal.timeout(attemptTime.next())])
         try {
           this.#settle(key, await this.#attempt(cid, attempt))
           return
@@ -312,8 +313,7 @@ export class Exchange {
           if (ended.signal.aborted) return
           if (!attempt.aborted) throw error
         }
-        attemptMs = Math.min(attemptMs * 2, LONGEST_ATTEMPT_MS)
-        await delay(BETWEEN_ATTEMPTS_MS, undefined, { signal: ended.signal }).catch(() => undefined)
+        await pause(BETWEEN_ATTEMPTS_MS, ended.signal)
       }
     } catch (error) {
       for (const { reject } of waiting) reject(error)

@@ -1,6 +1,7 @@
 /** Decides from the reports of other nodes which IPv4 address they see this node at. Used by `outer-address.ts`. */
 
 import { isIPv4 } from 'node:net'
+import { BoundedMap } from '@quorate/base'
 import { isPublicIp } from '../transport/address-guard.ts'
 import { networkOf } from '../transport/ip-network.ts'
 
@@ -10,15 +11,12 @@ const MIN_NETWORKS = 2
 
 export class Observations {
   /** The last report from each network. The oldest is first. */
-  readonly #reports = new Map<string, string>()
+  readonly #reports = new BoundedMap<string, string>(MAX_NETWORKS)
 
   /** A network has one vote, however many nodes it has. A node in a private network does not see the outer address. */
   add(observerIp: string, observedIp: string): void {
     if (!isIPv4(observerIp) || !isPublicIp(observerIp) || !isIPv4(observedIp)) return
-    const network = networkOf(observerIp)
-    this.#reports.delete(network)
-    this.#reports.set(network, observedIp)
-    if (this.#reports.size > MAX_NETWORKS) this.#reports.delete(this.#reports.keys().next().value!)
+    this.#reports.set(networkOf(observerIp), observedIp)
   }
 
   /** Whether the latest report names the agreed address. */

@@ -6,9 +6,9 @@
  */
 
 import { once } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { Connection, IdentifyResult, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { pause, Tasks } from '@quorate/base'
 import { hostOf } from '@quorate/wire/hosts'
 import { isPublicIp } from '../transport/address-guard.ts'
 import { networkOf } from '../transport/ip-network.ts'
@@ -51,11 +51,10 @@ export class OuterAddress {
   readonly #observations = new Observations()
   /** The connected servers with their protocols. The one that was asked last is at the end. */
   readonly #servers = new Map<Connection, string>()
-  readonly #stopped = new AbortController()
+  readonly #tasks = new Tasks()
   #woken = new AbortController()
   #doubtedAtMs = Number.NEGATIVE_INFINITY
   #finding: OuterFinding | undefined
-  #running: Promise<void> | undefined
 
   constructor(components: OuterAddressComponents) {
     this.#components = components
@@ -71,12 +70,11 @@ export class OuterAddress {
 
   async start(): Promise<void> {
     await this.#components.autoNat.start()
-    this.#running = this.#run()
+    this.#tasks.run((signal) => this.#run(signal))
   }
 
-  async stop(): Promise<void> {
-    this.#stopped.abort()
-    await this.#running
+  stop(): Promise<void> {
+    return this.#tasks.stop()
   }
 
   /** Ends the pause before the next check. */
@@ -103,13 +101,12 @@ export class OuterAddress {
     if (isInDoubt || agreed !== before) this.checkSoon()
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stopped
+  async #run(signal: AbortSignal): Promise<void> {
     const { firstPauseMs = FIRST_PAUSE_MS } = this.#components
     const longestPauseMs = LONGEST_PAUSE_FACTOR * firstPauseMs
     let pauseMs = firstPauseMs
     while (!signal.aborted) {
-      await delay(pauseMs, undefined, { signal: AbortSignal.any([signal, this.#woken.signal]) }).catch(() => undefined)
+      await pause(pauseMs, AbortSignal.any([signal, this.#woken.signal]))
       const wasWoken = this.#woken.signal.aborted
       this.#woken = new AbortController()
       if (signal.aborted) return
@@ -123,7 +120,7 @@ export class OuterAddress {
       else pauseMs = wasWoken ? firstPauseMs : 2 * pauseMs
       pauseMs = Math.min(pauseMs, longestPauseMs)
       // Reports that keep changing must not keep the node busy.
-      await delay(firstPauseMs, undefined, { signal }).catch(() => undefined)
+      await pause(firstPauseMs, signal)
     }
   }
 

@@ -10,9 +10,8 @@
 
 import { randomInt } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
-import { setTimeout as delay } from 'node:timers/promises'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import { Activity, Backoff, errorMessage, pause, Tasks } from '@quorate/base'
 import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
 import { inlineBytes } from '../../dag/cids.ts'
 import type { StoredPin } from '../store/pin-store.ts'
@@ -82,13 +81,14 @@ const NEVER_SWEPT: SweepState = {
 export class Announcer implements BackgroundWorker {
   readonly #components: AnnouncerComponents
   readonly #init: Required<AnnouncerInit>
-  readonly #stopped = new AbortController()
+  readonly #tasks = new Tasks()
   readonly #activity = new Activity('announcing')
+  readonly #sweepBackoff: Backoff
+  readonly #checkBackoff: Backoff
   readonly #newKeys: RecordQueue
   readonly #sweptKeys: RecordQueue
   readonly #unlisted: { readonly pin: StoredPin; readonly rank: number }[] = []
   #listing: Promise<void> | undefined
-  #running: Promise<unknown> | undefined
   #state = NEVER_SWEPT
   #counts: AnnounceStatus = {
     announced: 0,
@@ -104,7 +104,6 @@ export class Announcer implements BackgroundWorker {
   /** False while a sweep runs that only renews records. */
   #isCatchingUp = false
   #sweepPauseMs = 0
-  #checkPauseMs = 0
   #checkAtMs = 0
   /** What the last check has found wrong. Empty if nothing, and undefined if there was none since the last sweep began. */
   #fault: string | undefined
@@ -119,8 +118,10 @@ export class Announcer implements BackgroundWorker {
       keysInMemory: KEYS_IN_MEMORY,
       ...init
     }
-    setMaxListeners(0, this.#stopped.signal)
-    const shared = { dht: components.dht, firstRetryMs: this.#init.firstRetryMs, signal: this.#stopped.signal }
+    this.#sweepBackoff = new Backoff(this.#init.firstRetryMs, LONGEST_SWEEP_PAUSE_MS)
+    this.#checkBackoff = new Backoff(this.#init.firstRetryMs, SHORT_CHECK_PAUSE_MS)
+    setMaxListeners(0, this.#tasks.signal)
+    const shared = { dht: components.dht, firstRetryMs: this.#init.firstRetryMs, signal: this.#tasks.signal }
     this.#newKeys = new RecordQueue({
       ...shared,
       regions: () => NEW_PIN_REGIONS,
@@ -157,12 +158,11 @@ export class Announcer implements BackgroundWorker {
     const saved = this.#components.loadState() ?? NEVER_SWEPT
     this.#state = { ...saved, isOwed: saved.isOwed || saved.hasWaitingPins }
     this.#sampledCount = saved.sample.length
-    this.#running = Promise.all([this.#keepSweeping(), this.#keepChecking()])
+    this.#tasks.run(() => Promise.all([this.#keepSweeping(), this.#keepChecking()]))
   }
 
   async stop(): Promise<void> {
-    this.#stopped.abort()
-    await Promise.all([this.#running, this.#listing, this.#newKeys.ended(), this.#sweptKeys.ended()])
+    await Promise.all([this.#tasks.stop(), this.#listing, this.#newKeys.ended(), this.#sweptKeys.ended()])
     if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
   }
 
@@ -184,7 +184,7 @@ export class Announcer implements BackgroundWorker {
    * after a crash sweeps.
    */
   add(pin: StoredPin): void {
-    if (this.#stopped.signal.aborted) return
+    if (this.#tasks.signal.aborted) return
     if (!this.#state.hasWaitingPins) void this.#save({ hasWaitingPins: true })
     const rank = 2 * ++this.#pinCount
     // The content of one large pin leaves room for the roots of others.
@@ -228,7 +228,7 @@ export class Announcer implements BackgroundWorker {
         if (this.#newKeys.size >= this.#init.keysInMemory) throw new Error('too many blocks wait')
         this.#newKeys.add(multihash, rank)
       }
-      await this.#components.content.listInside(pin, enqueue, this.#stopped.signal).catch(() => this.#owe())
+      await this.#components.content.listInside(pin, enqueue, this.#tasks.signal).catch(() => this.#owe())
     }
     this.#listing = undefined
   }
@@ -273,8 +273,8 @@ export class Announcer implements BackgroundWorker {
 
   /** Resolves to false when the announcer stops. */
   async #tick(): Promise<boolean> {
-    const { signal } = this.#stopped
-    await delay(Math.min(1000, this.#init.firstRetryMs), undefined, { signal }).catch(() => undefined)
+    const { signal } = this.#tasks
+    await pause(Math.min(1000, this.#init.firstRetryMs), signal)
     if (this.#state.hasWaitingPins && !this.#hasWaitingPins) await this.#save({ hasWaitingPins: false })
     if (!signal.aborted) this.#startListing()
     return !signal.aborted
@@ -297,18 +297,18 @@ export class Announcer implements BackgroundWorker {
       try {
         await this.#sweep()
       } catch (error) {
-        if (this.#stopped.signal.aborted) return
+        if (this.#tasks.signal.aborted) return
         this.#activity.fail(error)
         this.#logFailure()
       }
       endedAtMs = performance.now()
-      this.#sweepPauseMs = Math.min(LONGEST_SWEEP_PAUSE_MS, 2 * this.#sweepPauseMs || this.#init.firstRetryMs)
+      this.#sweepPauseMs = this.#sweepBackoff.next()
     } while (await this.#tick())
   }
 
   async #sweep(): Promise<void> {
     const { content, logger } = this.#components
-    const { signal } = this.#stopped
+    const { signal } = this.#tasks
     const isNew = this.#state.position === POSITIONS
     this.#isCatchingUp = this.#state.isOwed || !isNew
     // The old sample stays if nothing is wrong, so that the checks go on. New keys replace it, unless too few are left.
@@ -341,7 +341,7 @@ export class Announcer implements BackgroundWorker {
     if (this.#isCatchingUp || this.#state.sample.length === 0) this.#fault = undefined
     this.#isCatchingUp = false
     this.#checkAtMs = 0
-    this.#checkPauseMs = 0
+    this.#checkBackoff.reset()
     this.#activity.finish()
     const lastSweepMs = Date.now() - this.#state.startedAtMs
     this.#counts = { ...this.#counts, lastSweepMs }
@@ -357,29 +357,32 @@ export class Announcer implements BackgroundWorker {
       const { startedAtMs } = this.#state
       const before = this.#fault
       this.#checkAtMs = Number.POSITIVE_INFINITY
-      let fault: string
       try {
-        fault = await this.#check(() => this.#state.startedAtMs === startedAtMs)
+        this.#noteCheck(await this.#check(() => this.#state.startedAtMs === startedAtMs), before)
         failures = 0
       } catch (error) {
-        if (this.#stopped.signal.aborted) return
-        fault = errorMessage(error)
-        if (++failures < FAILURES_TO_REPORT) {
-          this.#checkAtMs = performance.now() + failures * this.#init.firstRetryMs
-          continue
-        }
+        if (this.#tasks.signal.aborted) return
+        if (++failures < FAILURES_TO_REPORT) this.#checkAtMs = performance.now() + failures * this.#init.firstRetryMs
+        else this.#noteCheck(errorMessage(error), before)
       }
-      this.#fault = fault
-      const { fewestServers, isOwed } = this.#state
-      const isWell = fault === '' && !isOwed
-      if (isWell && this.#refusedCount === 0) this.#sweepPauseMs = this.#init.firstRetryMs
-      this.#checkPauseMs = Math.min(SHORT_CHECK_PAUSE_MS, 2 * this.#checkPauseMs || this.#init.firstRetryMs)
-      const pauseMs = isWell && fewestServers === REPLICATION ? this.#init.checkIntervalMs : this.#checkPauseMs
-      this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + pauseMs)
-      const note = fewestServers < REPLICATION ? { note: smallDht(fewestServers) } : {}
-      if (fault === '' && before !== '') this.#components.logger.info(note, 'found its own records in the DHT')
-      this.#logFailure()
     }
+  }
+
+  /** Plans the next check. @param before - the fault when this check began */
+  #noteCheck(fault: string, before: string | undefined): void {
+    this.#fault = fault
+    const { fewestServers, isOwed } = this.#state
+    const isWell = fault === '' && !isOwed
+    if (isWell && this.#refusedCount === 0) {
+      this.#sweepBackoff.reset()
+      this.#sweepPauseMs = this.#sweepBackoff.next()
+    }
+    const shortMs = this.#checkBackoff.next()
+    const pauseMs = isWell && fewestServers === REPLICATION ? this.#init.checkIntervalMs : shortMs
+    this.#checkAtMs = Math.min(this.#checkAtMs, performance.now() + pauseMs)
+    const note = fewestServers < REPLICATION ? { note: smallDht(fewestServers) } : {}
+    if (fault === '' && before !== '') this.#components.logger.info(note, 'found its own records in the DHT')
+    this.#logFailure()
   }
 
   /** Looks up some of the records, and demands a sweep if they need one. Returns what is wrong, or an empty text. */
@@ -388,13 +391,13 @@ export class Announcer implements BackgroundWorker {
     const { sample, fewestServers } = this.#state
     const first = randomInt(sample.length)
     const keys = [...sample.slice(first), ...sample.slice(0, first)].slice(0, CHECKED_KEYS)
-    const checks = await Promise.all(keys.map((multihash) => dht.check(multihash, this.#stopped.signal)))
+    const checks = await Promise.all(keys.map((multihash) => dht.check(multihash, this.#tasks.signal)))
     const missing = checks.filter(({ copies }) => copies === 0).length
     const weak = checks.filter(({ copies, answers }) => copies < answers / 2).length
     const hasGrown = checks.every(({ named }) => named > fewestServers)
     if ((hasGrown || weak >= checks.length / 2) && isSameSweep()) this.#owe()
     this.#counts = { ...this.#counts, foundRatio: 1 - missing / checks.length }
-    if (missing > 0) this.#checkPauseMs = 0
+    if (missing > 0) this.#checkBackoff.reset()
     return missing === 0 ? '' : `the DHT lacks ${missing} of the ${checks.length} records that it has looked up`
   }
 }

@@ -5,6 +5,7 @@
  * Servers also name dead ones. The 20 closest names, dead or not, therefore mark how far the lookup has seen.
  */
 
+import { Wakeup } from '@quorate/base'
 import type { DhtAnswer, NamedPeer } from './dht-messages.ts'
 import { closestTo, commonPrefixBits, keyOfMultihash } from './key-space.ts'
 
@@ -77,13 +78,12 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
     closestTo(key, [...candidates.values()].filter(keep), REPLICATION)
   const count = (state: Candidate['state']): number => [...candidates.values()].filter((c) => c.state === state).length
 
-  let changed = Promise.withResolvers<void>()
-  const wake = (): void => changed.resolve()
+  const changed = new Wakeup()
   const ask = async (candidate: Candidate): Promise<void> => {
     candidate.state = 'asked'
     const timer = setTimeout(() => {
       candidate.state = 'late'
-      wake()
+      changed.wake()
     }, init.patienceMs ?? PATIENCE_MS)
     try {
       for (const peer of (await init.ask(candidate.server)).closer) note(serverOf(peer)).isNamed = true
@@ -93,35 +93,25 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
       candidate.state = 'dead'
     }
     clearTimeout(timer)
-    wake()
+    changed.wake()
   }
 
   for (const seed of init.seeds) note(seed)
-  signal.addEventListener('abort', wake)
-  try {
-    for (let requests = 0; ; changed = Promise.withResolvers()) {
-      signal.throwIfAborted()
-      const alive = closest(({ state }) => state !== 'dead')
-      const prompt = alive.filter(({ state }) => state !== 'late')
-      const needed = init.asksAll ? prompt : prompt.slice(0, WITNESSES)
-      // Who wants all answers waits for at least half of them.
-      const least = init.asksAll ? Math.max(WITNESSES, alive.length / 2) : WITNESSES
-      if (needed.length >= Math.min(least, alive.length) && needed.every(({ state }) => state === 'answered')) break
-      const [asked, late] = [count('asked'), count('late')]
-      // Until a server has named others, asking more would only open connections far from the key.
-      const width = init.asksAll && prompt[0]?.state === 'answered' ? REPLICATION : CONCURRENT_REQUESTS
-      const room = Math.min(width - asked, MAX_OPEN_REQUESTS - asked - late, MAX_REQUESTS - requests)
-      const next = (init.asksAll ? prompt : prompt.slice(0, WITNESSES + 1))
-        .filter(({ state }) => state === 'new')
-        .slice(0, Math.max(0, room))
-      if (next.length + asked + late === 0)
-        throw new Error(`a lookup in the DHT did not end after ${requests} requests`)
-      requests += next.length
-      for (const candidate of next) void ask(candidate)
-      await changed.promise
-    }
-  } finally {
-    signal.removeEventListener('abort', wake)
+  for (let requests = 0; ; await changed.wait(undefined, signal)) {
+    signal.throwIfAborted()
+    const alive = closest(({ state }) => state !== 'dead')
+    const prompt = alive.filter(({ state }) => state !== 'late')
+    if (hasEnough(prompt, alive.length, init.asksAll === true)) break
+    const [asked, late] = [count('asked'), count('late')]
+    // Until a server has named others, asking more would only open connections far from the key.
+    const width = init.asksAll && prompt[0]?.state === 'answered' ? REPLICATION : CONCURRENT_REQUESTS
+    const room = Math.min(width - asked, MAX_OPEN_REQUESTS - asked - late, MAX_REQUESTS - requests)
+    const next = (init.asksAll ? prompt : prompt.slice(0, WITNESSES + 1))
+      .filter(({ state }) => state === 'new')
+      .slice(0, Math.max(0, room))
+    if (next.length + asked + late === 0) throw new Error(`a lookup in the DHT did not end after ${requests} requests`)
+    requests += next.length
+    for (const candidate of next) void ask(candidate)
   }
 
   const named = closest(({ isNamed }) => isNamed)
@@ -135,4 +125,12 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
     horizonBits: last === undefined ? -1 : commonPrefixBits(key, last.key),
     isDoubtful: last !== undefined && named.filter(({ state }) => state !== 'dead').length < REPLICATION / 5
   }
+}
+
+/** @param prompt - the closest candidates that are neither dead nor late */
+function hasEnough(prompt: readonly Candidate[], aliveCount: number, asksAll: boolean): boolean {
+  const needed = asksAll ? prompt : prompt.slice(0, WITNESSES)
+  // Who wants all answers waits for at least half of them.
+  const least = asksAll ? Math.max(WITNESSES, aliveCount / 2) : WITNESSES
+  return needed.length >= Math.min(least, aliveCount) && needed.every(({ state }) => state === 'answered')
 }

@@ -7,7 +7,7 @@ import type { Connection, Libp2p, PeerId, PeerInfo } from '@libp2p/interface'
 import { peerIdFromMultihash } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { ByteWriter, Deadline } from '@quorate/base'
+import { BoundedMap, ByteWriter, Deadline, Semaphore, untilAborted } from '@quorate/base'
 import * as Digest from 'multiformats/hashes/digest'
 import { lookUp, type Neighbourhood, REPLICATION, type Server, serverOf } from './dht-lookup.ts'
 import { type DhtAnswer, decodeAnswer, findNode, getProviders, type NamedPeer } from './dht-messages.ts'
@@ -37,11 +37,10 @@ export class DhtServers {
   readonly #libp2p: Libp2p
   readonly #protocol: string
   /** By name. The last one has answered last. */
-  readonly #known = new Map<string, Server>()
-  readonly #deadUntilMs = new Map<string, number>()
+  readonly #known = new BoundedMap<string, Server>(MAX_REMEMBERED)
+  readonly #deadUntilMs = new BoundedMap<string, number>(MAX_REMEMBERED)
   readonly #dials = new Map<string, Promise<Connection>>()
-  readonly #waitingDials: (() => void)[] = []
-  #runningDials = 0
+  readonly #dialSlots = new Semaphore(CONCURRENT_DIALS)
   #answeredAtMs = 0
 
   private constructor(libp2p: Libp2p, protocol: string) {
@@ -108,7 +107,7 @@ export class DhtServers {
       stream.abort(ANSWERED)
       this.#deadUntilMs.delete(server.name)
       const addresses = connection.direction === 'outbound' ? [connection.remoteAddr.bytes] : server.addresses
-      if (addresses.length > 0) remember(this.#known, server.name, { ...server, addresses })
+      if (addresses.length > 0) this.#known.set(server.name, { ...server, addresses })
       this.#answeredAtMs = performance.now()
       return { closer: closer.filter(({ id }) => !id.equals(this.#libp2p.peerId.toMultihash().bytes)), providers }
     } catch (error) {
@@ -169,15 +168,15 @@ export class DhtServers {
     const id = idOf(server)
     const open = this.#libp2p.getConnections(id).find(({ status }) => status === 'open')
     if (open !== undefined) return open
-    const dial = this.#dials.get(server.name) ?? this.#dial(server, id, isUrgent)
+    const running = this.#dials.get(server.name)
+    if (running === undefined && this.#dialSlots.waitingCount >= MAX_WAITING_DIALS)
+      throw new Error('too many dials to the DHT wait')
+    const dial = running ?? this.#dialSlots.run(() => this.#dial(server, id), isUrgent)
     this.#dials.set(server.name, dial)
     return await dial.finally(() => this.#dials.delete(server.name))
   }
 
-  async #dial(server: Server, id: PeerId, isUrgent: boolean): Promise<Connection> {
-    if (this.#waitingDials.length >= MAX_WAITING_DIALS) throw new Error('too many dials to the DHT wait')
-    if (this.#runningDials < CONCURRENT_DIALS) this.#runningDials++
-    else await new Promise<void>((resolve) => this.#waitingDials[isUrgent ? 'unshift' : 'push'](resolve))
+  async #dial(server: Server, id: PeerId): Promise<Connection> {
     const startMs = performance.now()
     try {
       if (this.#libp2p.status !== 'started') throw new Error('the node has stopped')
@@ -197,30 +196,12 @@ export class DhtServers {
       // The network works, so the server is gone or has another address, which other servers can tell.
       if (this.#answeredAtMs > startMs - DIAL_TIMEOUT_MS) this.#known.delete(server.name)
       throw error
-    } finally {
-      const next = this.#waitingDials.shift()
-      if (next === undefined) this.#runningDials--
-      else next()
     }
   }
 
   #noteDead({ name }: Server): void {
-    remember(this.#deadUntilMs, name, performance.now() + DEAD_MS)
+    this.#deadUntilMs.set(name, performance.now() + DEAD_MS)
   }
-}
-
-function remember<T>(map: Map<string, T>, name: string, value: T): void {
-  map.delete(name)
-  map.set(name, value)
-  if (map.size > MAX_REMEMBERED) map.delete(map.keys().next().value as string)
-}
-
-/** Stops waiting for work that others share. */
-async function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  const aborted = Promise.withResolvers<never>()
-  const onAbort = (): void => aborted.reject(signal?.reason)
-  signal?.addEventListener('abort', onAbort)
-  return await Promise.race([work, aborted.promise]).finally(() => signal?.removeEventListener('abort', onAbort))
 }
 
 const idOf = ({ id }: NamedPeer): PeerId => peerIdFromMultihash(Digest.decode(id))

@@ -5,6 +5,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { Lock } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 
 const VERSION = 1
@@ -15,7 +16,7 @@ export class KnownPeers {
   /** The bootstrap nodes. A list that has none in common with the earlier one may belong to another network, which must not be mixed with that one. */
   readonly #network: string
   #addresses: readonly string[] = []
-  #saving: Promise<void> = Promise.resolve()
+  readonly #saving = new Lock()
 
   constructor(path: string, bootstrapMultiaddrs: readonly string[]) {
     this.#path = path
@@ -40,10 +41,9 @@ export class KnownPeers {
   /** Earlier peers stay as far as there is room, so that a time without a network does not empty the file. Never rejects. */
   save(connected: readonly string[]): Promise<void> {
     const addresses = [...new Set([...connected, ...this.#addresses])].slice(0, MAX_PEERS)
-    if (addresses.every((address) => this.#addresses.includes(address))) return this.#saving
+    if (addresses.every((address) => this.#addresses.includes(address))) return this.#saving.idle()
     this.#addresses = addresses
     const text = JSON.stringify({ version: VERSION, network: this.#network, addresses })
-    this.#saving = this.#saving.then(() => replaceFile(this.#path, text, { mode: 0o600 })).catch(() => undefined)
-    return this.#saving
+    return this.#saving.run(() => replaceFile(this.#path, text, { mode: 0o600 })).catch(() => undefined)
   }
 }

@@ -1,8 +1,7 @@
 /** Gets and puts IPNS records (https://specs.ipfs.tech/ipns/ipns-record/) in the DHT and at the routers. Not used in a private network. */
 
-import { setTimeout as delay } from 'node:timers/promises'
 import type { KadDHT } from '@libp2p/kad-dht'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, pause } from '@quorate/base'
 import { ipnsValidator } from 'ipns/validator'
 import { IpfsRequestError } from '../../errors.ts'
 import { parseName } from '../../name-key.ts'
@@ -50,9 +49,9 @@ export async function getNameRecords(routing: NameRouting, name: string, signal:
     }
   }
   const asked = routing.routers.map(async (router) => add(await router.getRecord(parseName(name), lookup)))
-  const enough = first.promise.then(() => delay(LATER_RECORDS_MS, undefined, { signal: lookup })).catch(() => undefined)
+  const enough = first.promise.then(() => pause(LATER_RECORDS_MS, lookup))
   const dht = overDht()
-  const withoutRouters = Promise.allSettled([dht, first.promise, delay(ROUTER_MS, undefined, { signal: lookup })])
+  const withoutRouters = Promise.allSettled([dht, first.promise, pause(ROUTER_MS, lookup)])
   await Promise.race([Promise.allSettled([dht, ...asked]), withoutRouters, enough])
   clearTimeout(timer)
   ended.abort()
@@ -73,7 +72,7 @@ export async function putNameRecord(
   })
   const timeout = AbortSignal.timeout(PUT_TIMEOUT_MS)
   const put = AbortSignal.any([signal, timeout])
-  const routerTime = delay(ROUTER_MS, undefined, { ref: false })
+  const routerTime = pause(ROUTER_MS, undefined, { ref: false })
   const puts = [
     routing.sender.put(key, record, put),
     ...routing.routers.map((router) => router.putRecord(parseName(name), record, put))

@@ -3,7 +3,7 @@
  * any server has taken it. A record that has reached few servers is therefore sent again as soon as a lookup finds more.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '@quorate/base'
 import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { putValue } from './dht-messages.ts'
 import type { DhtServers } from './dht-servers.ts'
@@ -85,7 +85,7 @@ export class NameSender {
   async #retry(): Promise<void> {
     const signal = this.#stopped
     this.#isRetrying = true
-    while (this.#kept.size > 0 && (await delay(this.#retryMs, true, { signal }).catch(() => false))) {
+    while (this.#kept.size > 0 && (await pause(this.#retryMs, signal))) {
       const [first] = this.#kept.values()
       const found = first && (await this.#servers.closest(first.key, signal).catch(() => undefined))
       for (const [name, kept] of this.#kept) {

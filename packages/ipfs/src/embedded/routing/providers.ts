@@ -6,7 +6,7 @@
 
 import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { Semaphore } from '@quorate/base'
+import { Deadline, Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
 import type { Trust } from '../transport/address-guard.ts'
@@ -114,23 +114,17 @@ export class Providers {
 }
 
 /** Runs a task in one of the slots. Its time begins when it has the slot. */
-async function limited<T>(
+function limited<T>(
   slots: Semaphore,
   timeoutMs: number,
   signal: AbortSignal,
   task: (signal: AbortSignal) => Promise<T>
 ): Promise<T> {
-  const release = await slots.acquire()
-  const timeout = new AbortController()
-  const timer = setTimeout(() => timeout.abort(new BadAnswerError('did not answer in time')), timeoutMs)
-  try {
+  return slots.run(async () => {
     signal.throwIfAborted()
-    return await task(AbortSignal.any([signal, timeout.signal]))
-  } catch (error) {
-    timeout.signal.throwIfAborted()
-    throw error
-  } finally {
-    clearTimeout(timer)
-    release()
-  }
+    using deadline = new Deadline(timeoutMs, signal, () => new BadAnswerError('did not answer in time'))
+    return await task(deadline.signal).catch((error: unknown) => {
+      throw deadline.signal.aborted && !signal.aborted ? deadline.signal.reason : error
+    })
+  })
 }

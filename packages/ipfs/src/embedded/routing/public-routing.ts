@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import type { Libp2p } from '@libp2p/interface'
 import type { KadDHT } from '@libp2p/kad-dht'
+import { pause, Tasks } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import type { AddressGuard } from '../transport/address-guard.ts'
@@ -27,10 +28,9 @@ export class PublicRouting {
   readonly #providers: Providers
   readonly #names: NameRouting
   readonly #known: KnownPeers
-  readonly #stopped = new AbortController()
+  readonly #tasks = new Tasks()
   /** The connected peers that answer queries of the DHT. */
   readonly #dhtPeers = new Set<string>()
-  #timer: NodeJS.Timeout | undefined
 
   constructor(libp2p: Libp2p, guard: AddressGuard, init: EmbeddedNodeInit) {
     this.bootstrapMultiaddrs = init.bootstrapMultiaddrs ?? BOOTSTRAP_MULTIADDRS
@@ -42,7 +42,7 @@ export class PublicRouting {
     const servers = DhtServers.of(libp2p, AMINO_DHT_PROTOCOL)
     this.#providers = new Providers({ libp2p, http: this.#http, routers, servers })
     const { dht } = libp2p.services as { dht: KadDHT }
-    const sender = new NameSender(servers, this.#stopped.signal)
+    const sender = new NameSender(servers, this.#tasks.signal)
     this.#names = { dht, sender, hasDhtPeers, routers: routers.filter((router) => router.hasNames) }
     this.#known = new KnownPeers(join(init.folder, 'dht-peers.json'), this.bootstrapMultiaddrs)
     libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols, connection } }) => {
@@ -63,23 +63,20 @@ export class PublicRouting {
   /** Connects to the remembered peers of the DHT, in the background. */
   redial(): void {
     for (const address of this.#known.addresses)
-      this.#providers.connect(address, this.#stopped.signal).catch(() => undefined)
+      this.#providers.connect(address, this.#tasks.signal).catch(() => undefined)
   }
 
   async start(): Promise<void> {
     for (const router of this.#routers) router.start()
     await this.#known.load()
     this.redial()
-    const save = (): void => {
-      void this.#savePeers()
-      this.#timer = setTimeout(save, SAVE_INTERVAL_MS)
-    }
-    this.#timer = setTimeout(save, FIRST_SAVE_MS)
+    this.#tasks.run(async (signal) => {
+      for (let ms = FIRST_SAVE_MS; await pause(ms, signal); ms = SAVE_INTERVAL_MS) void this.#savePeers()
+    })
   }
 
   async stop(): Promise<void> {
-    clearTimeout(this.#timer)
-    this.#stopped.abort()
+    await this.#tasks.stop()
     for (const router of this.#routers) router.stop()
     this.#http.close()
     await this.#savePeers()

@@ -6,6 +6,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { backoffMs } from '@quorate/base'
 import type { DhtClient } from './dht-client.ts'
 import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { closestTo, keyOfMultihash, MAX_REGION_BITS, multihashNear, positionOf, withBitFlipped } from './key-space.ts'
@@ -134,7 +135,7 @@ export class RecordQueue {
   #pause(error: unknown): void {
     if (this.#init.signal.aborted || performance.now() < this.#pausedUntilMs) return
     this.#failure = error
-    const pauseMs = Math.min(LONGEST_PAUSE_MS, this.#init.firstRetryMs * 2 ** this.#failures++)
+    const pauseMs = backoffMs(this.#init.firstRetryMs, LONGEST_PAUSE_MS, this.#failures++)
     this.#pausedUntilMs = performance.now() + pauseMs
     this.#init.onOutcome({ announced: [], refused: 0, named: REPLICATION })
   }

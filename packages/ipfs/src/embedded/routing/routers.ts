@@ -9,7 +9,7 @@ import type { IncomingMessage } from 'node:http'
 import type { PeerInfo } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { Semaphore } from '@quorate/base'
+import { Backoff, Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
 import { INDEXER_URL } from './public-network.ts'
@@ -50,7 +50,7 @@ export class Router {
   #problem: string | undefined
   /** Aborted, with the failure as its reason, while the router gets only probes. */
   #usable = new AbortController()
-  #pauseMs = FIRST_PAUSE_MS
+  readonly #backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
   /** When the next probe begins. -Infinity while one runs. */
   #probeAtMs = Number.POSITIVE_INFINITY
   #timer: NodeJS.Timeout | undefined
@@ -135,7 +135,7 @@ export class Router {
     const startMs = performance.now()
     try {
       const response = await this.#request(path, headers, AbortSignal.any([signal, usable]), body)
-      this.#pauseMs = FIRST_PAUSE_MS
+      this.#backoff.reset()
       if (this.#problem !== undefined) this.#probeIn(FIRST_PAUSE_MS)
       return response
     } catch (error) {
@@ -171,8 +171,7 @@ export class Router {
     this.#problem = reasonOf(error)
     if (isResting) this.#usable.abort(new BadAnswerError(this.#problem))
     else if (this.#usable.signal.aborted) this.#usable = new AbortController()
-    this.#probeIn(this.#pauseMs)
-    this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS)
+    this.#probeIn(this.#backoff.next())
   }
 
   /** An earlier probe stays. */

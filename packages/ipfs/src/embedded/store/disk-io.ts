@@ -6,11 +6,10 @@
  * is given up, and gets no call until all have ended. A call that has thrown may still take effect.
  */
 
-import { addAbortListener } from 'node:events'
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Semaphore } from '@quorate/base'
+import { Semaphore, untilAborted } from '@quorate/base'
 import { type DiskSpace, spaceOf, thisSystem } from '@quorate/base/disk'
 import { IpfsUnavailableError } from '../../errors.ts'
 import { FileThread } from './file-thread.ts'
@@ -46,10 +45,7 @@ export async function despiteBusyDisks<T>(work: () => T | Promise<T>, signal?: A
       return await work()
     } catch (error) {
       if (!(error instanceof DiskBusyError)) throw error
-      signal?.throwIfAborted()
-      const aborted = Promise.withResolvers<void>()
-      using _listener = signal && addAbortListener(signal, () => aborted.reject(signal.reason))
-      await Promise.race([error.ended, aborted.promise])
+      await untilAborted(error.ended, signal)
       await nextTurn()
     }
   }

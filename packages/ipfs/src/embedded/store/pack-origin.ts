@@ -7,6 +7,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Lock } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import { noteLostPins, readNote } from './folder-notes.ts'
 
@@ -19,8 +20,8 @@ export class PackOrigin {
   /** The highest number of a pack that raises no doubt. */
   #last = 0
   #saved = 0
-  /** Orders the changes of both files. Never rejects. */
-  #changing: Promise<unknown> = Promise.resolve()
+  /** Orders the changes of both files. */
+  readonly #changing = new Lock()
 
   /** @param folder - of the node */
   constructor(folder: string) {
@@ -53,7 +54,7 @@ export class PackOrigin {
 
   /** Resolves when the next start would know it too. */
   noteUnknown(finding: string): Promise<void> {
-    return this.#change(async () => {
+    return this.#changing.run(async () => {
       await noteLostPins(this.#folder)
       await replaceFile(this.#note, `${finding}\n`, { mode: 0o600 })
       this.unknown = finding
@@ -62,7 +63,7 @@ export class PackOrigin {
 
   /** The operator has accepted what was found. @param isCurrent - false if more may have been found since */
   accept(isCurrent: () => boolean): Promise<void> {
-    return this.#change(async () => {
+    return this.#changing.run(async () => {
       if (!isCurrent()) return
       await rm(this.#note, { force: true })
       this.unknown = undefined
@@ -75,17 +76,13 @@ export class PackOrigin {
    */
   async claimUpTo(last: number): Promise<void> {
     this.#last = Math.max(last, Number.isFinite(this.#last) ? this.#last : 0)
-    await this.#change(async () => {
-      const wanted = this.#last
-      if (wanted === this.#saved && (await exists(this.#lastFile))) return
-      await replaceFile(this.#lastFile, `${wanted}\n`, { mode: 0o600 })
-      this.#saved = wanted
-    }).catch(() => undefined)
-  }
-
-  #change(work: () => Promise<void>): Promise<void> {
-    const done = this.#changing.then(work)
-    this.#changing = done.catch(() => undefined)
-    return done
+    await this.#changing
+      .run(async () => {
+        const wanted = this.#last
+        if (wanted === this.#saved && (await exists(this.#lastFile))) return
+        await replaceFile(this.#lastFile, `${wanted}\n`, { mode: 0o600 })
+        this.#saved = wanted
+      })
+      .catch(() => undefined)
   }
 }

@@ -5,9 +5,8 @@
  */
 
 import { fdatasync, type Stats } from 'node:fs'
-import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { Activity, type BackgroundWorker, errorMessage, type WorkerStatus } from '@quorate/base'
+import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import type { RepoStat } from '../../connector.ts'
 import { packChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
@@ -35,31 +34,16 @@ export interface PackSealerComponents {
   readonly repoStat: () => RepoStat
 }
 
-export class PackSealer implements BackgroundWorker {
+export class PackSealer extends LoopWorker {
   readonly #parts: PackSealerComponents
-  readonly #activity = new Activity('tables')
-  readonly #stopping = new AbortController()
-  #running: Promise<void> | undefined
 
   constructor(components: PackSealerComponents) {
+    super('tables')
     this.#parts = components
-    this.#activity.wait('idle', 'it waits for the check of the store')
+    this.activity.wait('idle', 'it waits for the check of the store')
   }
 
-  start(): void {
-    this.#running ??= this.#run(this.#stopping.signal).catch((error: unknown) => this.#activity.fail(error))
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  status(): WorkerStatus {
-    return this.#activity.status()
-  }
-
-  async #run(signal: AbortSignal): Promise<void> {
+  protected async run(signal: AbortSignal): Promise<void> {
     const { blocks } = this.#parts
     // The leaves of later packs were noted when they were stored.
     const firstNew = blocks.newestPack ?? blocks.index.lastPack + 1
@@ -67,7 +51,7 @@ export class PackSealer implements BackgroundWorker {
       let next = blocks.newestPack ?? blocks.index.lastPack + 1
       await this.#sealAll(blocks.packs.sizes.keys(), firstNew, signal)
       for (let waitedMs = 0; waitedMs < ALL_PACKS_INTERVAL_MS; waitedMs += NEW_PACKS_INTERVAL_MS) {
-        await delay(NEW_PACKS_INTERVAL_MS, undefined, { signal })
+        if (!(await pause(NEW_PACKS_INTERVAL_MS, signal))) return
         const packs: number[] = []
         while (next <= blocks.index.lastPack && next !== blocks.newestPack) packs.push(next++)
         if (packs.length > 0) await this.#sealAll(packs, firstNew, signal)
@@ -84,7 +68,7 @@ export class PackSealer implements BackgroundWorker {
       if (isLarge && pack !== blocks.newestPack && blocks.tables.rangeOf(pack) === undefined) wanted.push(pack)
       if (turn.isOver) await turn.pause()
     }
-    this.#activity.begin('packs', wanted.length)
+    this.activity.begin('packs', wanted.length)
     let skipped = 0
     for (const pack of wanted) {
       try {
@@ -92,11 +76,11 @@ export class PackSealer implements BackgroundWorker {
       } catch (error) {
         signal.throwIfAborted()
         skipped++
-        this.#activity.noteError(`cannot append a table to pack ${pack}: ${errorMessage(error)}`)
+        this.activity.noteError(`cannot append a table to pack ${pack}: ${errorMessage(error)}`)
       }
-      this.#activity.advance()
+      this.activity.advance()
     }
-    this.#activity.finish(skipped === 0 ? '' : `packs skipped for lack of space, or for damage: ${skipped}`)
+    this.activity.finish(skipped === 0 ? '' : `packs skipped for lack of space, or for damage: ${skipped}`)
   }
 }
 

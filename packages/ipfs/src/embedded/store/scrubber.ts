@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
-import { Activity, errorMessage } from '@quorate/base'
+import type { Logger, WorkerStatus } from '@quorate/base'
+import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import type { BlockStore } from './block-store.ts'
 import { despiteBusyDisks } from './disk-io.ts'
 import type { Turn } from './pace.ts'
@@ -42,38 +42,26 @@ export interface ScrubInit {
 export const scrubRate = (bytes: number, intervalMs: number): number =>
   Math.min(MOST_BYTES_PER_SECOND, Math.max(LEAST_BYTES_PER_SECOND, (bytes * 1000) / (intervalMs * INTERVAL_SHARE)))
 
-export class Scrubber implements BackgroundWorker {
+export class Scrubber extends LoopWorker {
   readonly #init: ScrubInit
-  readonly #activity = new Activity('scrub')
-  readonly #stopping = new AbortController()
-  #running: Promise<void> | undefined
   /** Describes the pass that runs. */
   #describe: (() => string) | undefined
   #damaged = 0
 
   constructor(init: ScrubInit) {
+    super('scrub')
     this.#init = init
-    if (init.intervalMs === 0) this.#activity.wait('off', 'scrub_interval is 0')
-    else this.#activity.wait('idle', 'it waits for the check of the store')
+    if (init.intervalMs === 0) this.activity.wait('off', 'scrub_interval is 0')
+    else this.activity.wait('idle', 'it waits for the check of the store')
   }
 
-  start(): void {
-    if (this.#init.intervalMs > 0) this.#running ??= this.#run(this.#stopping.signal)
+  override status(): WorkerStatus {
+    return { ...super.status(), ...(this.#describe && { detail: this.#describe() }) }
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  status(): WorkerStatus {
-    return { ...this.#activity.status(), ...(this.#describe && { detail: this.#describe() }) }
-  }
-
-  /** Runs until the signal aborts. Never rejects. */
-  async #run(signal: AbortSignal): Promise<void> {
+  protected async run(signal: AbortSignal): Promise<void> {
     const { blocks, logger, intervalMs } = this.#init
-    while (!signal.aborted) {
+    while (intervalMs > 0 && !signal.aborted) {
       try {
         let progress = loadScrubProgress(blocks.index)
         // The second case follows a clock that was set back.
@@ -87,14 +75,14 @@ export class Scrubber implements BackgroundWorker {
         else {
           const last =
             progress.lastTookMs === undefined ? '' : `the last pass took ${durationOf(progress.lastTookMs)}; `
-          this.#activity.wait('idle', `${last}next pass at ${new Date(dueAtMs).toISOString().slice(0, 19)}Z`)
-          await delay(Math.min(waitMs, LONGEST_WAIT_MS), undefined, { signal })
+          this.activity.wait('idle', `${last}next pass at ${new Date(dueAtMs).toISOString().slice(0, 19)}Z`)
+          await pause(Math.min(waitMs, LONGEST_WAIT_MS), signal)
         }
       } catch (error) {
         if (signal.aborted) return
-        this.#activity.fail(error)
+        this.activity.fail(error)
         logger.warn({ error: errorMessage(error) }, 'cannot compare the blocks with their checksums, will try again')
-        await delay(Math.min(intervalMs, LONGEST_WAIT_MS), undefined, { signal }).catch(() => undefined)
+        await pause(Math.min(intervalMs, LONGEST_WAIT_MS), signal)
       }
     }
   }
@@ -126,7 +114,7 @@ export class Scrubber implements BackgroundWorker {
       return blocks.commit(scrubChanges({ ...progress, pass }))
     }
     this.#damaged = 0
-    this.#activity.begin('blocks read')
+    this.activity.begin('blocks read')
     this.#describe = () => {
       const ms = performance.now() - resumedAtMs
       const realRate = readBytes === 0 ? rate : (readBytes * 1000) / ms
@@ -151,7 +139,7 @@ export class Scrubber implements BackgroundWorker {
     await blocks.commit(
       scrubChanges({ lastBeganAtMs: pass.beganAtMs, lastTookMs: earlierMs + performance.now() - resumedAtMs })
     )
-    this.#activity.finish()
+    this.activity.finish()
     const damaged = this.#damaged
     logger[damaged === 0 ? 'debug' : 'warn']({ damaged }, 'compared all blocks with their checksums')
   }
@@ -172,7 +160,7 @@ export class Scrubber implements BackgroundWorker {
         // A rebuild of the index would bring this garbage back.
         else blocks.tables.revoke(pack)
       }
-      this.#activity.advance()
+      this.activity.advance()
       await onRead(place.offset + place.bytes - end)
       end = place.offset + place.bytes
     }
@@ -194,7 +182,7 @@ export class Scrubber implements BackgroundWorker {
     const cid = cidOfKey(key)
     if (cid === undefined || this.#init.blocks.verify(cid) !== 'damaged') return
     this.#damaged++
-    this.#activity.noteError(`block ${cid} is damaged`)
+    this.activity.noteError(`block ${cid} is damaged`)
   }
 }
 

@@ -7,7 +7,7 @@
  * finally one `result` or `error`. `abort` asks the other thread to stop. Its response is ignored.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, Wakeup } from '@quorate/base'
 import type { IpfsBlock } from '../../connector.ts'
 import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
 
@@ -76,7 +76,7 @@ class StreamSender {
   #batchBytes = 0
   #outstandingBytes = 0
   #flushScheduled = false
-  #wake: (() => void) | undefined
+  readonly #wakeup = new Wakeup()
 
   constructor(port: Port, id: number, owned: boolean, windowBytes: () => number) {
     this.#port = port
@@ -86,31 +86,25 @@ class StreamSender {
   }
 
   async send(source: AsyncIterable<unknown>, signal: AbortSignal): Promise<void> {
-    const stop = () => this.#wake?.()
-    signal.addEventListener('abort', stop)
     try {
       signal.throwIfAborted()
       for await (const item of source) {
         signal.throwIfAborted()
         this.#add(item)
         while (this.#outstandingBytes >= this.#windowBytes()) {
-          await new Promise<void>((resolve) => {
-            this.#wake = resolve
-          })
-          this.#wake = undefined
+          await this.#wakeup.wait(undefined, signal)
           signal.throwIfAborted()
         }
       }
       this.#flush()
     } finally {
-      signal.removeEventListener('abort', stop)
       this.#batch = []
     }
   }
 
   credit(bytes: number): void {
     this.#outstandingBytes -= bytes
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   #add(item: unknown): void {
@@ -181,7 +175,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   #owedBytes = 0
   #ended = false
   #error: unknown
-  #wake: (() => void) | undefined
+  readonly #wakeup = new Wakeup()
 
   constructor(port: Port, id: number, onReturn: () => void) {
     this.#port = port
@@ -195,7 +189,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
       this.#items = [...items]
       this.#next = 0
     } else this.#items.push(...items)
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   end(error?: unknown): void {
@@ -204,7 +198,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
     this.#error = error
     // Items received before a normal end are still returned. After an error they are dropped.
     if (error !== undefined) this.#items = []
-    this.#wake?.()
+    this.#wakeup.wake()
   }
 
   async next(): Promise<IteratorResult<unknown>> {
@@ -226,10 +220,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
         if (error !== undefined) throw error
         return { done: true, value: undefined }
       }
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-      })
-      this.#wake = undefined
+      await this.#wakeup.wait()
     }
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
 import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { Backoff, errorMessage } from '@quorate/base'
 import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
@@ -56,7 +56,7 @@ export class NodeThread {
   #running: Running | undefined
   #stopping = false
   #restart: NodeJS.Timeout | undefined
-  #restartPauseMs = FIRST_RESTART_PAUSE_MS
+  readonly #backoff = new Backoff(FIRST_RESTART_PAUSE_MS, LONGEST_RESTART_PAUSE_MS)
   #lastFailure = 'it has not been started'
   #swarm: ArgumentsOf<Calls['connectSwarm']> | undefined
 
@@ -194,17 +194,15 @@ export class NodeThread {
   }
 
   #onCrash({ sinceMs, cause }: Running): void {
-    if (performance.now() - sinceMs >= STEADY_AFTER_MS) this.#restartPauseMs = FIRST_RESTART_PAUSE_MS
+    if (performance.now() - sinceMs >= STEADY_AFTER_MS) this.#backoff.reset()
     this.#logger.error(
-      { error: cause, restartInMs: this.#restartPauseMs },
+      { error: cause, restartInMs: this.#backoff.ms },
       'the embedded IPFS node has crashed and is being restarted'
     )
     this.#scheduleRestart()
   }
 
   #scheduleRestart(): void {
-    const pauseMs = this.#restartPauseMs
-    this.#restartPauseMs = Math.min(pauseMs * 2, LONGEST_RESTART_PAUSE_MS)
     this.#restart = setTimeout(() => {
       this.#launch().then(
         () => {
@@ -215,13 +213,13 @@ export class NodeThread {
         (error: Error) => {
           if (this.#stopping) return
           this.#logger.error(
-            { error: error.message, restartInMs: this.#restartPauseMs },
+            { error: error.message, restartInMs: this.#backoff.ms },
             'cannot restart the embedded IPFS node, will try again'
           )
           this.#scheduleRestart()
         }
       )
-    }, pauseMs)
+    }, this.#backoff.next())
   }
 
   // --- calls --------------------------------------------------------------------------------------------------------------------------

@@ -8,11 +8,12 @@
 
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
+import { Lock } from '@quorate/base'
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
+import { inBatches } from '../batches.ts'
 import { checksumOf } from '../store/checksum.ts'
 import { type PlaceOnDisk as Place, packPath } from '../store/pack-files.ts'
-import { BlockLocator, type Locate } from './block-locator.ts'
 
 /** Well below the size of the thread pool, in which the log of consensus must not wait. */
 const MAX_READS = 4
@@ -28,8 +29,11 @@ const PLACE_BYTES = 64
 
 const openFile = promisify(open)
 const closeFile = promisify(close)
-/** The last close in each folder. They run one after the other, because they can hang too. */
-const closing = new Map<string, Promise<void>>()
+/** The closes in each folder run one after the other, because they can hang too. */
+const closing = new Map<string, Lock>()
+
+/** The locations of blocks, given as `packCid` makes them. Undefined for a block that is not on disk. */
+export type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
 
 interface OpenPack {
   readonly file: Promise<number>
@@ -41,7 +45,8 @@ interface OpenPack {
 
 export class PackReader {
   readonly #folder: string
-  readonly #locator: BlockLocator
+  /** Resolves to undefined also if the node does not answer. */
+  readonly #locate: (cid: string) => Promise<Place | undefined>
   readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
   /** Reads that wait for one of the running ones to end. False: none is expected to end. */
@@ -60,7 +65,10 @@ export class PackReader {
    */
   constructor(folder: string, locate: Locate, removals?: Int32Array) {
     this.#folder = folder
-    this.#locator = new BlockLocator(locate)
+    this.#locate = inBatches(MAX_WAITING, async (questions) => {
+      const places = await locate(questions.map(({ cid }) => cid)).catch(() => [])
+      for (const [at, { resolve }] of questions.entries()) resolve(places[at])
+    })
     this.#removals = removals
   }
 
@@ -105,7 +113,7 @@ export class PackReader {
   async #find(cid: string): Promise<Place | undefined> {
     // If a block is removed before the answer arrives, this cache is not used again.
     const places = this.#knownPlaces()
-    const place = await this.#locator.find(cid)
+    const place = await this.#locate(cid)
     if (place !== undefined) places?.add(cid, place, PLACE_BYTES)
     return place
   }
@@ -180,9 +188,7 @@ export class PackReader {
 
 function release(pack: OpenPack): void {
   if (--pack.users > 0) return
-  const closed = Promise.resolve(closing.get(pack.folder)).then(async () => closeFile(await pack.file))
-  closing.set(
-    pack.folder,
-    closed.catch(() => undefined)
-  )
+  const lock = closing.get(pack.folder) ?? new Lock()
+  closing.set(pack.folder, lock)
+  lock.run(async () => closeFile(await pack.file)).catch(() => undefined)
 }

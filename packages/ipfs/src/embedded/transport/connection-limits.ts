@@ -160,13 +160,7 @@ export class ConnectionLimits {
     if (this.#components.isKnown(peerOf(address) ?? '')) return await dial()
     if (this.#dialCount >= 5 * this.#limits.dials) throw new Error(`${this.#dialCount} other dials are in progress`)
     this.#dialCount++
-    const release = await this.#dialSlots.acquire()
-    try {
-      return await dial()
-    } finally {
-      this.#dialCount--
-      release()
-    }
+    return await this.#dialSlots.run(dial).finally(() => this.#dialCount--)
   }
 
   /** The peer store is in memory, and a stranger can come with a new ID each time. The routing table needs the entries of DHT servers. */

@@ -1,10 +1,7 @@
-/** Collects questions about single blocks, so that one request asks about many. Used by `block-client.ts` and `block-relay.ts`. */
+/** Collects questions about single blocks, so that one request asks about many. Used by `block-client.ts`, `block-relay.ts` and `pack-reader.ts`. */
 
-import type { CID } from 'multiformats/cid'
-import { MAX_CIDS } from './block-frames.ts'
-
-export interface Question<Answer> {
-  readonly cid: CID
+export interface Question<Cid, Answer> {
+  readonly cid: Cid
   /** Only the first call has an effect. */
   readonly resolve: (answer: Answer) => void
 }
@@ -13,16 +10,17 @@ export interface Question<Answer> {
  * @param answerAll - must resolve every question, and never reject. Only one call runs at a time
  * @returns asks one question
  */
-export function inBatches<Answer>(
-  answerAll: (questions: readonly Question<Answer>[]) => Promise<void>
-): (cid: CID) => Promise<Answer> {
-  const waiting: Question<Answer>[] = []
+export function inBatches<Cid, Answer>(
+  maxCount: number,
+  answerAll: (questions: readonly Question<Cid, Answer>[]) => Promise<void>
+): (cid: Cid) => Promise<Answer> {
+  const waiting: Question<Cid, Answer>[] = []
   let isScheduled = false
   const schedule = (): void => {
     if (isScheduled || waiting.length === 0) return
     isScheduled = true
     setImmediate(() => {
-      void answerAll(waiting.splice(0, MAX_CIDS)).finally(() => {
+      void answerAll(waiting.splice(0, maxCount)).finally(() => {
         isScheduled = false
         schedule()
       })
