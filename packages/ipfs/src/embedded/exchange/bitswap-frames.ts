@@ -5,10 +5,11 @@
  * @see https://specs.ipfs.tech/bitswap-protocol/
  */
 
-import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import { ByteReader, ByteWriter } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { hashFunctionOf, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
+import { bytesField, fieldsOf, valuesOf, varintField } from '../protobuf.ts'
 
 export const BITSWAP_PROTOCOL = '/ipfs/bitswap/1.2.0'
 
@@ -26,21 +27,11 @@ const PREFIX = 1
 const DATA = 2
 const PRESENCE_CID = 1
 const PRESENCE_TYPE = 2
-/** Wire types of Protocol Buffers. Bitswap uses no others. */
-const VARINT = 0
-const BYTES = 2
 /** A shorter digest could be found by trial. */
 const MIN_DIGEST_BYTES = 20
 
-const field = (number: number, bytes: Uint8Array): Uint8Array =>
-  new ByteWriter(16 + bytes.length)
-    .u8((number << 3) | BYTES)
-    .bytes(bytes)
-    .finish()
-
 /** Fields with the value 1. */
-const flags = (...numbers: number[]): Uint8Array =>
-  Uint8Array.from(numbers.flatMap((number) => [(number << 3) | VARINT, 1]))
+const flags = (...numbers: number[]): Uint8Array => Buffer.concat(numbers.map((number) => varintField(number, 1)))
 
 const REQUESTS = {
   /** A node that lacks the block does not answer. */
@@ -53,29 +44,28 @@ const REQUESTS = {
 
 export type Request = keyof typeof REQUESTS
 
-const frameOf = (wantlist: Uint8Array): Uint8Array => new ByteWriter().bytes(field(WANTLIST, wantlist)).finish()
+const frameOf = (wantlist: Uint8Array): Uint8Array => new ByteWriter().bytes(bytesField(WANTLIST, wantlist)).finish()
 
 /** A message with one request for each block, with its length before it. */
 export function encodeWants(cids: readonly CID[], request: Request = 'silent'): Uint8Array {
-  const entries = cids.map((cid) => field(ENTRY, Buffer.concat([field(ENTRY_CID, cid.bytes), REQUESTS[request]])))
+  const entries = cids.map((cid) => bytesField(ENTRY, bytesField(ENTRY_CID, cid.bytes), REQUESTS[request]))
   return frameOf(Buffer.concat(entries))
 }
 
 /** The requests of a message, as messages of their own with their lengths before them. @throws {MalformedError} */
 export function* requestsOf(message: Uint8Array): Generator<Uint8Array> {
-  for (const [number, wantlist] of fieldsOf(message))
-    if (number === WANTLIST && wantlist.length > 0) yield frameOf(wantlist)
+  for (const wantlist of valuesOf(message, WANTLIST)) if (wantlist.length > 0) yield frameOf(wantlist)
 }
 
 /** What the sender of a message says about the blocks that it has or lacks. @throws if the message or a CID is malformed */
 export function* decodePresences(message: Uint8Array): Generator<{ readonly cid: CID; readonly has: boolean }> {
-  for (const [number, presence] of fieldsOf(message)) {
-    if (number !== PRESENCE) continue
+  for (const presence of valuesOf(message, PRESENCE)) {
     let cid: CID | undefined
     let has = true
-    for (const [part, value] of fieldsOf(presence, true)) {
-      if (part === PRESENCE_CID) cid = CID.decode(value)
-      else if (part === PRESENCE_TYPE) has = value[0] === 0
+    for (const [part, value] of fieldsOf(presence)) {
+      const bytes = typeof value === 'number' ? Uint8Array.of(Math.min(1, value)) : value
+      if (part === PRESENCE_CID) cid = CID.decode(bytes)
+      else if (part === PRESENCE_TYPE) has = bytes[0] === 0
     }
     if (cid !== undefined) yield { cid, has }
   }
@@ -87,15 +77,9 @@ export function* decodePresences(message: Uint8Array): Generator<{ readonly cid:
  * @throws {MalformedError} if the message is malformed
  */
 export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CID; readonly bytes: Uint8Array }> {
-  for (const [number, block] of fieldsOf(message)) {
-    if (number !== PAYLOAD) continue
-    let prefix: Uint8Array = new Uint8Array(0)
-    let bytes = prefix
-    for (const [part, value] of fieldsOf(block)) {
-      if (part === PREFIX) prefix = value
-      else if (part === DATA) bytes = value
-    }
-    const reader = new ByteReader(prefix)
+  for (const block of valuesOf(message, PAYLOAD)) {
+    const reader = new ByteReader(lastValue(block, PREFIX))
+    const bytes = lastValue(block, DATA)
     const [, codec, code, digestBytes] = [reader.varint(), reader.varint(), reader.varint(), reader.varint()]
     const hash = hashFunctionOf(code)
     if (hash === undefined || digestBytes < MIN_DIGEST_BYTES || bytes.length > MAX_BLOCK_BYTES) continue
@@ -103,13 +87,5 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
   }
 }
 
-/** The fields that contain bytes, with their numbers. @param withFlags - also the integers, each as the byte 0 or 1 */
-function* fieldsOf(message: Uint8Array, withFlags = false): Generator<readonly [number, Uint8Array]> {
-  for (const reader = new ByteReader(message); reader.remaining > 0; ) {
-    const tag = reader.varint()
-    if (tag % 8 === BYTES) yield [Math.floor(tag / 8), reader.bytes()]
-    else if (tag % 8 === VARINT && withFlags) yield [Math.floor(tag / 8), Uint8Array.of(Math.min(1, reader.varint()))]
-    else if (tag % 8 === VARINT) reader.skipVarint()
-    else throw new MalformedError(`a bitswap message has a field of type ${tag % 8}`)
-  }
-}
+const lastValue = (message: Uint8Array, number: number): Uint8Array =>
+  valuesOf(message, number).reduce((_earlier, value) => value, new Uint8Array(0))

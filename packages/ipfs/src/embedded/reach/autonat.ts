@@ -9,7 +9,8 @@ import { randomBytes } from 'node:crypto'
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { asError, ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import { asError, MalformedError } from '@quorate/base'
+import { bytesField, fieldsOf, fixed64Field, varintField } from '../protobuf.ts'
 
 export const AUTONAT_V1 = '/libp2p/autonat/1.0.0'
 export const AUTONAT_V2 = '/libp2p/autonat/2/dial-request'
@@ -25,6 +26,7 @@ const DIAL_DATA = new Uint8Array(4000)
 
 /** Field numbers and values of the two versions. */
 const v1 = { type: 1, dial: 2, response: 3, peer: 1, id: 1, addresses: 2, status: 1, ok: 0, dialError: 100 } as const
+const V1_DIAL = 0
 const v2 = {
   request: 1,
   response: 2,
@@ -38,7 +40,6 @@ const v2 = {
   dialBackNonce: 1,
   dialError: 100
 } as const
-const wire = { varint: 0, fixed64: 1, bytes: 2 } as const
 
 /** `open`: a connection has arrived. `closed`: the server says that its dial has failed. */
 export type DialResult = 'open' | 'closed' | 'unknown'
@@ -81,10 +82,12 @@ export class AutoNat {
   async #askV1(stream: Stream, address: Multiaddr, signal: AbortSignal): Promise<DialResult> {
     const messages = lpStream(stream, FRAMES)
     const arrivals = this.#arrivals()
-    const peer = [field(v1.id, this.#libp2p.peerId.toMultihash().bytes), field(v1.addresses, address.bytes)]
-    const isDial = Uint8Array.of(v1.type << 3, 0)
-    await messages.write(Buffer.concat([isDial, field(v1.dial, field(v1.peer, ...peer))]), { signal })
-    const response = fieldsOf(fieldsOf((await messages.read({ signal })).subarray()).get(v1.response))
+    const peer = [bytesField(v1.id, this.#libp2p.peerId.toMultihash().bytes), bytesField(v1.addresses, address.bytes)]
+    await messages.write(
+      Buffer.concat([varintField(v1.type, V1_DIAL), bytesField(v1.dial, bytesField(v1.peer, ...peer))]),
+      { signal }
+    )
+    const response = lastValues(lastValues((await messages.read({ signal })).subarray()).get(v1.response))
     const status = response.get(v1.status) ?? v1.ok
     if (status === v1.ok && this.#arrivals() > arrivals) return 'open'
     return status === v1.dialError ? 'closed' : 'unknown'
@@ -92,23 +95,25 @@ export class AutoNat {
 
   async #askV2(stream: Stream, address: Multiaddr, signal: AbortSignal): Promise<DialResult> {
     const messages = lpStream(stream, FRAMES)
-    const read = async () => fieldsOf((await messages.read({ signal })).subarray())
+    const read = async () => lastValues((await messages.read({ signal })).subarray())
     const nonce = randomBytes(8)
     const key = nonce.toString('hex')
     this.#nonces.set(key, false)
     try {
-      const nonceTag = Uint8Array.of((v2.nonce << 3) | wire.fixed64)
-      await messages.write(field(v2.request, field(v2.addresses, address.bytes), nonceTag, nonce), { signal })
+      await messages.write(
+        bytesField(v2.request, bytesField(v2.addresses, address.bytes), fixed64Field(v2.nonce, nonce)),
+        { signal }
+      )
       let message = await read()
       if (message.has(v2.dataRequest)) {
-        const bytes = fieldsOf(message.get(v2.dataRequest)).get(v2.dataBytes)
+        const bytes = lastValues(message.get(v2.dataRequest)).get(v2.dataBytes)
         if (typeof bytes !== 'number' || bytes > MAX_DIAL_DATA_BYTES) return 'unknown'
         for (let sent = 0; sent < bytes; sent += DIAL_DATA.length)
-          await messages.write(field(v2.dataResponse, field(v2.data, DIAL_DATA)), { signal })
+          await messages.write(bytesField(v2.dataResponse, bytesField(v2.data, DIAL_DATA)), { signal })
         message = await read()
       }
       if (this.#nonces.get(key)) return 'open'
-      return fieldsOf(message.get(v2.response)).get(v2.dialStatus) === v2.dialError ? 'closed' : 'unknown'
+      return lastValues(message.get(v2.response)).get(v2.dialStatus) === v2.dialError ? 'closed' : 'unknown'
     } finally {
       this.#nonces.delete(key)
     }
@@ -118,7 +123,7 @@ export class AutoNat {
   async #onDialBack(stream: Stream, { direction }: Connection): Promise<void> {
     const signal = AbortSignal.timeout(DIAL_BACK_TIMEOUT_MS)
     const messages = lpStream(stream, FRAMES)
-    const nonce = fieldsOf((await messages.read({ signal })).subarray()).get(v2.dialBackNonce)
+    const nonce = lastValues((await messages.read({ signal })).subarray()).get(v2.dialBackNonce)
     const key = nonce instanceof Uint8Array ? Buffer.from(nonce).toString('hex') : ''
     // A nonce on a connection that this node has opened proves nothing.
     if (direction !== 'inbound' || !this.#nonces.has(key)) throw new Error('no request has this nonce')
@@ -129,24 +134,8 @@ export class AutoNat {
   }
 }
 
-function field(number: number, ...parts: readonly Uint8Array[]): Uint8Array {
-  return new ByteWriter()
-    .varint((number << 3) | wire.bytes)
-    .bytes(Buffer.concat(parts))
-    .finish()
-}
-
 /** The last value of each field of a message of Protocol Buffers. @throws {MalformedError} also if the message is missing */
-export function fieldsOf(message: Uint8Array | number | undefined): Map<number, Uint8Array | number> {
+export function lastValues(message: Uint8Array | number | undefined): Map<number, Uint8Array | number> {
   if (!(message instanceof Uint8Array)) throw new MalformedError('a message of AutoNAT is missing')
-  const fields = new Map<number, Uint8Array | number>()
-  for (const reader = new ByteReader(message); reader.remaining > 0; ) {
-    const tag = reader.varint()
-    const [number, type] = [Math.floor(tag / 8), tag % 8]
-    if (type === wire.varint) fields.set(number, reader.varint())
-    else if (type === wire.fixed64) fields.set(number, reader.raw(8))
-    else if (type === wire.bytes) fields.set(number, reader.bytes())
-    else throw new MalformedError(`field ${number} of a message of AutoNAT has the type ${type}`)
-  }
-  return fields
+  return new Map(fieldsOf(message, { hasFixed64: true }))
 }

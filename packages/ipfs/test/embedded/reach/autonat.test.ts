@@ -5,7 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { lpStream } from '@libp2p/utils'
 import { MalformedError } from '@quorate/base'
 import fc from 'fast-check'
-import { AUTONAT_V1, AUTONAT_V2, AutoNat, DIAL_BACK, fieldsOf } from '../../../src/embedded/reach/autonat.ts'
+import { AUTONAT_V1, AUTONAT_V2, AutoNat, DIAL_BACK, lastValues } from '../../../src/embedded/reach/autonat.ts'
 import { startHost } from './hosts.ts'
 
 const answers = {
@@ -88,7 +88,7 @@ describe('the client of AutoNAT', { timeout: 60_000 }, () => {
   it('reads any bytes as fields, or refuses them as malformed', () => {
     const check = (bytes: Uint8Array): void => {
       try {
-        assert.ok(fieldsOf(bytes).size <= bytes.length / 2)
+        assert.ok(lastValues(bytes).size <= bytes.length / 2)
       } catch (error) {
         assert.ok(error instanceof MalformedError)
       }
