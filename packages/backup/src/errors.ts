@@ -1,5 +1,7 @@
 /** Errors about what a target contains. Errors of the folder or bucket itself are in `targets/`. */
 
+import { errorCode } from '@quorate/base'
+
 /**
  * - `not-a-target`: it is empty, or has other files
  * - `newer-format`: a later release has written it
@@ -22,13 +24,10 @@ export class BackupError extends Error {
 }
 
 /** True for damage of one file, whether the format or the decryption has found it. */
-export const isDamage = (error: unknown): error is Error =>
-  error instanceof Error && (error as { code?: unknown }).code === 'damaged'
+export const isDamage = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'damaged'
 
 /** True if a file is in cold storage. It is intact, but cannot be read at present. */
-export const isArchived = (error: unknown): error is Error =>
-  error instanceof Error && (error as { code?: unknown }).code === 'archived'
+export const isArchived = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'archived'
 
 /** True if the disk or the bucket has no room for a file. */
-export const isFull = (error: unknown): error is Error =>
-  error instanceof Error && (error as { code?: unknown }).code === 'full'
+export const isFull = (error: unknown): error is Error => error instanceof Error && errorCode(error) === 'full'

@@ -1,9 +1,9 @@
 /** Lists the backups of a target. It writes nothing. */
 
+import { each } from '@quorate/base'
 import { isDamage } from './errors.ts'
-import { each, SMALL_FILES_AT_ONCE } from './format/each.ts'
 import { byCluster } from './format/generations.ts'
-import { checkFormat } from './format/layout.ts'
+import { checkFormat, SMALL_FILES_AT_ONCE } from './format/layout.ts'
 import { type BackupInfo, infoOf, listBackupIds, manifestPath, readManifest } from './format/manifest.ts'
 import type { Target } from './ports.ts'
 

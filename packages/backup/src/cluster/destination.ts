@@ -1,5 +1,6 @@
 /** Restores into a cluster, through the HTTP API of one of its peers. */
 
+import { orUndefined } from '@quorate/base'
 import {
   ApiError,
   type BlockFrame,
@@ -58,11 +59,7 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
 
 /** Undefined if the line cannot be read. The peer says why when it gets the line. */
 function cidOf(line: string): Uint8Array | undefined {
-  try {
-    return cidToBytes((JSON.parse(line) as { cid: string }).cid)
-  } catch {
-    return undefined
-  }
+  return orUndefined(() => cidToBytes((JSON.parse(line) as { cid: string }).cid))
 }
 
 async function* framesOf(blocks: AsyncIterable<Block>): AsyncGenerator<BlockFrame> {

@@ -7,7 +7,7 @@
 
 import { createHash } from 'node:crypto'
 import { encode } from '@ipld/dag-cbor'
-import { ByteReader, ByteWriter, errorMessage } from '@quorate/base'
+import { ByteReader, ByteWriter, errorMessage, orUndefined } from '@quorate/base'
 import { matchesCid } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import { isDamage } from '../errors.ts'
@@ -119,11 +119,7 @@ export async function readCar(target: Target, path: string, signal: AbortSignal)
 
 /** False also if the hash function is unknown. */
 export function isIntact({ cid, bytes }: Block): boolean {
-  try {
-    return matchesCid(cid, bytes)
-  } catch {
-    return false
-  }
+  return orUndefined(() => matchesCid(cid, bytes)) ?? false
 }
 
 /** The bytes of the index of a file with these blocks. */

@@ -7,9 +7,12 @@
  */
 
 import { hash, randomBytes } from 'node:crypto'
+import { each, orUndefined } from '@quorate/base'
 import { BackupError, isFull } from '../errors.ts'
 import type { Target } from '../ports.ts'
-import { each } from './each.ts'
+
+/** Files of a few kilobytes are read several at once, because each request to a bucket waits for the network. */
+export const SMALL_FILES_AT_ONCE = 16
 
 export const FORMAT_VERSION = 1
 export const MARKER_PATH = 'quorate-backup.json'
@@ -75,12 +78,8 @@ async function isPrepared(target: Target, signal: AbortSignal): Promise<boolean>
 
 /** Undefined unless the bytes are a JSON object. */
 export function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes))
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
-  } catch {
-    return undefined
-  }
+  const value: unknown = orUndefined(() => JSON.parse(new TextDecoder().decode(bytes)))
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
 }
 
 /** The sorted paths in a folder that match a pattern. */

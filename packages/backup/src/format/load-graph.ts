@@ -1,13 +1,22 @@
 /** Reads the indexes of a target into a `BlockGraph`. A missing or damaged index is rebuilt from its CAR file. */
 
-import { Semaphore } from '@quorate/base'
+import { each, Semaphore } from '@quorate/base'
 import { isDamage } from '../errors.ts'
 import type { Target } from '../ports.ts'
 import { BlockGraph } from './block-graph.ts'
 import { decodeIndex } from './block-index.ts'
 import { buildIndex, readCar } from './car-file.ts'
-import { each, SMALL_FILES_AT_ONCE } from './each.ts'
-import { CAR_PATH, damaged, indexPathOf, listPaths, listRetired, readFile, retire, storedBytes } from './layout.ts'
+import {
+  CAR_PATH,
+  damaged,
+  indexPathOf,
+  listPaths,
+  listRetired,
+  readFile,
+  retire,
+  SMALL_FILES_AT_ONCE,
+  storedBytes
+} from './layout.ts'
 
 export interface LoadOptions {
   /** Writes the indexes that it rebuilds, and retires the damaged CAR files that it meets. @default false */

@@ -11,7 +11,7 @@
 import { readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { backoffMs, Deadline } from '@quorate/base'
+import { backoffMs, Deadline, errorCode, orUndefined } from '@quorate/base'
 import { BackupError, isDamage } from '../errors.ts'
 import type { Target } from '../ports.ts'
 import { parseObject, putFlag, randomName } from './layout.ts'
@@ -162,11 +162,7 @@ const printable = (host: string): string => host.slice(0, 100).replace(/[^\w.-]/
 
 /** Containers may share the name of their host, but not its process IDs. */
 function processSpace(): string {
-  try {
-    return readlinkSync('/proc/self/ns/pid')
-  } catch {
-    return ''
-  }
+  return orUndefined(() => readlinkSync('/proc/self/ns/pid')) ?? ''
 }
 
 function hasEnded(pid: unknown): boolean {
@@ -176,6 +172,6 @@ function hasEnded(pid: unknown): boolean {
     process.kill(pid, 0)
     return false
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH'
+    return errorCode(error) === 'ESRCH'
   }
 }

@@ -1,8 +1,8 @@
 /** Finds the backups and the files that prune removes. It writes nothing. */
 
+import { each } from '@quorate/base'
 import { isDamage } from '../errors.ts'
 import type { BlockGraph } from '../format/block-graph.ts'
-import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
 import {
   CAR_PATH,
   INDEX_PATH,
@@ -10,7 +10,8 @@ import {
   listRetired,
   listSizes,
   MANIFEST_PATH,
-  PINS_PATH
+  PINS_PATH,
+  SMALL_FILES_AT_ONCE
 } from '../format/layout.ts'
 import { loadGraph } from '../format/load-graph.ts'
 import { idOf, type Manifest, manifestPath, readManifest, resolveId } from '../format/manifest.ts'

@@ -3,10 +3,10 @@
  * that it has freed. So it also works on a full target.
  */
 
+import { each } from '@quorate/base'
 import { isFull } from '../errors.ts'
 import { CarWriter } from '../format/car-writer.ts'
-import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
-import { checkFormat, indexPathOf, listRetired, reportDamage } from '../format/layout.ts'
+import { checkFormat, indexPathOf, listRetired, reportDamage, SMALL_FILES_AT_ONCE } from '../format/layout.ts'
 import { type Lock, type LockOptions, lockTarget } from '../format/lock.ts'
 import { type BackupInfo, infoOf } from '../format/manifest.ts'
 import type { Target } from '../ports.ts'

@@ -3,9 +3,9 @@
  * not rely on these files, so a deletion does no harm however late it arrives.
  */
 
+import { each } from '@quorate/base'
 import { isFull } from '../errors.ts'
-import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
-import { CAR_PATH, indexPathOf, retire } from '../format/layout.ts'
+import { CAR_PATH, indexPathOf, retire, SMALL_FILES_AT_ONCE } from '../format/layout.ts'
 import type { Lock } from '../format/lock.ts'
 import type { Target } from '../ports.ts'
 

@@ -1,5 +1,6 @@
 /** Selects pins by CID, in any version and base, or by name, in which `*` stands for any text and `?` for one character. */
 
+import { orUndefined } from '@quorate/base'
 import { cidToBytes } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import type { PinNote } from './report.ts'
@@ -39,11 +40,9 @@ export class Selection {
 
 /** The same for all spellings of a CID. Undefined for other text. */
 function cidKey(text: string): string | undefined {
-  try {
-    return Buffer.from(CID.decode(cidToBytes(text.replace(/^\/ipfs\//, ''))).toV1().bytes).toString('latin1')
-  } catch {
-    return undefined
-  }
+  return orUndefined(() =>
+    Buffer.from(CID.decode(cidToBytes(text.replace(/^\/ipfs\//, ''))).toV1().bytes).toString('latin1')
+  )
 }
 
 /** A regular expression would need exponential time for many stars. This returns only to the last one. */

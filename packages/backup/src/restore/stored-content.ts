@@ -1,10 +1,10 @@
 /** The blocks of a target, and what is known to be wrong with its files. It tells which pins a damaged file costs. Restore and verify use it. */
 
+import { each } from '@quorate/base'
 import { isDamage } from '../errors.ts'
 import { type BlockGraph, type Location, NONE } from '../format/block-graph.ts'
 import { decodeIndex } from '../format/block-index.ts'
-import { each, SMALL_FILES_AT_ONCE } from '../format/each.ts'
-import { INDEX_PATH, listPaths, readFile } from '../format/layout.ts'
+import { INDEX_PATH, listPaths, readFile, SMALL_FILES_AT_ONCE } from '../format/layout.ts'
 import { loadGraph } from '../format/load-graph.ts'
 import type { Manifest } from '../format/manifest.ts'
 import { type PinRoot, rootCids } from '../format/pin-list.ts'

@@ -1,9 +1,8 @@
 /** Checks the files of a target and the DAGs of its backups. It marks damaged files, so that the next backup stores their content again. */
 
-import { errorMessage } from '@quorate/base'
+import { each, errorCode, errorMessage } from '@quorate/base'
 import { BackupError } from '../errors.ts'
 import { BlockGraph } from '../format/block-graph.ts'
-import { each } from '../format/each.ts'
 import {
   checkFormat,
   indexPathOf,
@@ -97,7 +96,7 @@ export async function verifyBackups(
       bytes += content.files[car]?.bytes ?? 0
       files++
     } catch (error) {
-      if ((error as { code?: unknown }).code !== 'archived') throw error
+      if (errorCode(error) !== 'archived') throw error
       cold.push(errorMessage(error))
     }
     options.onProgress?.({ files, totalFiles: cars.length - cold.length, bytes })

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorCode, errorMessage, type Logger } from '@quorate/base'
 import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const NAME = 'identity.key'
@@ -16,7 +16,7 @@ export async function loadOrCreateIdentity(folder: string, logger: Logger): Prom
   try {
     bytes = readFileSync(path)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    if (errorCode(error) !== 'ENOENT') throw error
   }
   if (bytes !== undefined) {
     try {

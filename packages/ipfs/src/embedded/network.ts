@@ -7,6 +7,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
+import { orUndefined } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
@@ -378,20 +379,8 @@ export class Network {
 }
 
 /** Leaves out the texts that are not addresses. */
-function parseAll(texts: readonly string[]): Multiaddr[] {
-  return texts.flatMap((text) => {
-    try {
-      return multiaddr(text)
-    } catch {
-      return []
-    }
-  })
-}
+const parseAll = (texts: readonly string[]): Multiaddr[] =>
+  texts.flatMap((text) => orUndefined(() => multiaddr(text)) ?? [])
 
-function idOf(origin: Multiaddr): string[] {
-  try {
-    return [peerIdFromString(peerOf(origin) ?? '').toString()]
-  } catch {
-    return []
-  }
-}
+const idOf = (origin: Multiaddr): string[] =>
+  orUndefined(() => [peerIdFromString(peerOf(origin) ?? '').toString()]) ?? []

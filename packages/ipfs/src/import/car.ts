@@ -5,7 +5,7 @@
 
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
 import { decode as decodePb } from '@ipld/dag-pb'
-import { type AbortOptions, ByteReader } from '@quorate/base'
+import { type AbortOptions, ByteReader, orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
 import { DAG_PB, MAX_BLOCK_BYTES, RAW } from '../dag/cids.ts'
@@ -119,11 +119,7 @@ function bounded(reader: BytesReader): BytesReader {
 function fileSizeOf(cid: CID, data: Uint8Array): number {
   if (cid.code === RAW) return data.length
   if (cid.code !== DAG_PB) return 0
-  try {
-    return unixfsFileSize(decodePb(data).Data ?? new Uint8Array())
-  } catch {
-    return 0
-  }
+  return orUndefined(() => unixfsFileSize(decodePb(data).Data ?? new Uint8Array())) ?? 0
 }
 
 /** Field 3 of the UnixFS header. */

@@ -10,6 +10,7 @@
 import { randomBytes } from 'node:crypto'
 import * as CarBufferWriter from '@ipld/car/buffer-writer'
 import { decode, encode } from '@ipld/dag-cbor'
+import { orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../connector.ts'
@@ -56,12 +57,10 @@ export function withRoot(batch: readonly IpfsBlock[]): { root: CidString; blocks
 /** When this root was made, in ms since 1970; undefined if it is not the root of a batch. */
 export function uploadTime(root: CidString): number | undefined {
   if (!root.startsWith(INLINE_CBOR)) return undefined
-  try {
+  return orUndefined(() => {
     const [mark, timeMs] = decode<unknown[]>(parseCid(root).multihash.digest)
     return mark === MARK && typeof timeMs === 'number' ? timeMs : undefined
-  } catch {
-    return undefined
-  }
+  })
 }
 
 /** @param root - the format requires one */

@@ -3,6 +3,7 @@
  * `{"crc32":"89abcdef","content":…}`. Used for the base of the log and the manifest of a snapshot.
  */
 
+import { orUndefined } from '@quorate/base'
 import { checksum } from './checksum.ts'
 
 const prefixOf = (crc: number): string => `{"crc32":"${crc.toString(16).padStart(8, '0')}","content":`
@@ -21,9 +22,5 @@ export function decodeCheckedJson(bytes: Uint8Array): unknown {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   if (text.toString('latin1', 0, PREFIX_BYTES) !== prefixOf(checksum(body, 0))) return undefined
   if (text.toString('latin1', bytes.length - 2) !== '}\n') return undefined
-  try {
-    return JSON.parse(text.toString('utf8', PREFIX_BYTES, bytes.length - 2))
-  } catch {
-    return undefined
-  }
+  return orUndefined(() => JSON.parse(text.toString('utf8', PREFIX_BYTES, bytes.length - 2)))
 }

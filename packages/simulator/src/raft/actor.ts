@@ -7,6 +7,14 @@ import type { CoreStatus, Health, NodeId } from '../../../raft/src/core/types.ts
 import type { NodeView } from './judges/view.ts'
 import type { Settle } from './outcome.ts'
 
+/** The requests of clients and of the nemesis. */
+interface ActorRequests {
+  propose(payloads: readonly Uint8Array[], settle: Settle): void
+  read(settle: Settle): void
+  changeMembers(voters: readonly NodeId[], learners: readonly NodeId[], settle: Settle): void
+  transfer(to: NodeId | undefined, settle: Settle): void
+}
+
 export interface SimActor {
   readonly slot: number
   readonly id: NodeId
@@ -26,10 +34,7 @@ export interface SimActor {
   resume(): void
   /** Undefined while the node is not running, or is still starting. */
   status(): CoreStatus | undefined
-  propose(payloads: readonly Uint8Array[], settle: Settle): void
-  read(settle: Settle): void
-  changeMembers(voters: readonly NodeId[], learners: readonly NodeId[], settle: Settle): void
-  transfer(to: NodeId | undefined, settle: Settle): void
+  readonly requests: ActorRequests
   /** Sets the health that the node reports from now on. Only some kinds of nodes have this. */
   setHealth?(health: Health): void
 }

@@ -398,7 +398,7 @@ export class Nemesis {
     if (this.#tooOld(present, target)) return
     this.stats.changes++
     this.#history.note(this.#world.nowUs, TraceCode.change, node.slot, 0, 0, JSON.stringify(target))
-    node.changeMembers(target.voters, target.learners, () => {})
+    node.requests.changeMembers(target.voters, target.learners, () => {})
     if (node.view.role === 'leader') this.#maybeStrike(node.slot)
   }
 
@@ -445,6 +445,6 @@ export class Nemesis {
     this.stats.transfers++
     const to = prng.below(2) === 0 ? undefined : prng.pick(this.#nodes).id
     this.#history.note(this.#world.nowUs, TraceCode.transfer, node.slot, 0, 0, to)
-    node.transfer(to, () => {})
+    node.requests.transfer(to, () => {})
   }
 }

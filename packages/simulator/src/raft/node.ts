@@ -32,7 +32,6 @@ import type { ElectionConduct } from './judges/election-conduct.ts'
 import { REFUSED_MESSAGE_CODES } from './judges/refused-message.ts'
 import type { NodeView } from './judges/view.ts'
 import { drawOptions, upgraded } from './node-traits.ts'
-import type { Settle } from './outcome.ts'
 import { Requests } from './requests.ts'
 import { type Fetch, NodeSnapshots } from './snapshots.ts'
 import type { NodeSurroundings, SteppedNode } from './surroundings.ts'
@@ -76,7 +75,7 @@ export class SimNode implements SimActor, SteppedNode {
   readonly #finishWriteLater = (): void => this.#finishWrite()
   readonly #finishApplyLater = (): void => this.applier.finishApply()
   readonly #versions: Prng
-  readonly #requests: Requests
+  readonly requests: Requests
 
   constructor(view: NodeView, disk: Disk, prng: Prng, around: NodeSurroundings) {
     this.slot = view.slot
@@ -93,7 +92,7 @@ export class SimNode implements SimActor, SteppedNode {
     this.#clockRate = clockSkew === 0 ? 1 : 1 + (prng.between(0, 2 * clockSkew) - clockSkew) / 1000
     this.#options = drawOptions(prng.fork('options'), around.profile.core, around.profile.traits)
     this.#versions = prng.fork('versions')
-    this.#requests = new Requests(this, around)
+    this.requests = new Requests(this, around)
     view.priority = this.#options.priority
   }
 
@@ -151,7 +150,7 @@ export class SimNode implements SimActor, SteppedNode {
     this.disk.crash(this.#prng)
     network.processDied(this.slot)
     this.#snapshots.crashed()
-    const settles = [...this.#requests.crashed(), ...this.applier.crashed()]
+    const settles = [...this.requests.crashed(), ...this.applier.crashed()]
     panel.crashed(this.view)
     for (const { settle } of settles) settle({ type: 'unknown' })
   }
@@ -175,24 +174,6 @@ export class SimNode implements SimActor, SteppedNode {
 
   status(): CoreStatus | undefined {
     return this.core?.status(this.nowMs)
-  }
-
-  // ---- requests of clients and of the nemesis
-
-  propose(payloads: readonly Uint8Array[], settle: Settle): void {
-    this.#requests.propose(payloads, settle)
-  }
-
-  read(settle: Settle): void {
-    this.#requests.read(settle)
-  }
-
-  changeMembers(voters: readonly NodeId[], learners: readonly NodeId[], settle: Settle): void {
-    this.#requests.changeMembers(voters, learners, settle)
-  }
-
-  transfer(to: NodeId | undefined, settle: Settle): void {
-    this.#requests.transfer(to, settle)
   }
 
   setHealth(health: Health): void {
@@ -405,7 +386,7 @@ export class SimNode implements SimActor, SteppedNode {
         this.#rebuildState()
         return
       default:
-        this.#requests.answer(effect)
+        this.requests.answer(effect)
     }
   }
 

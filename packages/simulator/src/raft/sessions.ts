@@ -106,7 +106,7 @@ export class SessionWriters {
     const { prng, whom } = this.#init
     if (this.#opening.has(client)) return
     this.#opening.add(client)
-    whom(prng).propose([openingCommand()], (outcome) => {
+    whom(prng).requests.propose([openingCommand()], (outcome) => {
       this.#opening.delete(client)
       if (outcome.type === 'acknowledged' && client.session === undefined) client.opened(outcome.index)
     })
@@ -122,7 +122,9 @@ export class SessionWriters {
     }
     write.copies++
     write.open++
-    whom(prng).propose([commandIn(write.serial, write.command.stamp())], (outcome) => this.#heard(write, outcome))
+    whom(prng).requests.propose([commandIn(write.serial, write.command.stamp())], (outcome) =>
+      this.#heard(write, outcome)
+    )
     later(1 + prng.exponential(profile.meanPatienceUs), write)
   }
 

@@ -122,7 +122,7 @@ export class Workload {
       this.#writers?.again(subject as SessionWrite)
     } else {
       const node = this.#nodes[subject as number] as SimActor
-      this.#readFrom(node, this.#atStart.below(REGISTERS), (at, settle) => at.read(settle))
+      this.#readFrom(node, this.#atStart.below(REGISTERS), (at, settle) => at.requests.read(settle))
     }
   }
 
@@ -140,7 +140,7 @@ export class Workload {
       payloads.push(bytes)
       calls.push(this.#registers.called(registerOf(serial), serial))
     }
-    node.propose(payloads, (outcome) => {
+    node.requests.propose(payloads, (outcome) => {
       if (outcome.type === 'acknowledged') for (const call of calls) this.#registers.answered(call)
       else if (outcome.type === 'refused') for (const call of calls) call.failed = true
       // Another command took the index of the last one. The outcome of the earlier ones is unknown.
@@ -196,7 +196,7 @@ export class Workload {
   }
 
   #read(): void {
-    this.#readFrom(this.#whom(this.#reads), this.#asked.below(REGISTERS), (node, settle) => node.read(settle))
+    this.#readFrom(this.#whom(this.#reads), this.#asked.below(REGISTERS), (node, settle) => node.requests.read(settle))
   }
 
   #readFrom(node: SimActor, register: number, read: (node: SimActor, settle: Settle) => void): void {

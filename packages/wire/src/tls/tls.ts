@@ -19,7 +19,7 @@ import {
   UnexpectedPeerError,
   type Upgrader
 } from '@libp2p/interface'
-import { asError } from '@quorate/base'
+import { asError, orUndefined } from '@quorate/base'
 import { WireProtocolError } from '../errors.ts'
 import { StreamSocket } from '../streams/stream-socket.ts'
 import { type Credentials, createCredentials, peerOfCertificate } from './certificate.ts'
@@ -37,11 +37,7 @@ export interface TlsComponents {
 
 /** Some small computers have no instructions for AES, such as the Raspberry Pi 4. ChaCha20 is faster on them. */
 function hasFastAes(): boolean {
-  try {
-    return /\baes\b/.test(readFileSync('/proc/cpuinfo', 'latin1'))
-  } catch {
-    return true
-  }
+  return orUndefined(() => /\baes\b/.test(readFileSync('/proc/cpuinfo', 'latin1'))) ?? true
 }
 
 class TlsEncrypter implements ConnectionEncrypter {

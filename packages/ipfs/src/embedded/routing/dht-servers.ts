@@ -7,7 +7,7 @@ import type { Connection, Libp2p, PeerId, PeerInfo } from '@libp2p/interface'
 import { peerIdFromMultihash } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { BoundedMap, ByteWriter, Deadline, Semaphore, untilAborted } from '@quorate/base'
+import { BoundedMap, ByteWriter, Deadline, orUndefined, Semaphore, untilAborted } from '@quorate/base'
 import * as Digest from 'multiformats/hashes/digest'
 import { lookUp, type Neighbourhood, REPLICATION, type Server, serverOf } from './dht-lookup.ts'
 import { type DhtAnswer, decodeAnswer, findNode, getProviders, type NamedPeer } from './dht-messages.ts'
@@ -72,7 +72,8 @@ export class DhtServers {
   /** Reports a provider again for each server that names it. */
   async findProviders(multihash: Uint8Array, onProvider: (peer: PeerInfo) => void, signal: AbortSignal): Promise<void> {
     const report = (peer: NamedPeer): void => {
-      for (const id of valid(() => idOf(peer))) onProvider({ id, multiaddrs: addressesOf(peer) })
+      const id = orUndefined(() => idOf(peer))
+      if (id !== undefined) onProvider({ id, multiaddrs: addressesOf(peer) })
     }
     await this.#lookUp(multihash, (_server, { providers }) => providers.forEach(report), signal)
   }
@@ -206,14 +207,6 @@ export class DhtServers {
 
 const idOf = ({ id }: NamedPeer): PeerId => peerIdFromMultihash(Digest.decode(id))
 
+/** Leaves out what cannot be parsed. */
 const addressesOf = ({ addresses }: NamedPeer): Multiaddr[] =>
-  addresses.flatMap((bytes) => valid(() => multiaddr(bytes)))
-
-/** Empty if what a server has sent cannot be parsed. */
-function valid<T>(parse: () => T): T[] {
-  try {
-    return [parse()]
-  } catch {
-    return []
-  }
-}
+  addresses.flatMap((bytes) => orUndefined(() => multiaddr(bytes)) ?? [])

@@ -9,7 +9,7 @@ import type { IncomingMessage } from 'node:http'
 import type { PeerInfo } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { Backoff, Semaphore } from '@quorate/base'
+import { Backoff, orUndefined, Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
 import { INDEXER_URL } from './public-network.ts'
@@ -190,22 +190,12 @@ export class Router {
 
 /** Reads one record, or an object with a list of them. Leaves out the records and the addresses that are invalid. */
 function parseProviders(text: string): PeerInfo[] {
-  const [answer] = attempt(() => JSON.parse(text) as { Providers?: unknown } | null)
+  const answer = orUndefined(() => JSON.parse(text) as { Providers?: unknown } | null)
   const records = (Array.isArray(answer?.Providers) ? answer.Providers : [answer]) as { ID: string; Addrs?: string[] }[]
-  return records.flatMap((record) =>
-    attempt(() => ({
-      id: peerIdFromString(record.ID),
-      multiaddrs: (record.Addrs ?? [])
-        .slice(0, MAX_ADDRESSES)
-        .flatMap((address) => attempt(() => multiaddr(String(address))))
-    }))
+  const addressesOf = (texts: readonly string[]) =>
+    texts.slice(0, MAX_ADDRESSES).flatMap((address) => orUndefined(() => multiaddr(String(address))) ?? [])
+  return records.flatMap(
+    (record) =>
+      orUndefined(() => ({ id: peerIdFromString(record.ID), multiaddrs: addressesOf(record.Addrs ?? []) })) ?? []
   )
-}
-
-function attempt<T>(parse: () => T): T[] {
-  try {
-    return [parse()]
-  } catch {
-    return []
-  }
 }

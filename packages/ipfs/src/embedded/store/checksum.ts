@@ -5,6 +5,7 @@
 
 import { createRequire } from 'node:module'
 import { crc32 } from 'node:zlib'
+import { orUndefined } from '@quorate/base'
 
 type Crc32 = (bytes: Uint8Array) => number
 
@@ -19,9 +20,5 @@ export function checksumOf(bytes: Uint8Array): number {
 }
 
 function loadNative(): Crc32 | undefined {
-  try {
-    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32
-  } catch {
-    return undefined
-  }
+  return orUndefined(() => (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32)
 }

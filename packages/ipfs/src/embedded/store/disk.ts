@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { DiskBusyError, DiskIo, directIo } from './disk-io.ts'
 import { spareBytes } from './repo-limit.ts'
@@ -112,7 +112,7 @@ export class Disk {
 
   #explain(error: unknown): string {
     if (error instanceof DiskBusyError) return SILENT
-    return (error as NodeJS.ErrnoException).code === 'ENOENT'
+    return errorCode(error) === 'ENOENT'
       ? `it is not mounted, or it is new and needs the empty file ${join(this.folder, MARKER)}`
       : errorMessage(error)
   }

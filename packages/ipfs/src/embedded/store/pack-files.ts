@@ -7,6 +7,7 @@
 import { mkdirSync, opendirSync, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { errorCode } from '@quorate/base'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
 import type { DeletionPermit } from './deletion-gate.ts'
@@ -229,7 +230,7 @@ export class PackFiles {
     try {
       this.ioOf(pack).call('unlinkSync', this.path(pack))
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+      if (errorCode(error) !== 'ENOENT') throw error
     }
     this.setSize(pack, undefined)
   }

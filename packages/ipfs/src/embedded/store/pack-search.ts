@@ -5,6 +5,7 @@
  * can look like a record, so a block counts only if it matches its hash.
  */
 
+import { orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { MAX_BLOCK_BYTES, matchesCid, RAW } from '../../dag/cids.ts'
@@ -36,11 +37,7 @@ export interface SearchInit {
 
 /** The CID of a `blockKey`; undefined if it is no multihash. */
 export function cidOfKey(key: string): CID | undefined {
-  try {
-    return CID.createV1(RAW, Digest.decode(Buffer.from(key, 'latin1')))
-  } catch {
-    return undefined
-  }
+  return orUndefined(() => CID.createV1(RAW, Digest.decode(Buffer.from(key, 'latin1'))))
 }
 
 /** Yields `damage` at the first byte that belongs to no record, and again from time to time, so that the caller can pause. */
@@ -86,11 +83,5 @@ export function* searchPack(init: SearchInit): Generator<PackRecord | 'damage'> 
   }
 }
 
-function matches(cid: CID, bytes: Uint8Array): boolean {
-  try {
-    return matchesCid(cid, bytes)
-  } catch {
-    // The hash function is unknown.
-    return false
-  }
-}
+/** Undefined if the hash function is unknown. */
+const matches = (cid: CID, bytes: Uint8Array): boolean | undefined => orUndefined(() => matchesCid(cid, bytes))

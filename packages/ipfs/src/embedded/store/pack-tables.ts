@@ -14,6 +14,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { errorCode } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type { BlockIndex, Change } from './block-index.ts'
 import { checksumOf } from './checksum.ts'
@@ -191,4 +192,4 @@ export class PackTables {
 const macOf = (key: Buffer, pack: number, start: number, signed: Buffer): Buffer =>
   createHmac('sha256', key).update(`${pack} ${start} `).update(signed).digest()
 
-export const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT'
+export const isMissing = (error: unknown): boolean => errorCode(error) === 'ENOENT'

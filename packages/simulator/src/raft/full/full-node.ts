@@ -104,7 +104,7 @@ export class FullNode implements SimActor {
   /** The options of this node. Priorities differ between nodes. */
   readonly #options: CoreOptions
   readonly #versions: Prng
-  readonly #requests: FullRequests
+  readonly requests: FullRequests
   readonly #truncated: TruncatedEntries = { entries: [] }
   #run: ProcessRun | undefined
   #names = 0
@@ -117,7 +117,7 @@ export class FullNode implements SimActor {
     this.#clockRate = clockSkew === 0 ? 1 : 1 + (prng.between(0, 2 * clockSkew) - clockSkew) / 1000
     this.#options = drawOptions(prng.fork('options'), around.profile.core, around.profile.traits)
     this.#versions = prng.fork('versions')
-    this.#requests = new FullRequests(this, () => this.#run, around)
+    this.requests = new FullRequests(this, () => this.#run, around)
     this.id = `n${slot}`
     const { view, reader } = this.#introduce(this.id)
     this.view = view
@@ -462,23 +462,5 @@ export class FullNode implements SimActor {
       if (up) station.handler.onPeerUp(peer, { featureLevel: this.#around.panel.levels.knownBy(peer) })
       else station.handler.onPeerDown(peer)
     })
-  }
-
-  // ---- requests
-
-  propose(payloads: readonly Uint8Array[], settle: Settle): void {
-    this.#requests.propose(payloads, settle)
-  }
-
-  read(settle: Settle): void {
-    this.#requests.read(settle)
-  }
-
-  changeMembers(voters: readonly NodeId[], learners: readonly NodeId[], settle: Settle): void {
-    this.#requests.changeMembers(voters, learners, settle)
-  }
-
-  transfer(to: NodeId | undefined, settle: Settle): void {
-    this.#requests.transfer(to, settle)
   }
 }

@@ -85,7 +85,7 @@ export class Service {
 
   #change(leader: FullNode, voters: readonly NodeId[], learners: readonly NodeId[]): void {
     this.#asking = true
-    leader.changeMembers([...voters].sort(), [...learners].sort(), () => {
+    leader.requests.changeMembers([...voters].sort(), [...learners].sort(), () => {
       this.#asking = false
     })
   }
