@@ -56,23 +56,26 @@ export function chooseKept(backups: readonly Dated[], rules: KeepRules, nowMs: n
   checkRules(rules)
   if (names.every((name) => (rules[name] ?? 0) === 0)) return new Set(backups.map(({ id }) => id))
   const kept = new Set<string>()
-  const { beforeLossDays = 0 } = rules
   for (const [cluster, ofCluster] of byCluster(backups, nowMs)) {
     // Only the first backup may show that this is another cluster than the one before with the same ID.
     if (cluster !== ofCluster[0]!.cluster) kept.add(ofCluster[0]!.id)
     // A backup that was made without the names must not displace the last copy of their keys.
     const withKeys = ofCluster.findLast(({ extraKinds }) => extraKinds?.includes('names'))
     if (withKeys !== undefined && ofCluster.at(-1)!.namesLeftOut !== undefined) kept.add(withKeys.id)
-    for (const group of Map.groupBy(ofCluster, (backup) => kindOf(backup, nowMs)).values()) {
-      for (const name of names) {
-        const newestOfPeriods = [...new Map(group.map((backup) => [periods[name](backup), backup.id])).values()]
-        for (const id of newestOfPeriods.reverse().slice(0, rules[name] ?? 0)) kept.add(id)
-      }
-      for (const [at, next] of beforeLossDays > 0 ? group.slice(1).entries() : []) {
-        const backup = group[at]!
-        if (hasShrunk(backup, next) && nowMs - backup.timeMs < beforeLossDays * DAY_MS) kept.add(backup.id)
-      }
-    }
+    for (const group of Map.groupBy(ofCluster, (backup) => kindOf(backup, nowMs)).values())
+      for (const { id } of keptOfKind(group, rules, nowMs)) kept.add(id)
   }
   return kept
+}
+
+/** @param group - the backups of one cluster and kind, the oldest first */
+function keptOfKind(group: readonly Dated[], rules: KeepRules, nowMs: number): Dated[] {
+  const { beforeLossDays = 0 } = rules
+  const byPeriod = names.flatMap((name) => {
+    const newestOfPeriods = [...new Map(group.map((backup) => [periods[name](backup), backup])).values()]
+    return newestOfPeriods.reverse().slice(0, rules[name] ?? 0)
+  })
+  const isBeforeLoss = (backup: Dated, at: number): boolean =>
+    beforeLossDays > 0 && hasShrunk(backup, group[at + 1]!) && nowMs - backup.timeMs < beforeLossDays * DAY_MS
+  return [...byPeriod, ...group.slice(0, -1).filter(isBeforeLoss)]
 }

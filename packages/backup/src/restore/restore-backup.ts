@@ -70,27 +70,37 @@ export async function restoreBackup(
   const { counts, bytes, failed } = restore.sender
   notes.push(...ofChoice)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
-
-  if (!extras.has('names') && (options.select ?? []).length === 0) {
-    if (backup.extras.names !== undefined)
-      notes.push('the names of the backup are not restored without --include names')
-    if (backup.namesLeftOut !== undefined)
-      notes.push(`the cluster had names (${backup.namesLeftOut}), but the backup was made without them`)
-  }
-
-  // The versions need their names. The tokens come last, because the first one may make the cluster ask for credentials.
-  for (const kind of ['names', 'series', 'services', 'tokens'] as const) {
-    if (kind === 'series') {
-      const series = Array.isArray(backup.extras.series) ? backup.extras.series : []
-      notes.push(...((await destination.restoreSeries?.(series, (options.select ?? []).length > 0, signal)) ?? []))
-      continue
-    }
-    const source = extras.get(kind)
-    if (source === undefined) continue
-    if (source.id !== backup.id) notes.push(`the ${kind} are those of the newer backup ${source.id}`)
-    for (const note of await destination.restoreExtra(kind, source.extras[kind], signal)) notes.push(note)
-  }
+  const isPartial = (options.select ?? []).length > 0
+  if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
+  for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
   return { backup: backup.id, ...counts, bytes, expired: restore.expired, failed, damage: damage.list(), notes }
+}
+
+function* namesNotRestored({ extras, namesLeftOut }: Manifest): Generator<string> {
+  if (extras.names !== undefined) yield 'the names of the backup are not restored without --include names'
+  if (namesLeftOut !== undefined) yield `the cluster had names (${namesLeftOut}), but the backup was made without them`
+}
+
+/** Yields the notes for the report. @param sources - the backup from which each wanted kind comes */
+async function* restoreExtras(
+  destination: RestoreDestination,
+  backup: Manifest,
+  sources: ReadonlyMap<ExtraKind, Manifest>,
+  isPartial: boolean,
+  signal: AbortSignal
+): AsyncGenerator<string> {
+  async function* restore(kind: ExtraKind): AsyncGenerator<string> {
+    const source = sources.get(kind)
+    if (source === undefined) return
+    if (source.id !== backup.id) yield `the ${kind} are those of the newer backup ${source.id}`
+    yield* await destination.restoreExtra(kind, source.extras[kind], signal)
+  }
+  // The versions need their names. The tokens come last, because the first one may make the cluster ask for credentials.
+  yield* restore('names')
+  const series = Array.isArray(backup.extras.series) ? backup.extras.series : []
+  yield* (await destination.restoreSeries?.(series, isPartial, signal)) ?? []
+  yield* restore('services')
+  yield* restore('tokens')
 }
 
 const pins = (count: number): string => `${count.toLocaleString('en')} ${count === 1 ? 'pin' : 'pins'}`

@@ -51,6 +51,10 @@ class Importer {
   readonly #writer: UnixfsWriter
   /** The number of files and directories that were begun. */
   #steps = 0
+  /** Without `wrapWithDirectory`, each top-level entry is a separate tree. It is completed before the next one starts. */
+  #tree: { readonly name: string; readonly directory: Directory } | undefined
+  /** Of the last top-level entry that is complete. */
+  #root: DagNode | undefined
 
   constructor(options: ImportOptions, signal: AbortSignal | undefined) {
     this.#options = options
@@ -64,59 +68,68 @@ class Importer {
     signal: AbortSignal | undefined
   ): AsyncGenerator<ImportEvent, CidString> {
     const importer = new Importer(options, signal)
-    let tree: { readonly name: string; readonly directory: Directory } | undefined
-    let root: DagNode | undefined
     for await (const entry of entries) {
       if (importer.#mustGiveWay()) await importer.#giveWay()
       const path = splitPath(entry.path)
-      const top = options.wrapWithDirectory ? '' : (path.shift() ?? '')
-      // Without `wrapWithDirectory`, each top-level entry is a separate tree. It is completed before the next one starts.
-      if (tree !== undefined && tree.name !== top) {
-        root = yield* importer.#finish(tree.name, tree.directory)
-        tree = undefined
-      }
+      const top = importer.#takeTop(path)
+      if (importer.#tree !== undefined && importer.#tree.name !== top) yield* importer.#finishTree()
       if (entry.type === 'directory') {
-        tree ??= { name: top, directory: new Directory() }
-        tree.directory.directoryAt(path)
-        if (entry.bytes === undefined) for await (const _piece of entry.content) signal?.throwIfAborted()
+        importer.#treeOf(top).directoryAt(path)
+        if (entry.bytes === undefined) await importer.#discard(entry)
         continue
       }
-      const small =
-        entry.type === 'file' && entry.bytes !== undefined ? importer.#writer.smallFile(entry.bytes) : undefined
-      let node = small?.node
-      if (small !== undefined) {
-        const bytes = entry.bytes?.length ?? 0
-        yield { block: small.block }
-        if (options.progress && bytes > 0) yield { output: { name: entry.path, cid: undefined, bytes, size: 0 } }
-      }
-      node ??= entry.type === 'file' ? yield* importer.#file(entry) : yield* importer.#symlink(entry)
-      yield { output: outputOf(entry.path, node, small?.block.cid) }
-      if (path.length > 0) {
-        tree ??= { name: top, directory: new Directory() }
-        tree.directory.addFile(path, node)
-      } else if (options.wrapWithDirectory) {
-        // A file without a name gets its CID as its name, as in Kubo.
-        tree ??= { name: '', directory: new Directory() }
-        tree.directory.addFile([node.cid.toString()], node)
-      } else if (tree !== undefined)
-        throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
-      else root = node
+      const small = importer.#smallFile(entry)
+      for (const event of small?.events ?? []) yield event
+      const node = small?.node ?? (yield* importer.#streamed(entry))
+      yield { output: outputOf(entry.path, node, small?.cid) }
+      importer.#addFile(entry, top, path, node)
     }
-    if (tree !== undefined) root = yield* importer.#finish(tree.name, tree.directory)
-    if (root === undefined) {
-      if (!options.wrapWithDirectory) throw new AddError('invalid-content', 'the upload has no files')
-      root = yield* importer.#finish('', new Directory())
-    }
-    return root.cid.toString()
+    if (options.wrapWithDirectory || importer.#tree !== undefined) yield* importer.#finishTree()
+    if (importer.#root === undefined) throw new AddError('invalid-content', 'the upload has no files')
+    return importer.#root.cid.toString()
   }
 
-  async *#file(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
-    return yield* handOff<ImportEvent, DagNode>(async (emit) => {
+  /** Removes the name of the tree from a path, and returns it. */
+  #takeTop(path: string[]): string {
+    return this.#options.wrapWithDirectory ? '' : (path.shift() ?? '')
+  }
+
+  #treeOf(name: string): Directory {
+    this.#tree ??= { name, directory: new Directory() }
+    return this.#tree.directory
+  }
+
+  #addFile(entry: AddEntry, top: string, path: string[], node: DagNode): void {
+    if (path.length > 0) this.#treeOf(top).addFile(path, node)
+    // A file without a name gets its CID as its name, as in Kubo.
+    else if (this.#options.wrapWithDirectory) this.#treeOf('').addFile([node.cid.toString()], node)
+    else if (this.#tree === undefined) this.#root = node
+    else throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
+  }
+
+  async #discard({ content }: AddEntry): Promise<void> {
+    for await (const _piece of content) this.#signal?.throwIfAborted()
+  }
+
+  /** Undefined unless the entry is a file of one block that is in memory. It is no generator, because that costs more than such a file. */
+  #smallFile({ type, path, bytes }: AddEntry) {
+    if (type !== 'file' || bytes === undefined) return undefined
+    const small = this.#writer.smallFile(bytes)
+    if (small === undefined) return undefined
+    const { node, block } = small
+    const events: ImportEvent[] = [{ block }]
+    if (this.#options.progress && bytes.length > 0) events.push({ output: progressOf(path, bytes.length) })
+    return { node, events, cid: block.cid }
+  }
+
+  #streamed(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
+    if (entry.type !== 'file') return this.#symlink(entry)
+    return handOff<ImportEvent, DagNode>(async (emit) => {
       let bytes = 0
       let reportedBytes = 0
       const report = async () => {
         reportedBytes = bytes
-        await emit({ output: { name: entry.path, cid: undefined, bytes, size: 0 } })
+        await emit({ output: progressOf(entry.path, bytes) })
       }
       const onRead = (readBytes: number) => {
         bytes = readBytes
@@ -143,8 +156,11 @@ class Importer {
     return node
   }
 
-  async *#finish(name: string, directory: Directory): AsyncGenerator<ImportEvent, DagNode> {
-    return yield* directory.make<ImportEvent>(name, (entries, path) => this.#directory(entries, path))
+  /** Without a tree, this makes an empty directory. */
+  async *#finishTree(): AsyncGenerator<ImportEvent> {
+    const name = this.#tree?.name ?? ''
+    this.#root = yield* this.#treeOf(name).make<ImportEvent>(name, (entries, path) => this.#directory(entries, path))
+    this.#tree = undefined
   }
 
   async *#directory(entries: readonly NamedNode[], path: string): AsyncGenerator<ImportEvent, DagNode> {
@@ -178,6 +194,8 @@ class Importer {
     }
   }
 }
+
+const progressOf = (name: string, bytes: number): ImportOutput => ({ name, cid: undefined, bytes, size: 0 })
 
 function outputOf(name: string, node: DagNode, cid = cidText(node.cid)): ImportOutput {
   return { name, cid, bytes: 0, size: node.dagBytes }

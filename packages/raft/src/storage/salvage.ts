@@ -32,8 +32,8 @@ export interface Remnants {
   readonly mark: DurableMark
 }
 
-/** The commit with the highest number that can be read, and whether the log may have ended with it. */
-interface LastFrame {
+/** A commit that can be read, and whether the log may have ended with it. */
+interface Commit {
   readonly seq: number
   readonly end: LogPlace | undefined
   /** Whether it is the last frame of the last file. */
@@ -44,45 +44,44 @@ export function salvage(remnants: Remnants): LogRemains {
   const { segments, seed, base, mark } = remnants
   const entries: Entry[] = []
   const places = new Map<Index, Set<number>>()
-  const know = (index: Index, chain: number): void => {
-    const chains = places.get(index)
-    if (chains === undefined) places.set(index, new Set([chain]))
-    else chains.add(chain)
-  }
+  const know = (index: Index, chain: number): unknown =>
+    places.set(index, (places.get(index) ?? new Set<number>()).add(chain))
   know(0, 0)
   if (base !== undefined) know(base.index, base.chain)
   if (mark.chain !== undefined) know(mark.lastIndex, mark.chain)
 
-  let last: LastFrame | undefined
+  /** The one with the highest number. */
+  let last: Commit | undefined
   for (const [n, bytes] of segments.entries()) {
     if (bytes.length < SEGMENT_HEADER_BYTES) continue
     const header = decodeSegmentHeader(bytes, seed)
     const sound = header !== undefined && header !== 'newer'
     if (sound) know(header.previousIndex, header.previousChain)
-    // This field may be right although the header is damaged; the checksums of the frames then confirm it. They also do so in a file of another
-    // node. Its entries are still checked by their chains, but it says nothing about the end of this log.
-    const frameSeed = frameSeedOf(bytes)
-    for (let at = findFrame(bytes, SEGMENT_HEADER_BYTES, frameSeed); at !== undefined; ) {
-      const frame = decodeFrameHeader(bytes, at, frameSeed)!
-      const after = at + FRAME_HEADER_BYTES + frame.bodyBytes
-      const whole = readEntries(bytes, at + FRAME_HEADER_BYTES, Math.min(after, bytes.length), entries)
-      const endIndex = frame.cutAfter + frame.count
-      if (frame.count > 0) know(endIndex, frame.lastChain)
-      if (sound && (last === undefined || frame.seq > last.seq)) {
-        const isTail = after <= bytes.length && (after === bytes.length || mayBeTorn(bytes, after, bytes.length))
-        last = {
-          seq: frame.seq,
-          end: frame.count > 0 ? { index: endIndex, chain: frame.lastChain } : undefined,
-          isTail: isTail && n === segments.length - 1
-        }
-      }
-      at = findFrame(bytes, whole ? after : at + FRAME_HEADER_BYTES, frameSeed)
+    for (const frame of readFrames(bytes, n === segments.length - 1, entries)) {
+      if (frame.end !== undefined) know(frame.end.index, frame.end.chain)
+      if (sound && (last === undefined || frame.seq > last.seq)) last = frame
     }
   }
   for (const { index, chain } of entries) know(index, chain)
   // Without a base it is unknown which files belong to the log, so the last one may come from an interrupted repair.
   const end = endOf(base === undefined ? undefined : last, mark)
   return { find: linksOf(entries, places), end, configs: configsOf(entries, base) }
+}
+
+/** Lists the commits that can be found in a segment, and adds their entries to `into`. */
+function* readFrames(bytes: Uint8Array, isLastFile: boolean, into: Entry[]): Generator<Commit> {
+  // This field may be right although the header is damaged; the checksums of the frames then confirm it. They also do so in a file of another
+  // node. Its entries are still checked by their chains, but it says nothing about the end of this log.
+  const frameSeed = frameSeedOf(bytes)
+  for (let at = findFrame(bytes, SEGMENT_HEADER_BYTES, frameSeed); at !== undefined; ) {
+    const { seq, bodyBytes, cutAfter, count, lastChain } = decodeFrameHeader(bytes, at, frameSeed)!
+    const after = at + FRAME_HEADER_BYTES + bodyBytes
+    const whole = readEntries(bytes, at + FRAME_HEADER_BYTES, Math.min(after, bytes.length), into)
+    const isTail =
+      isLastFile && after <= bytes.length && (after === bytes.length || mayBeTorn(bytes, after, bytes.length))
+    yield { seq, end: count > 0 ? { index: cutAfter + count, chain: lastChain } : undefined, isTail }
+    at = findFrame(bytes, whole ? after : at + FRAME_HEADER_BYTES, frameSeed)
+  }
 }
 
 /** @returns whether all entries could be parsed */
@@ -115,7 +114,7 @@ function linksOf(entries: readonly Entry[], places: ReadonlyMap<Index, ReadonlyS
  * A log that was closed ends at its mark. Otherwise it ends with the last frame, if that is the last data in the last file, and the mark does not
  * count a later one. If the end of the file is corrupt, the end of the log is unknown, because there may have been more frames than the mark counts.
  */
-function endOf(last: LastFrame | undefined, mark: DurableMark): LogPlace | undefined {
+function endOf(last: Commit | undefined, mark: DurableMark): LogPlace | undefined {
   if (last !== undefined && last.seq > mark.seq) return last.isTail ? last.end : undefined
   if (mark.closed) return mark.chain === undefined ? undefined : { index: mark.lastIndex, chain: mark.chain }
   return last !== undefined && last.seq === mark.seq && last.isTail ? last.end : undefined

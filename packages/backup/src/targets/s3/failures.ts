@@ -54,56 +54,76 @@ export interface Asked {
   readonly secrets: readonly string[]
 }
 
-export function explainAnswer(answer: Answer, { method, region: usedRegion, proxy, secrets }: Asked): Failure {
-  const { status, headers } = answer
-  const xml = xmlOf(answer)
+/** What the rules below know about an answer. */
+interface Facts extends Asked {
+  readonly answer: Answer
+  readonly status: number
+  readonly code: string
+  /** Whether the words of the server match. */
+  readonly says: (pattern: RegExp) => boolean
+}
+
+type Finding = readonly [TargetErrorCode, reason: string]
+
+export function explainAnswer(answer: Answer, asked: Asked): Failure {
+  const { status } = answer
   const code = errorCodeOf(answer)
-  if (proxy !== undefined && code === '' && status >= 400) return explainProxyStatus(status, proxy)
-  const words = [status, code, textOf(xml, 'Message')].filter(Boolean).join(' ')
-  const hidden = secrets.reduce((text, secret) => text.replaceAll(secret, '…'), words)
+  if (asked.proxy !== undefined && code === '' && status >= 400) return explainProxyStatus(status, asked.proxy)
+  const words = [status, code, textOf(xmlOf(answer), 'Message')].filter(Boolean).join(' ')
+  const hidden = asked.secrets.reduce((text, secret) => text.replaceAll(secret, '…'), words)
   const said = hidden.replace(/\p{Cc}+/gu, ' ').slice(0, 200)
-  const failure = (kind: TargetErrorCode, reason: string): Failure => ({ code: kind, reason: `${reason} (${said})` })
   // The name of a bucket or a user may contain any word.
   const says = (pattern: RegExp): boolean => pattern.test(words.replace(/\barn:\S+/g, ''))
-  const region = otherRegion(answer, usedRegion)
-  const skewMs = Date.now() - Date.parse(headers.date ?? '')
+  const facts = { ...asked, answer, status, code, says }
+  const [kind, reason] = unableServer(facts) ?? wrongPlaceOrTime(facts) ?? refusal(facts)
+  return { code: kind, reason: `${reason} (${said})` }
+}
+
+function unableServer({ answer, status, code, says }: Facts): Finding | undefined {
   if (code === 'InvalidObjectState') {
+    const xml = xmlOf(answer)
     const tier = /^\w{1,32}$/.exec(textOf(xml, 'AccessTier') || textOf(xml, 'StorageClass'))?.[0]
     const step = 'Ask the S3 service to restore the archived files, wait until it has, and run the command again'
-    return failure('archived', `the file is in cold storage${tier === undefined ? '' : ` (${tier})`}. ${step}`)
+    return ['archived', `the file is in cold storage${tier === undefined ? '' : ` (${tier})`}. ${step}`]
   }
   if (says(/(?:download|bandwidth|transaction).* cap exceeded/i))
-    return failure('denied', 'the account has reached its cap on downloads or requests. Raise the cap')
+    return ['denied', 'the account has reached its cap on downloads or requests. Raise the cap']
   const isThrottled = status === 429 || TEMPORARY_CODES.test(code)
-  if (status === 507 || (!isThrottled && says(/quota|storage ?full|cap exceeded|no space left/i))) {
-    return failure('full', 'the bucket is full. Free some space or raise its quota, and run the command again')
-  }
+  if (status === 507 || (!isThrottled && says(/quota|storage ?full|cap exceeded|no space left/i)))
+    return ['full', 'the bucket is full. Free some space or raise its quota, and run the command again']
   if (isThrottled || status === 408 || (status >= 500 && status !== 501))
-    return failure('unavailable', 'the S3 server is overloaded or out of service')
-  if (region !== undefined) return failure('invalid', `the bucket is in the region ${region}, not ${usedRegion}`)
-  if (code === 'NoSuchBucket') return failure('missing', 'the bucket does not exist. Check its name, or create it')
-  if (code === 'RequestTimeTooSkewed' || ((status === 400 || status === 403) && Math.abs(skewMs) > MAX_SKEW_MS)) {
-    const amount = Number.isNaN(skewMs) ? '' : ` by ${Math.round(Math.abs(skewMs) / 60_000)} minutes`
-    return failure('denied', `the clocks of this machine and of the S3 server differ${amount}. Correct the clock`)
+    return ['unavailable', 'the S3 server is overloaded or out of service']
+  return undefined
+}
+
+function wrongPlaceOrTime({ answer, status, code, region: usedRegion }: Facts): Finding | undefined {
+  const region = otherRegion(answer, usedRegion)
+  if (region !== undefined) return ['invalid', `the bucket is in the region ${region}, not ${usedRegion}`]
+  if (code === 'NoSuchBucket') return ['missing', 'the bucket does not exist. Check its name, or create it']
+  const skewMs = Math.abs(Date.now() - Date.parse(answer.headers.date ?? ''))
+  if (code === 'RequestTimeTooSkewed' || ((status === 400 || status === 403) && skewMs > MAX_SKEW_MS)) {
+    const amount = Number.isNaN(skewMs) ? '' : ` by ${Math.round(skewMs / 60_000)} minutes`
+    return ['denied', `the clocks of this machine and of the S3 server differ${amount}. Correct the clock`]
   }
+  return undefined
+}
+
+function refusal({ method, status, code, says }: Facts): Finding {
   if (/^(?:ExpiredToken|TokenRefreshRequired)$/.test(code))
-    return failure('denied', 'the session token has expired. Get new credentials, and run the command again')
+    return ['denied', 'the session token has expired. Get new credentials, and run the command again']
   if (says(/\bkms\b/i))
-    return failure('denied', "the bucket's KMS key cannot be used. Check that it is enabled, and the rights for it")
+    return ['denied', "the bucket's KMS key cannot be used. Check that it is enabled, and the rights for it"]
   if (method !== 'GET' && status !== 400 && says(/object ?lock|retention|\bWORM\b|immutable/i))
-    return failure('denied', 'the retention of the bucket forbids it. Only a retention of versions is supported')
-  if (status === 401 || status === 403 || /Token/.test(code)) {
-    return failure(
+    return ['denied', 'the retention of the bucket forbids it. Only a retention of versions is supported']
+  if (status === 401 || status === 403 || /Token/.test(code))
+    return [
       'denied',
       'the S3 server refuses the credentials. Check the access key, its secret, and its rights for the bucket'
-    )
-  }
+    ]
   if (status >= 300 && status < 400)
-    return failure('invalid', 'the server redirects to another address. Check the endpoint and the region')
-  return failure(
-    'failed',
-    code === '' ? 'the answer is not that of an S3 server. Check the endpoint' : 'the S3 server refuses the request'
-  )
+    return ['invalid', 'the server redirects to another address. Check the endpoint and the region']
+  if (code === '') return ['failed', 'the answer is not that of an S3 server. Check the endpoint']
+  return ['failed', 'the S3 server refuses the request']
 }
 
 const NETWORK_CAUSES: Readonly<Record<string, string>> = {

@@ -97,23 +97,33 @@ export interface FindComponents {
 /** Returns a function that looks for a block at the trusted nodes that are not connected. It asks one relay after the other, until all nodes have answered. */
 export function findThroughRelays({ rpc, relays, unreached }: FindComponents) {
   return inBatches<CID, Found>(MAX_CIDS, async (questions) => {
-    const cids = questions.map(({ cid }) => cid)
     const silent = new Set(unreached())
     const open = new Set(questions)
     for (const relay of relays()) {
       if (silent.size === 0 || open.size === 0) break
-      const nodes = [...silent].slice(0, MAX_RELAYED_NODES)
-      const answer = await rpc.call(relay, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS }).then(
-        (bytes) => Buffer.from(bytes),
-        () => undefined
+      const { answered, holders } = await askRelay(
+        rpc,
+        relay,
+        [...silent].slice(0, MAX_RELAYED_NODES),
+        questions.map(({ cid }) => cid)
       )
-      if (answer?.length !== nodes.length + 2 * cids.length) continue
-      for (const [at, node] of nodes.entries()) if (answer[at] === 1) silent.delete(node)
-      for (const [i, question] of questions.entries()) {
-        const node = nodes[answer.readUInt16LE(nodes.length + 2 * i) - 1]
+      for (const node of answered) silent.delete(node)
+      questions.forEach((question, at) => {
+        const node = holders[at]
         if (node !== undefined && open.delete(question)) question.resolve({ node, relay })
-      }
+      })
     }
     for (const { resolve } of open) resolve(silent.size === 0 ? 'nowhere' : undefined)
   })
+}
+
+/** The nodes that have answered the relay, and for each CID a node that has it. Both lists are empty if the relay fails. */
+async function askRelay(rpc: RpcEndpoint, relay: string, nodes: readonly string[], cids: readonly CID[]) {
+  const asking = rpc.call(relay, 'find', encodeRelayed(nodes, cids), { timeoutMs: FIND_TIMEOUT_MS })
+  const answer = Buffer.from(await asking.catch(() => new Uint8Array(0)))
+  if (answer.length !== nodes.length + 2 * cids.length) return { answered: [], holders: [] }
+  return {
+    answered: nodes.filter((_node, at) => answer[at] === 1),
+    holders: cids.map((_cid, at) => nodes[answer.readUInt16LE(nodes.length + 2 * at) - 1])
+  }
 }

@@ -6,6 +6,7 @@
  * DAG would need one round trip for each level.
  */
 
+import { orUndefined } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { markOnlyUse, returnPiece } from '../../dag/block-buffers.ts'
@@ -28,47 +29,27 @@ export function serveBlocks(rpc: RpcEndpoint, blocks: ServedBlocks): void {
 }
 
 async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const known = new Set(cids.map(blockKey))
-  let level: SizedBlock[] = cids.map((cid) => ({ cid, bytes: blocks.sizeOf(cid) }))
-  let aheadBytes = 0
-  let aheadCount = 0
+  const ahead = new BlocksAhead(blocks, cids)
+  // A block that was stored after its size was looked up might not fit into the message.
+  const read = async ({ cid, bytes }: SizedBlock) => ({
+    cid,
+    bytes: bytes === undefined ? bytes : await blocks.read(cid, signal)
+  })
   // The records of several levels share a message, so that they have arrived when the receiver wants them.
-  let parts: Uint8Array[] = []
+  const parts: Uint8Array[] = []
   let messageBytes = 0
-  while (level.length > 0) {
-    const below: SizedBlock[] = []
-    for (const group of groupsOf(level)) {
-      if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
-        yield joined(parts)
-        parts = []
-        messageBytes = 0
-      }
-      const records = await Promise.all(
-        // A block that was stored after its size was looked up might not fit into the message.
-        group.blocks.map(async ({ cid, bytes }) => ({
-          cid,
-          bytes: bytes === undefined ? bytes : await blocks.read(cid, signal)
-        }))
-      )
-      for (const record of records) {
-        for (const part of encodeRecord(record)) {
-          parts.push(part)
-          messageBytes += part.length
-        }
-        if (record.bytes === undefined) continue
-        const links = aheadBytes > AHEAD_BYTES || aheadCount >= AHEAD_BLOCKS ? [] : nodesBelow(record.cid, record.bytes)
-        // Links share the memory of their block.
-        if (links.length === 0) markOnlyUse(record.bytes)
-        for (const cid of links) {
-          if (aheadBytes > AHEAD_BYTES || aheadCount++ >= AHEAD_BLOCKS) break
-          const bytes = known.has(blockKey(cid)) ? undefined : blocks.sizeOf(cid)
-          known.add(blockKey(cid))
-          aheadBytes += bytes ?? 0
-          if (bytes !== undefined && aheadBytes <= AHEAD_BYTES) below.push({ cid, bytes })
-        }
-      }
+  for (const group of ahead.groups()) {
+    if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
+      yield joined(parts.splice(0))
+      messageBytes = 0
     }
-    level = below
+    for (const record of await Promise.all(group.blocks.map(read))) {
+      for (const part of encodeRecord(record)) {
+        parts.push(part)
+        messageBytes += part.length
+      }
+      if (record.bytes !== undefined) ahead.follow(record.cid, record.bytes)
+    }
   }
   if (parts.length > 0) yield joined(parts)
 }
@@ -78,6 +59,39 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   const message = Buffer.concat(parts)
   for (const part of parts) returnPiece(part)
   return message
+}
+
+/** The blocks of one response: the requested ones, and then level by level those below them. */
+class BlocksAhead {
+  readonly #blocks: ServedBlocks
+  readonly #known: Set<string>
+  readonly #nextLevel: SizedBlock[]
+  #bytes = 0
+  #count = 0
+
+  constructor(blocks: ServedBlocks, requested: readonly CID[]) {
+    this.#blocks = blocks
+    this.#known = new Set(requested.map(blockKey))
+    this.#nextLevel = requested.map((cid) => ({ cid, bytes: blocks.sizeOf(cid) }))
+  }
+
+  *groups(): ReturnType<typeof groupsOf> {
+    while (this.#nextLevel.length > 0) yield* groupsOf(this.#nextLevel.splice(0))
+  }
+
+  /** Adds the nodes below a block to the next level, as far as the limits allow. */
+  follow(parent: CID, data: Uint8Array): void {
+    const links = this.#bytes > AHEAD_BYTES || this.#count >= AHEAD_BLOCKS ? [] : nodesBelow(parent, data)
+    // Links share the memory of their block.
+    if (links.length === 0) markOnlyUse(data)
+    for (const cid of links) {
+      if (this.#bytes > AHEAD_BYTES || this.#count++ >= AHEAD_BLOCKS) break
+      const bytes = this.#known.has(blockKey(cid)) ? undefined : this.#blocks.sizeOf(cid)
+      this.#known.add(blockKey(cid))
+      this.#bytes += bytes ?? 0
+      if (bytes !== undefined && this.#bytes <= AHEAD_BYTES) this.#nextLevel.push({ cid, bytes })
+    }
+  }
 }
 
 interface SizedBlock {
@@ -105,12 +119,7 @@ function* groupsOf(blocks: readonly SizedBlock[]): Generator<{ blocks: SizedBloc
 /** Returns the links to blocks that may have links themselves. */
 function nodesBelow(cid: CID, bytes: Uint8Array): CID[] {
   if (isLeafCodec(cid)) return []
-  try {
-    return linksOf(cid, bytes)
-      .filter((link) => !isLeafCodec(link) && inlineBytes(link) === undefined)
-      .slice(0, AHEAD_BLOCKS)
-  } catch {
-    // The codec is unknown or the block is malformed. The receiver handles this.
-    return []
-  }
+  // If the codec is unknown or the block is malformed, the receiver handles this.
+  const isNode = (link: CID): boolean => !isLeafCodec(link) && inlineBytes(link) === undefined
+  return orUndefined(() => linksOf(cid, bytes).filter(isNode).slice(0, AHEAD_BLOCKS)) ?? []
 }
