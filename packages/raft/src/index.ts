@@ -1,17 +1,15 @@
 /**
  * Raft consensus: a pure core, a driver that runs it, storage in segment files, and a transport over libp2p.
  *
+ * This entry has everything that was ever released. New programs use `@quorate/raft/api`, which lacks the internals and the deprecated names.
+ *
  * @packageDocumentation
  */
 
-export {
-  type DiskReserve,
-  type DiskReserveInit,
-  isDiskFull,
-  openDiskReserve,
-  StorageFailedError
-} from '@quorate/base/disk'
-export * from './api.ts'
+/** @internal */
+export { type DiskReserve, type DiskReserveInit, isDiskFull, openDiskReserve } from '@quorate/base/disk'
+export * from './api-entry.ts'
+/** @internal The inputs, effects and entries of the core. */
 export * from './core/types.ts'
 export {
   CLOCK_DRIFT,
@@ -30,33 +28,19 @@ export {
   type RaftInit,
   type RaftMetrics
 } from './deprecated.ts'
-export type { HistogramSnapshot } from './driver/histogram.ts'
-export type { FollowerMetrics, MessageCount, MessageKind } from './driver/metrics.ts'
-export { foundFromLog, type LogEnd, logEnd, type RecoveryComponents, replayLog } from './driver/recovery.ts'
+/** @internal */
+export { type LogEnd, logEnd, replayLog } from './driver/recovery.ts'
+/** @internal */
 export { describeStoredGroup } from './driver/startup.ts'
-export * from './errors.ts'
-export type { NodeStart, SpaceLeft } from './ports.ts'
+/** @internal The interfaces between the driver, the storage and the transport. */
 export * from './ports.ts'
-export { SessionClient, type SessionCommand } from './sessions/session-client.ts'
-export {
-  type Admission,
-  defaultSessionLimits,
-  type SessionLimits,
-  type SessionRefusal,
-  type SessionRow,
-  type SessionStamp,
-  SessionTable,
-  type StoredSessionRow
-} from './sessions/session-table.ts'
-export { countBoot, type DiskPosition } from './storage/boot-counter.ts'
+/** @internal */
 export { decodeCheckedJson, encodeCheckedJson } from './storage/checked-json.ts'
-export * from './storage/errors.ts'
-export { type FlightRecordFilesInit, openFlightRecordFiles } from './storage/flight-record-files.ts'
-export { forgetLostVote, inspectGroup } from './storage/log-reader.ts'
-export { openSegmentLog, type SegmentLogInit } from './storage/segment-log.ts'
-export { openSnapshotStore, type SnapshotStoreInit } from './storage/snapshot-files.ts'
+/** @internal */
+export { forgetLostVote } from './storage/log-reader.ts'
+/** @internal */
 export { MAX_PROOF_BYTES } from './transport/hello.ts'
+/** @internal */
 export { BULK_PROTOCOL, RAFT_PROTOCOL } from './transport/libp2p-transport.ts'
-export { nodeNameOf, peerOf } from './transport/node-name.ts'
+/** @internal */
 export { PeersSeen } from './transport/peers-seen.ts'
-export { openSeenFile, type SeenFile } from './transport/seen-file.ts'
