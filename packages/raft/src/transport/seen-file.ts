@@ -4,6 +4,7 @@
  */
 
 import { rename, writeFile } from 'node:fs/promises'
+import { Tasks } from '@quorate/base'
 import { nodeFileSystem } from '@quorate/base/disk'
 import type { NodeId } from '../core/types.ts'
 import { decodeCheckedJson, encodeCheckedJson } from '../storage/checked-json.ts'
@@ -25,7 +26,6 @@ export interface SeenFile {
 export async function openSeenFile(path: string): Promise<SeenFile> {
   const seen = new PeersSeen(await read(path))
   let written = seen.changeCount
-  let writing: Promise<void> | undefined
   const write = (): Promise<void> => {
     const { changeCount } = seen
     if (changeCount === written) return Promise.resolve()
@@ -37,17 +37,12 @@ export async function openSeenFile(path: string): Promise<SeenFile> {
       })
       .catch(() => undefined)
   }
-  const timer = setInterval(() => {
-    writing ??= write().finally(() => {
-      writing = undefined
-    })
-  }, WRITE_INTERVAL_MS)
-  timer.unref()
+  const tasks = new Tasks()
+  tasks.every(WRITE_INTERVAL_MS, write)
   return {
     seen,
     close: async () => {
-      clearInterval(timer)
-      await writing
+      await tasks.stop()
       await write()
     }
   }

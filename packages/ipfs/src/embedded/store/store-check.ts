@@ -81,19 +81,8 @@ async function compare(
   rebuild.activity.begin('entries checked')
   const scan = await index.scan(async (page) => {
     await despiteBusyDisks(() => packs.measure(signal), signal)
-    const lostBefore = lost
-    const stale: Change[] = []
-    for (const [key, value] of page) {
-      isEmpty = false
-      if (key.startsWith(PLACE_PREFIX)) {
-        if (value.length !== PLACE_BYTES) throw new MalformedIndexError('the index has a malformed location')
-        const place = decodePlace(value)
-        if (!packs.contains(place) && store.forget(key.slice(1), place)) lost++
-      } else if (key.startsWith(PACK_PREFIX) || key.startsWith(TABLE_PREFIX)) {
-        if (!packs.sizes.has(Number(key.slice(key.lastIndexOf('/') + 1)))) stale.push({ type: 'del', key })
-      }
-    }
-    if (lost > lostBefore || stale.length > 0) await store.commit(stale)
+    if (page.length > 0) isEmpty = false
+    lost += await removeStale(store, page)
     rebuild.activity.advance(page.length)
     if (turn.isOver) await turn.pause()
   }, signal)
@@ -135,6 +124,24 @@ async function compare(
   }
   if (isAltered || index.get(REBUILD_KEY) !== undefined) await store.commit([{ type: 'del', key: REBUILD_KEY }])
   return { found, lost }
+}
+
+/** Removes the entries that point beyond the packs. @returns the number of blocks that are lost with them */
+async function removeStale(store: BlockStore, page: readonly IndexEntry[]): Promise<number> {
+  const { packs } = store
+  const stale: Change[] = []
+  let lost = 0
+  for (const [key, value] of page) {
+    if (key.startsWith(PLACE_PREFIX)) {
+      if (value.length !== PLACE_BYTES) throw new MalformedIndexError('the index has a malformed location')
+      const place = decodePlace(value)
+      if (!packs.contains(place) && store.forget(key.slice(1), place)) lost++
+    } else if (key.startsWith(PACK_PREFIX) || key.startsWith(TABLE_PREFIX)) {
+      if (!packs.sizes.has(Number(key.slice(key.lastIndexOf('/') + 1)))) stale.push({ type: 'del', key })
+    }
+  }
+  if (lost > 0 || stale.length > 0) await store.commit(stale)
+  return lost
 }
 
 function assertWellFormed(page: readonly IndexEntry[]): void {

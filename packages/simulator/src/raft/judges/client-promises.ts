@@ -19,10 +19,6 @@ export class ClientPromises {
     this.#committed = committed
   }
 
-  get acknowledgedCount(): number {
-    return this.#acknowledged.size
-  }
-
   /** A client received the answer that its command at `index` is committed and applied. */
   acknowledged(slot: number, index: Index, chain: number): void {
     const committed = this.#committed.chainAt(index)
