@@ -3,7 +3,7 @@
  * value and the allowed values.
  */
 
-import { formatContentPath, parseContentPath } from '@quorate/client'
+import { formatContentPath, parseContentPath, parseDuration } from '@quorate/client'
 import yargs, { type Argv, type Options } from 'yargs'
 import { CtlError, errorMessage, type Io } from './io.ts'
 
@@ -122,6 +122,14 @@ export function parseOption<T>(name: string, text: string, parse: (text: string)
       cause: error
     })
   }
+}
+
+/** @throws {CtlError} */
+export function readExpiry(args: Arguments): number | undefined {
+  if (!args.has('expire-in')) return undefined
+  const ms = args.parsed('expire-in', parseDuration)
+  if (ms < 1000) throw new CtlError(`option --expire-in must be at least 1s, not ${args.text('expire-in')}`)
+  return Date.now() + ms
 }
 
 /** Converts a CID or a path to a canonical path. @throws {CtlError} */

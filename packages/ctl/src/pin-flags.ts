@@ -14,7 +14,7 @@ import {
   waitForStatus
 } from '@quorate/client'
 import type { Options } from 'yargs'
-import { type Arguments, parseOption } from './arguments.ts'
+import { type Arguments, parseOption, readExpiry } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, exitCodes } from './io.ts'
 import { layoutPin, layoutStatus } from './layout.ts'
@@ -60,14 +60,6 @@ export const waitFlags: Record<string, Options> = {
     default: '0s',
     describe: 'With --wait: stop waiting after this time. 0s: no limit'
   }
-}
-
-/** @throws {CtlError} */
-export function readExpiry(args: Arguments): number | undefined {
-  if (!args.has('expire-in')) return undefined
-  const ms = args.parsed('expire-in', parseDuration)
-  if (ms < 1000) throw new CtlError(`option --expire-in must be at least 1s, not ${args.text('expire-in')}`)
-  return Date.now() + ms
 }
 
 /** The options of {@link pinFlags}. @throws {CtlError} */

@@ -1,6 +1,5 @@
 /** The commands of `health`. `ipfs-cluster-ctl` has all but `reachability`. */
 
-import { writeFile } from 'node:fs/promises'
 import {
   alertCodec,
   alertsCodec,
@@ -72,8 +71,9 @@ export const commands: readonly CommandEntry[] = [
     run: async (args, context) => {
       const graph = drawGraph(await context.client.healthGraph({ signal: context.signal }), args.flag('all-ipfs-peers'))
       const file = args.text('file')
-      if (file === '') await context.io.writeOut(graph)
-      else await writeFile(file, graph)
+      if (file === '') return await context.io.writeOut(graph)
+      const { writeFile } = await import('node:fs/promises')
+      await writeFile(file, graph)
     }
   },
   {

@@ -1,7 +1,6 @@
 /** The commands for the cluster's own IPNS names. Not commands of `ipfs-cluster-ctl`. */
 
 import { createReadStream } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import {
   type ClusterName,
   clusterNameCodec,
@@ -154,6 +153,7 @@ export const commands: readonly CommandEntry[] = [
       if (path === '-' && !isText) throw new CtlError('option --output - needs --format pem-pkcs8-cleartext')
       const key = await client.names.export(which, { format, signal })
       if (path === '-') return await io.writeOut(Buffer.from(key).toString())
+      const { writeFile } = await import('node:fs/promises')
       // An existing file may be the only copy of another key, and others may be able to read it.
       await writeFile(path, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
         const reason = cause.code === 'EEXIST' ? 'it exists. Choose another file with --output' : errorMessage(cause)

@@ -1,9 +1,9 @@
 /** `pin update`: pins content with the options of an existing pin. The existing pin stays. */
 
 import { parseCid } from '@quorate/client'
-import { parseOption, readContent } from '../arguments.ts'
+import { parseOption, readContent, readExpiry } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
-import { expiryFlag, finishChange, pinFlags, readExpiry, waitFlags } from '../pin-flags.ts'
+import { expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
 
 export const pinUpdate: Command = {
   options: { name: pinFlags.name as object, ...expiryFlag, ...waitFlags },

@@ -7,9 +7,9 @@ import {
   formatTime,
   parseAccessRole
 } from '@quorate/client'
+import { readExpiry } from '../arguments.ts'
 import type { CommandEntry } from '../command-table.ts'
 import { printable } from '../layout.ts'
-import { readExpiry } from '../pin-flags.ts'
 
 function layoutToken({ id, name, role, createdMs, expireAtMs }: AccessToken): string {
   const end = expireAtMs === undefined ? 'does not expire' : `expires ${formatTime(expireAtMs)}`
