@@ -6,9 +6,12 @@ import { connect, type Socket } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { absentCid } from '../e2e/support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from '../e2e/support/daemon.ts'
+import { tier } from '../e2e/support/tier.ts'
 
 const STREAMS = 1_000
 const MAX_STREAMS = 256
+/** Of 100 pins and 6.5 MB each. The peer keeps 16 MiB of events. */
+const BATCHES = tier === 'release' ? 60 : 10
 
 describe('the events of a peer', () => {
   let daemons: readonly Daemon[] = []
@@ -49,11 +52,12 @@ describe('the events of a peer', () => {
   it('wait for no reader, and fill no memory for those that never read, with the largest metadata', async () => {
     const readers = await Promise.all(Array.from({ length: 100 }, () => open('?types=pin')))
     const before = await daemon.memoryBytes()
-    // Each reader misses 390 MB. The pinset itself stays small.
-    const cids = Array.from({ length: 100 }, absentCid)
+    // Each reader misses all batches. The pinset itself stays small.
     const metadata = { filler: 'x'.repeat(65_000) }
-    const pins = Array.from({ length: 6_000 }, (_, at) => ({ cid: cids[at % cids.length]!, metadata }))
-    for await (const { error } of daemon.client.pinMany(pins)) assert.equal(error, '')
+    const pins = Array.from({ length: 100 }, () => ({ cid: absentCid(), metadata }))
+    for (let batch = 0; batch < BATCHES; batch++) {
+      for await (const { error } of daemon.client.pinMany(pins)) assert.equal(error, '')
+    }
     const grownBytes = (await daemon.memoryBytes()) - before
     assert.ok(grownBytes < 1_000_000_000, `the memory grew by ${grownBytes} bytes`)
     const [slow] = readers

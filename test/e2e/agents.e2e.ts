@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
+import { tier } from './support/tier.ts'
 
 /** As an operator names a node. */
 const placeOf = (daemon: Daemon): string => `127.0.0.1:${daemon.swarmPort}`
@@ -134,12 +135,12 @@ describe('a cluster that three servers form together', () => {
 
   const orders = [
     [0, 1, 2],
+    [2, 1, 0],
     [0, 2, 1],
     [1, 0, 2],
     [1, 2, 0],
-    [2, 0, 1],
-    [2, 1, 0]
-  ]
+    [2, 0, 1]
+  ].slice(0, tier === 'release' ? undefined : 2)
   for (const [at, order] of orders.entries()) {
     it(`is the same for all when they start in the order ${order.map((index) => index + 1).join(', ')}, and one of them twice`, async () => {
       if (daemons.length === 0) daemons = await initPeers(3)

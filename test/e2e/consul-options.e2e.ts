@@ -24,6 +24,8 @@ it('-dev needs no secret, stays on loopback, and leaves nothing on disk, even af
   skip
 }, async (context) => {
   const [host] = await twoHosts(context)
+  // The variable would hide a cache in the home folder.
+  delete host.env.NODE_COMPILE_CACHE
   await host.run('mkdir tmp')
   const line = `TMPDIR=${host.file('tmp')} quorate-service agent -dev -pid-file=pid`
   await (await host.start(line).logged('starting the peer')).stop('SIGKILL')

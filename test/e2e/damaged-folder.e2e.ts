@@ -3,6 +3,7 @@
  * after the recovery that the error names, and a copy that is known to be missing must not be `pinned`.
  *
  * Every tier begins with the cases in `ALWAYS`. The seed (`QUORATE_SEED`) selects the others among all kinds of files and harms. `release` runs them all.
+ * `quick` has only the cluster of one.
  */
 
 import assert from 'node:assert/strict'
@@ -35,7 +36,7 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   ],
   3: [[PACKS, 'truncate']]
 }
-const FURTHER_CASES = { quick: { 1: 1, 3: 0 }, long: { 1: 8, 3: 2 }, release: { 1: Infinity, 3: Infinity } }[tier]
+const FURTHER_CASES = { quick: { 1: 0, 3: 0 }, long: { 1: 4, 3: 1 }, release: { 1: Infinity, 3: Infinity } }[tier]
 const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {
@@ -124,7 +125,7 @@ async function victimsOf({ file, harm, from, to }: Damage, intact: string, files
   return { possible, known: harm === 'flip' ? [] : hit }
 }
 
-for (const count of [1, 3] as const) {
+for (const count of tier === 'quick' ? ([1] as const) : ([1, 3] as const)) {
   describe(`a damaged data folder in a cluster of ${count}, seed ${SEED}`, () => {
     const random = randomOf(SEED)
     let daemons: readonly Daemon[] = []

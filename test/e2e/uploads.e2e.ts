@@ -15,7 +15,8 @@ import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
 import { tier } from './support/tier.ts'
 
-const MEGABYTES = Number(process.env.QUORATE_UPLOAD_MB ?? (tier === 'release' ? 5000 : 1000))
+/** More than the limit of memory, and enough for a kill of each peer. */
+const MEGABYTES = Number(process.env.QUORATE_UPLOAD_MB ?? (tier === 'release' ? 5000 : 640))
 const FILE_MB = 20
 const CHUNK_BYTES = 250_000
 const CHUNKS = (FILE_MB * 1_000_000) / CHUNK_BYTES

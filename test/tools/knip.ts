@@ -24,6 +24,7 @@ export default {
         tests,
         'config/container/health-check.mjs',
         'test/tools/import-rules.mjs',
+        'test/tools/runner/shared-process.ts',
         'test/attacks/support/forge-metric.ts',
         'test/conformance/surface/record.ts',
         'test/e2e/folders/make.ts'

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { run } from '../e2e/support/daemon.ts'
 import { TIERS } from '../e2e/support/tier.ts'
 import { deleteSettings } from './runner/environment.ts'
-import { GROUPS, jobsOf, LISTED } from './runner/plan.ts'
+import { GROUPS, jobsOf, LISTED, shareProcesses } from './runner/plan.ts'
 import { Samples } from './runner/samples.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -96,6 +96,13 @@ describe('the tiers of this repository', () => {
       Object.keys(LISTED).filter((file) => !existsSync(join(root, file))),
       []
     )
+  })
+
+  it('lose no file when files share processes', () => {
+    const jobs = GROUPS.flatMap((group) => jobsOf(root, group, { tier: 'quick', words: [] }))
+    const shared = shareProcesses(root, jobs)
+    assert.ok(shared.length < jobs.length / 2)
+    assert.deepEqual(shared.flatMap(({ file, members }) => members ?? file).sort(), jobs.map(({ file }) => file).sort())
   })
 
   it('contain each test file', () => {

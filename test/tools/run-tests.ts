@@ -1,5 +1,5 @@
 /**
- * The commands `npm test`, `npm run test:long` and `npm run test:release`. Runs each test file in a process of its own, and ends with the totals.
+ * The commands `npm test`, `npm run test:long` and `npm run test:release`. Runs the test files in processes of their own, and ends with the totals.
  * docs/design/testing.md describes the tiers, the groups and the rules.
  */
 
@@ -9,7 +9,8 @@ import { parseArgs } from 'node:util'
 import { TIERS } from '../e2e/support/tier.ts'
 import { buildPrograms } from './build-programs.ts'
 import { deleteSettings } from './runner/environment.ts'
-import { GROUPS, type Job, jobsOf, type Selection } from './runner/plan.ts'
+import { GROUPS, type Job, jobsOf, type Selection, shareProcesses } from './runner/plan.ts'
+import { runInPool } from './runner/pool.ts'
 import { type FileResult, mayRepeat, runFile } from './runner/run-file.ts'
 import { runStaticChecks } from './runner/static-checks.ts'
 import { seconds, sumUp } from './runner/totals.ts'
@@ -55,11 +56,8 @@ function parse(): Selection & { root: string; groups: readonly string[]; checks:
 
 const command = parse()
 const { root, words } = command
-const plan = GROUPS.filter(({ name }) => command.groups.includes(name)).map((group) => ({
-  ...group,
-  jobs: jobsOf(root, group, command)
-}))
-const allJobs = plan.flatMap(({ jobs }) => jobs)
+const groups = GROUPS.filter(({ name }) => command.groups.includes(name))
+const allJobs = groups.flatMap((group) => jobsOf(root, group, command))
 const unused = words.find((word) => !allJobs.some(({ file }) => file.includes(word)))
 if (unused !== undefined) refuse(`No selected test file has "${unused}" in its path`)
 
@@ -71,19 +69,17 @@ function print(result: FileResult): FileResult {
   return result
 }
 
-async function runGroup(jobs: readonly Job[], concurrency: number): Promise<void> {
+async function runJobs(jobs: readonly Job[]): Promise<void> {
   const again: Job[] = []
-  const waiting = jobs.values()
-  const work = async (): Promise<void> => {
-    for (const job of waiting) {
-      const result = print(await runFile(root, job))
-      if (mayRepeat(result)) {
-        repeated.push(result)
-        again.push(job)
-      } else results.push(result)
-    }
+  const runOnce = async (job: Job): Promise<void> => {
+    const result = print(await runFile(root, job))
+    if (mayRepeat(result)) {
+      repeated.push(result)
+      again.push(job)
+    } else results.push(result)
   }
-  await Promise.all(Array.from({ length: concurrency }, work))
+  if (command.tier === 'release') for (const job of jobs) await runOnce(job)
+  else await runInPool(jobs, runOnce)
   for (const job of again) {
     console.log(`\n── ${job.file} runs again, alone, because its cluster could not be set up`)
     results.push(print(await runFile(root, job)))
@@ -95,16 +91,11 @@ if (command.lists) {
 } else {
   const isCi = !['', '0', 'false'].includes(process.env.CI ?? '')
   deleteSettings(process.env)
-  // Most of the checks use one processor, so the first group runs beside them.
+  // Most of the time of a small test file or a short command goes into compiling what it imports.
+  process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
+  if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
   const checked = command.checks ? runStaticChecks(root).then((result) => results.push(print(result))) : undefined
-  for (const { name, concurrency, jobs } of plan) {
-    // Most of the time of a small test file goes into compiling what it imports. Daemons start as they do for users.
-    if (name === 'e2e') delete process.env.NODE_COMPILE_CACHE
-    else process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
-    if (name === 'e2e' && jobs.length > 0) buildPrograms()
-    await runGroup(jobs, command.tier === 'release' ? 1 : concurrency)
-    await checked
-  }
+  await runJobs(shareProcesses(root, allJobs))
   await checked
   const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })
   console.log(text)

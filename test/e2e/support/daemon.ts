@@ -73,28 +73,31 @@ export async function run(
   return { code: child.exitCode, stdout, stderr }
 }
 
-/** Resolves when `condition` holds; asks again and again. */
+/** Resolves when `condition` holds; asks again and again, and less often if that takes long, because it may start a process. */
 export async function until<T>(
   what: string,
   condition: () => Promise<T | undefined | false> | T | undefined | false,
   timeoutMs = 60_000,
   pauseMs = 50
 ): Promise<T> {
-  const endMs = performance.now() + timeoutMs
+  const startMs = performance.now()
   let last: unknown
   for (;;) {
+    const askedMs = performance.now()
     try {
       const value = await condition()
       if (value !== undefined && value !== false) return value
     } catch (error) {
       last = error
     }
-    if (performance.now() > endMs) {
+    const nowMs = performance.now()
+    if (nowMs - startMs > timeoutMs) {
       throw new Error(
         `Waited ${timeoutMs} ms in vain until ${what}${last === undefined ? '' : `; the last try failed with ${String(last)}`}`
       )
     }
-    await new Promise((resolve) => setTimeout(resolve, pauseMs))
+    const restMs = Math.min(2 * (nowMs - askedMs), (nowMs - startMs) / 4, 500)
+    await new Promise((resolve) => setTimeout(resolve, Math.max(pauseMs, restMs)))
   }
 }
 

@@ -64,6 +64,8 @@ export class Host {
     this.addresses = addresses
     this.#enter = enter
     this.env = { PATH: path, HOME: this.home, CLUSTER_EMBEDDED_NETWORK: 'private' }
+    // Otherwise each new home folder gets its own copy of the compiled code.
+    if (process.env.NODE_COMPILE_CACHE !== undefined) this.env.NODE_COMPILE_CACHE = process.env.NODE_COMPILE_CACHE
   }
 
   get address(): string {

@@ -1,6 +1,7 @@
 /** Decides which test files run, in which tier and in which order. Called by `run-tests.ts`. */
 
-import { globSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { TIERS, type Tier } from '../../e2e/support/tier.ts'
 
 export interface Group {
@@ -9,45 +10,33 @@ export interface Group {
   readonly files: readonly string[]
   /** The tier of each file that `LISTED` does not name. So no file can be left out by mistake. */
   readonly tier: Tier
-  /** Files at a time on two processors, outside of the tier `release`. Many unit and end-to-end tests wait for timers and sockets. */
-  readonly concurrency: number
   /** The most milliseconds for one test, outside of the tier `release`. */
   readonly timeoutMs: number
 }
 
+/** In the order in which they begin. The short files are last, so that no processor is idle at the end. */
 export const GROUPS: readonly Group[] = [
-  {
-    name: 'unit',
-    files: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'],
-    tier: 'quick',
-    concurrency: 3,
-    timeoutMs: 180_000
-  },
-  {
-    name: 'simulation',
-    files: ['packages/*/test/**/*.sim.ts', 'test/**/*.sim.ts'],
-    tier: 'long',
-    concurrency: 2,
-    timeoutMs: 900_000
-  },
-  {
-    name: 'e2e',
-    files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'],
-    tier: 'long',
-    concurrency: 3,
-    timeoutMs: 600_000
-  }
+  { name: 'e2e', files: ['test/**/*.e2e.ts', 'packages/*/test/**/*.e2e.ts'], tier: 'long', timeoutMs: 600_000 },
+  { name: 'simulation', files: ['packages/*/test/**/*.sim.ts', 'test/**/*.sim.ts'], tier: 'long', timeoutMs: 900_000 },
+  { name: 'unit', files: ['packages/*/test/**/*.test.ts', 'test/**/*.test.ts'], tier: 'quick', timeoutMs: 180_000 }
 ]
 
 const RELEASE_TIMEOUT_MS = 2 * 3_600_000
 
 /** The files with other tiers than that of their group. A file with several tiers takes its counts from `QUORATE_TESTS`. */
 export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
-  'packages/raft/test/damage/damage.sim.ts': ['quick', 'long'],
-  'packages/service/test/consensus/group-commit.sim.ts': ['quick', 'long'],
-  'packages/service/test/bootstrap/starts.sim.ts': ['quick', 'long'],
-  'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'long'],
-  // The slowest unit tests, which would take `npm test` past its five minutes.
+  'packages/raft/test/damage/damage.sim.ts': TIERS,
+  'packages/service/test/consensus/group-commit.sim.ts': TIERS,
+  'packages/service/test/bootstrap/starts.sim.ts': TIERS,
+  'packages/simulator/test/simulation/seeds.sim.ts': TIERS,
+  'packages/simulator/test/simulation/full-seeds.sim.ts': ['long', 'release'],
+  // The slowest unit tests, which would take `npm test` past its four minutes.
+  'packages/backup/test/interruptions.test.ts': ['long'],
+  'packages/backup/test/shortened-files.test.ts': ['long'],
+  'packages/backup/test/targets/encrypted-target.test.ts': ['long'],
+  'packages/backup/test/verify/verify-backups.test.ts': ['long'],
+  'packages/ipfs/test/embedded/routing/search.test.ts': ['long'],
+  'packages/ipfs/test/embedded/store/disks.test.ts': ['long'],
   'packages/gossip/test/gossip.test.ts': ['long'],
   'packages/raft/test/core/checkpoint.test.ts': ['long'],
   'packages/raft/test/core/interaction.test.ts': ['long'],
@@ -81,8 +70,10 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/tools/runner/run-file.test.ts': ['long'],
 
   'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
+  'test/attacks/events.e2e.ts': ['long', 'release'],
   'test/attacks/readers.e2e.ts': ['long', 'release'],
-  'test/e2e/damaged-folder.e2e.ts': ['quick', 'long', 'release'],
+  'test/e2e/agents.e2e.ts': ['long', 'release'],
+  'test/e2e/damaged-folder.e2e.ts': TIERS,
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/layouts/lan.e2e.ts': ['quick'],
@@ -93,10 +84,12 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
 }
 
-/** One file in one tier. */
+/** What one process runs. */
 export interface Job {
-  /** Relative to the root, with slashes. */
+  /** Relative to the root, with slashes. With `members`, it is their folder. */
   readonly file: string
+  /** The files that share the process, in their order. */
+  readonly members?: readonly string[]
   readonly tier: Tier
   readonly timeoutMs: number
 }
@@ -119,4 +112,22 @@ export function jobsOf(root: string, group: Group, { tier, words }: Selection): 
     if (!tiers.includes(chosen) || (chosen === 'release' && tier === undefined && words.length === 0)) return []
     return [{ file, tier: chosen, timeoutMs: chosen === 'release' ? RELEASE_TIMEOUT_MS : group.timeoutMs }]
   })
+}
+
+/** The folder whose unit tests share a process: `test` of a package, or a folder in it. `embedded` is too large for one. */
+const SHARED_FOLDER = /^packages\/[^/]+\/test\/(embedded\/)?([^/]+\/)?(?=.*\.test\.ts$)/
+/** Signs that a file changes or measures its whole process. `t.mock` is not one, because it ends with its test. */
+const NEEDS_OWN_PROCESS =
+  /(?<!\.)\bmock\.|syncBuiltinESMExports|node:v8|process\.(on\(|memoryUsage|cpuUsage|getActiveResourcesInfo)|self\/fd/
+
+/** Merges the jobs of the quick unit tests in each folder, because loading the libraries takes longer than most of these files run. */
+export function shareProcesses(root: string, jobs: readonly Job[]): Job[] {
+  const byProcess = Map.groupBy(jobs, ({ file, tier }) => {
+    const folder = tier === 'quick' ? SHARED_FOLDER.exec(file)?.[0] : undefined
+    const isAlone = folder === undefined || NEEDS_OWN_PROCESS.test(readFileSync(join(root, file), 'utf8'))
+    return isAlone ? file : folder
+  })
+  return [...byProcess].map(([folder, shared]) =>
+    shared.length === 1 ? shared[0]! : { ...shared[0]!, file: folder, members: shared.map(({ file }) => file) }
+  )
 }

@@ -81,6 +81,25 @@ describe('a file may be repeated if only its set-up failed', { concurrency: 2 },
   }
 })
 
+it('keeps the hooks and failures of the files in a shared process apart, and loads each after the previous one', async () => {
+  const members = [
+    `it('t', () => delay(50, 0, { ref: false })); after(() => { globalThis.hasEnded = true })`,
+    `assert.ok(globalThis.hasEnded); await delay(1); afterEach(fail); it('t', pass)`,
+    `describe('s', pass)`,
+    `import './absent.ts'`,
+    `describe('s', () => it('t', pass)); describe('u', { skip: 'no tool' }, pass)`,
+    `it('t', () => delay(50).then(() => process.exit(0)))`,
+    `it('t', pass)`
+  ].map((code, at) => samples.write(`shared/${at}.ts`, code))
+  const job = { file: 'shared/', members, tier: 'quick', timeoutMs: 60_000 } as const
+  const { passed, failures, skips } = await runFile(samples.root, job)
+  assert.deepEqual([passed, skips], [2, [{ name: 'shared/4.ts > u', reason: 'no tool' }]])
+  assert.deepEqual(
+    failures.map(({ name }) => name),
+    ['shared/1.ts > t', 'shared/3.ts', 'shared/2.ts', 'shared/5.ts', 'shared/6.ts']
+  )
+})
+
 it('counts skipped tests and suites with their reasons, and not as passed', async () => {
   const { passed, failures, skips } = await resultOf(`
     describe('s', { skip: 'no tool' }, () => it('a', fail))

@@ -1,10 +1,11 @@
-/** Runs one test file in a process of its own, and judges the events of Node's test runner. Called by `run-tests.ts`. */
+/** Runs one job in a process of its own, and judges the events of Node's test runner. Called by `run-tests.ts`. */
 
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { run } from 'node:test'
 import { spec, type TestEvent } from 'node:test/reporters'
+import { fileURLToPath } from 'node:url'
 import { SetupError } from '../../e2e/support/setup-error.ts'
 import type { Job } from './plan.ts'
 
@@ -35,10 +36,12 @@ export interface FileResult {
 type TestError = Error & { readonly failureType?: string }
 
 const PRELOAD = new URL('preload.ts', import.meta.url).href
+const SHARED_PROCESS = fileURLToPath(new URL('shared-process.ts', import.meta.url))
 
 export async function runFile(root: string, job: Job): Promise<FileResult> {
   const startMs = performance.now()
-  const path = join(root, job.file)
+  const { members } = job
+  const path = members === undefined ? join(root, job.file) : SHARED_PROCESS
   // The process enforces the time limit of a test itself, which it cannot do in an endless loop or after its last test.
   const hung = new AbortController()
   const watchdog = setTimeout(() => hung.abort(new Error('the process hangs')), 1.5 * job.timeoutMs)
@@ -48,8 +51,12 @@ export async function runFile(root: string, job: Job): Promise<FileResult> {
       files: [path],
       signal: hung.signal,
       timeout: job.timeoutMs,
-      env: { ...process.env, QUORATE_TESTS: job.tier },
-      execArgv: ['--conditions=quorate-source', '--enable-source-maps', `--import=${PRELOAD}`]
+      env: {
+        ...process.env,
+        QUORATE_TESTS: job.tier,
+        QUORATE_SHARED_PROCESS: JSON.stringify({ root, members })
+      },
+      execArgv: ['--conditions=quorate-source', `--import=${PRELOAD}`]
     })
     for await (const event of stream as AsyncIterable<TestEvent>) {
       if (event.type === 'test:complete') watchdog.refresh()
@@ -60,7 +67,7 @@ export async function runFile(root: string, job: Job): Promise<FileResult> {
   }
   const durationMs = performance.now() - startMs
   const output = await text(Readable.from(events.filter((event) => !isCount(event))).compose(spec))
-  return { file: job.file, ...judge(events, path, hung.signal.aborted), durationMs, output }
+  return { file: job.file, ...judge(events, path, members ?? [], hung.signal.aborted), durationMs, output }
 }
 
 /** Node's own totals leave out failed and skipped suites, so they are not printed. */
@@ -71,6 +78,7 @@ const isCount = (event: TestEvent): boolean =>
 function judge(
   events: readonly TestEvent[],
   path: string,
+  members: readonly string[],
   isHung: boolean
 ): Pick<FileResult, 'passed' | 'failures' | 'skips'> {
   let passed = 0
@@ -80,6 +88,7 @@ function judge(
   const open: { readonly name: string; readonly failureCount: number }[] = []
   const cancelled = new Set<Failure>()
   let hasEnded = false
+  const withoutTests = new Set(members)
   const failProcess = (message: string): void => void failures.push({ name: 'the process', message, isSetup: false })
 
   for (const { type, data } of events) {
@@ -96,6 +105,7 @@ function judge(
       ...open.slice(0, data.nesting).map((suite) => suite.name),
       isProcess ? 'the process' : data.name
     ].join(' > ')
+    if (type === 'test:fail' || data.details.type !== 'suite' || data.skip) withoutTests.delete(open[0]?.name ?? '')
     if (type === 'test:pass') {
       const reason = reasonOf(data.skip, 'no reason is given') ?? reasonOf(data.todo, 'it is marked as todo')
       if (reason !== undefined) skips.push({ name, reason })
@@ -116,6 +126,7 @@ function judge(
   else if (!hasEnded && failures.every(({ isSetup }) => isSetup))
     failProcess('it has no tests, or ended before its last test')
   else if (passed + failures.length + skips.length === 0) failProcess('it has no tests')
+  for (const name of withoutTests) failures.push({ name, message: 'it has no tests, or did not run', isSetup: false })
   return { passed, failures, skips }
 }
 

@@ -45,7 +45,7 @@ export function sumUp({ results, repeated, isCi, durationMs }: Run): { text: str
   )
   lines.push(
     '',
-    `${results.length} ${results.length === 1 ? 'file' : 'files'} in ${seconds(durationMs)}, ${repeated.length} repeated`,
+    `${results.length} ${results.length === 1 ? 'process' : 'processes'} in ${seconds(durationMs)}, ${repeated.length} repeated`,
     `${passed} passed, ${failed.length} failed, ${skipped.length} skipped`
   )
   return { text: lines.join('\n'), hasPassed: failed.length === 0 && passed > 0 }

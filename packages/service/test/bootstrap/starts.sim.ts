@@ -10,8 +10,8 @@ import { describe, it } from 'node:test'
 import { Prng } from '../../../simulator/src/prng.ts'
 import { StartingServers } from './starting-servers.ts'
 
-/** `npm test` runs a share of the seeds. */
-const SHARE = process.env.QUORATE_TESTS === 'quick' ? 0.1 : 1
+/** Only the tier `release`, and a start without the test runner, take all seeds. */
+const SHARE = { quick: 0.1, long: 0.4 }[process.env.QUORATE_TESTS ?? ''] ?? 1
 const FIRST_SEED = Number(process.env.QUORATE_SEED ?? 1)
 const SEEDS = Number(process.env.QUORATE_SEEDS ?? (process.env.QUORATE_SEED === undefined ? 1_000 * SHARE : 1))
 const SETTLE_MS = 60_000

@@ -8,6 +8,8 @@ import { it } from 'node:test'
 import { findFullViolation } from './full-support.ts'
 import { describeViolation } from './support.ts'
 
+/** Only the tier `release`, and a start without the test runner, take all seeds. */
+const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.4 : 1
 const GROUPS = [
   { nodes: 5, seeds: 250 },
   { nodes: 3, seeds: 120 },
@@ -15,13 +17,13 @@ const GROUPS = [
   { nodes: 2, seeds: 15 }
 ]
 
-it('keeps every invariant over 400 seeds of the full mode', async (t) => {
+it(`keeps every invariant over ${400 * SHARE} seeds of the full mode`, async (t) => {
   const seen: Record<string, number> = {}
   const add = (counts: object): void => {
     for (const [what, count] of Object.entries(counts)) seen[what] = (seen[what] ?? 0) + Number(count)
   }
   for (const { nodes, seeds } of GROUPS) {
-    const found = await findFullViolation(1, seeds, { nodes }, (report) => {
+    const found = await findFullViolation(1, seeds * SHARE, { nodes }, (report) => {
       const { simulatedMs, terms, level, workload, nemesis, disks } = report
       add({ simulatedMs, terms, raised: level > 1, ...workload, ...nemesis, ...disks })
     })

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { describeViolation, findViolation } from './support.ts'
 
-/** `npm test` runs a share of the seeds. */
-const SHARE = process.env.QUORATE_TESTS === 'quick' ? 0.1 : 1
+/** Only the tier `release`, and a start without the test runner, take all seeds. */
+const SHARE = { quick: 0.1, long: 0.4 }[process.env.QUORATE_TESTS ?? ''] ?? 1
 const SEEDS = 500 * SHARE
 
 it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {
@@ -51,7 +51,7 @@ it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {
   assert(found === undefined, found && describeViolation(found))
   // Runs without faults or without work would prove nothing.
   // The rarest fault happens 1.4 times for each seed, which a few seeds need not reach.
-  const least = SHARE === 1 ? SEEDS : SEEDS / 2
+  const least = SEEDS < 100 ? SEEDS / 2 : SEEDS
   for (const [fault, count] of Object.entries(faults)) assert(count > least, `${fault} happened ${count} times`)
   assert(seen.writes > 200 * SEEDS, `${seen.writes} writes were acknowledged`)
   assert(seen.reads > 100 * SEEDS, `${seen.reads} reads were served`)
