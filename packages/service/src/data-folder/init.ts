@@ -7,7 +7,8 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { createServer } from 'node:net'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
 import { peerAddressFault, peerIdOf } from '../config/addresses/peer-address.ts'
@@ -162,20 +163,9 @@ async function replacePorts(document: JsonObject): Promise<void> {
 
 /** Finds different free ports, by listening on all of them at the same time. Another process may take one of them afterwards. */
 async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer()
-      await new Promise<void>((done, fail) => {
-        server.once('error', fail)
-        server.listen(0, '0.0.0.0', done)
-      })
-      return server
-    })
-  )
-  const ports = servers.map((server) => {
-    const address = server.address()
-    return typeof address === 'object' && address !== null ? address.port : 0
-  })
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))))
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '0.0.0.0'))
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const ports = servers.map((server) => (server.address() as AddressInfo).port)
+  await Promise.all(servers.map((server) => server[Symbol.asyncDispose]()))
   return ports
 }

@@ -5,6 +5,7 @@
  * All events are in one `EventLog` in memory. A reader that is too slow for it continues with `restored`. Nothing runs while nobody reads.
  */
 
+import { Wakeup } from '@quorate/base'
 import { ApiError, type ClusterEvent, clusterEventCodec, type EventsQuery, encodeJson } from '@quorate/client/api'
 import type { ClusterEvents, PinsetChange, PinsetListener, SentEvent } from '../ports.ts'
 import type { LocalPinTracker } from '../tracker/tracker.ts'
@@ -42,7 +43,7 @@ export class EventHub implements ClusterEvents {
   readonly #parts: EventHubComponents
   readonly #id: string
   readonly #readers = new Set<EventsQuery>()
-  readonly #waiting = new Set<() => void>()
+  readonly #waiting = new Set<Wakeup>()
   #source: Promise<Source> | undefined
   #wake: NodeJS.Timeout | undefined
 
@@ -105,19 +106,11 @@ export class EventHub implements ClusterEvents {
 
   /** Resolves with true when there are new events, with false after a silence, and when the signal aborts. */
   async #changed(signal: AbortSignal): Promise<boolean> {
-    if (signal.aborted) return true
-    const { promise, resolve } = Promise.withResolvers<boolean>()
-    const onChange = (): void => resolve(true)
-    const timer = setTimeout(() => resolve(false), SILENCE_MS)
-    this.#waiting.add(onChange)
-    signal.addEventListener('abort', onChange)
-    try {
-      return await promise
-    } finally {
-      clearTimeout(timer)
-      this.#waiting.delete(onChange)
-      signal.removeEventListener('abort', onChange)
-    }
+    const wakeup = new Wakeup()
+    this.#waiting.add(wakeup)
+    const isWoken = await wakeup.wait(SILENCE_MS, signal)
+    this.#waiting.delete(wakeup)
+    return isWoken || signal.aborted
   }
 
   async #begin(after: number | undefined): Promise<Source> {
@@ -128,7 +121,7 @@ export class EventHub implements ClusterEvents {
       if (this.#waiting.size === 0) return
       this.#wake ??= setTimeout(() => {
         this.#wake = undefined
-        for (const wake of this.#waiting) wake()
+        for (const wakeup of this.#waiting) wakeup.wake()
       }, COLLECT_MS)
     }
     const running = new AbortController()

@@ -6,7 +6,7 @@
  */
 
 import { join } from 'node:path'
-import { type AbortOptions, errorMessage, type Logger, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, Wakeup } from '@quorate/base'
 import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { notInvited } from '../access/trust.ts'
@@ -213,10 +213,9 @@ export class Pool {
 
   /** Resolves after the next change of a member, or after some time. Rejects when the signal aborts. */
   async changed(timeoutMs: number, signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted()
-    const changed = new AbortController()
-    const unfollow = this.gossip.follow(() => changed.abort())
-    await pause(timeoutMs, AbortSignal.any([signal, changed.signal]))
+    const changed = new Wakeup()
+    const unfollow = this.gossip.follow(() => changed.wake())
+    await changed.wait(timeoutMs, signal)
     unfollow()
     signal.throwIfAborted()
   }

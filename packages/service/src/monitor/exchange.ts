@@ -6,7 +6,7 @@
  * `agent/shared/peer.ts`.
  */
 
-import { errorMessage, type Logger, pause, type Startable, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, pause, type Startable, Tasks, Wakeup } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer } from '../ports.ts'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
@@ -37,7 +37,7 @@ export class MetricsExchange implements Startable {
   /** Connected members that have been sent all current metrics. */
   readonly #informed = new Set<PeerIdString>()
   /** Ends the wait of an informer early. */
-  readonly #waiting = new Map<string, AbortController>()
+  readonly #waiting = new Map<string, Wakeup>()
 
   constructor(components: ExchangeComponents, id: PeerIdString) {
     this.#components = components
@@ -63,10 +63,12 @@ export class MetricsExchange implements Startable {
 
   /** Runs an informer immediately and sends the result to all members, because its value has changed. */
   refresh(informer: string): void {
-    this.#waiting.get(informer)?.abort()
+    this.#waiting.get(informer)?.wake()
   }
 
   async #measureLoop(informer: Informer, signal: AbortSignal): Promise<void> {
+    const wakeup = new Wakeup()
+    this.#waiting.set(informer.name, wakeup)
     while (!signal.aborted) {
       let failed = false
       try {
@@ -87,9 +89,7 @@ export class MetricsExchange implements Startable {
             'cannot measure a metric'
           )
       }
-      const woken = new AbortController()
-      this.#waiting.set(informer.name, woken)
-      await pause(informer.ttlMs / (failed ? 4 : 2), AbortSignal.any([signal, woken.signal]), { ref: false })
+      await wakeup.wait(informer.ttlMs / (failed ? 4 : 2), signal, { ref: false })
     }
   }
 

@@ -1,5 +1,6 @@
 /** Passes the log of this process on to callers that follow it (`quorate-ctl monitor`). Filled by `logger.ts`. */
 
+import { Wakeup } from '@quorate/base'
 import type { LogLine, LogQuery } from '@quorate/client/api'
 import { formatLine } from './line-format.ts'
 
@@ -24,16 +25,14 @@ export class LogFollowers {
   async *follow(level: LogQuery['level'], signal: AbortSignal): AsyncIterable<LogLine> {
     const waiting: string[] = []
     let omitted = 0
-    let wake: () => void = () => undefined
+    const news = new Wakeup()
     const take = (record: string): void => {
       if (Number(/"level":(\d+)/.exec(record)?.[1]) < levels[level]) return
       if (waiting.length < MAX_WAITING_LINES) waiting.push(formatLine(record).trimEnd())
       else omitted++
-      wake()
+      news.wake()
     }
-    const onAbort = (): void => wake()
     this.#followers.set(take, levels[level])
-    signal.addEventListener('abort', onAbort)
     try {
       while (!signal.aborted) {
         const line = waiting.shift()
@@ -41,14 +40,10 @@ export class LogFollowers {
         else if (omitted > 0) {
           yield { line: `${omitted} lines were left out, because the client was too slow` }
           omitted = 0
-        } else
-          await new Promise<void>((resolve) => {
-            wake = resolve
-          })
+        } else await news.wait(undefined, signal)
       }
     } finally {
       this.#followers.delete(take)
-      signal.removeEventListener('abort', onAbort)
     }
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, type Logger, pause, retry, Wakeup } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import type { CidString, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
 import type { MirrorRule } from '../../config/sections/mirror-rules.ts'
@@ -71,7 +71,8 @@ export class Mirror {
   /** CIDs that were removed here, until the other datacenter has said whether it still pins them. */
   readonly #asking = new Set<CidString>()
   #mustCompare = false
-  #wake = (): void => undefined
+  /** There may be something to copy. */
+  readonly #news = new Wakeup()
   /** The first time at which the other datacenter had changes that are not copied yet. */
   #behindSinceMs: number | undefined = performance.now()
   #probed: { readonly index: number; readonly atMs: number } | undefined
@@ -172,12 +173,11 @@ export class Mirror {
     this.#error = ''
     const ending = new AbortController()
     const either = AbortSignal.any([signal, ending.signal])
-    either.addEventListener('abort', () => this.#wake(), { once: true })
     const reading = this.#read(either).finally(() => ending.abort())
     const retrying = setInterval(() => this.#retryRefused(), REFUSED_PAUSE_MS)
     try {
       while (!either.aborted && !this.#mustCompare) {
-        if (this.#waiting.size === 0 && this.#waitingIndex === undefined) await this.#news(either)
+        if (this.#waiting.size === 0 && this.#waitingIndex === undefined) await this.#news.wait(undefined, either)
         else await this.#copyWaiting(source, signal)
       }
     } finally {
@@ -235,14 +235,7 @@ export class Mirror {
 
   #put(cid: CidString, pin: Pin | undefined): void {
     this.#waiting.set(cid, pin)
-    this.#wake()
-  }
-
-  /** Resolves when there may be something to copy, or the signal aborts. */
-  async #news(signal: AbortSignal): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#wake = resolve
-    if (!signal.aborted && this.#waiting.size === 0) await promise
+    this.#news.wake()
   }
 
   async #copyWaiting(source: MirrorSource, signal: AbortSignal): Promise<void> {
@@ -323,7 +316,7 @@ export class Mirror {
       if (this.#asking.has(cid)) this.#put(cid, pin)
     } catch {
       this.#mustCompare = true
-      this.#wake()
+      this.#news.wake()
     } finally {
       this.#asking.delete(cid)
     }

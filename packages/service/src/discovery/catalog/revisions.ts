@@ -5,6 +5,7 @@
  * and ten times a second while one waits.
  */
 
+import { Wakeup } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { CatalogReader } from './interfaces.ts'
 import type { CatalogSnapshot } from './snapshot.ts'
@@ -19,7 +20,7 @@ export interface Revision {
 export class Revisions {
   readonly #catalog: Pick<CatalogReader, 'read'>
   readonly #nodes = new Map<PeerIdString, Revision & { readonly text: string }>()
-  readonly #waiting = new Set<() => void>()
+  readonly #waiting = new Set<Wakeup>()
   #timer: NodeJS.Timeout | undefined
   #index = 0
 
@@ -48,7 +49,7 @@ export class Revisions {
       for (const id of this.#nodes.keys()) if (!ids.has(id)) this.#nodes.delete(id)
       this.#index = next
     }
-    if (this.#index !== before) for (const done of [...this.#waiting]) done()
+    if (this.#index !== before) for (const wakeup of this.#waiting) wakeup.wake()
     return this.#index
   }
 
@@ -64,20 +65,13 @@ export class Revisions {
 
   /** Resolves at the next change, or when the signal aborts. */
   async changed(signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return
-    await new Promise<void>((resolve) => {
-      const done = (): void => {
-        signal.removeEventListener('abort', done)
-        this.#waiting.delete(done)
-        if (this.#waiting.size === 0) {
-          clearInterval(this.#timer)
-          this.#timer = undefined
-        }
-        resolve()
-      }
-      signal.addEventListener('abort', done)
-      this.#waiting.add(done)
-      this.#timer ??= setInterval(() => this.index(), COMPARE_MS).unref()
-    })
+    const wakeup = new Wakeup()
+    this.#waiting.add(wakeup)
+    this.#timer ??= setInterval(() => this.index(), COMPARE_MS).unref()
+    await wakeup.wait(undefined, signal)
+    this.#waiting.delete(wakeup)
+    if (this.#waiting.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
   }
 }

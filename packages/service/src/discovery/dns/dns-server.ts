@@ -96,28 +96,32 @@ export class DnsServer implements Startable {
       const onError = (error: Error): void => this.#parts.logger.warn({ error: error.message }, 'a DNS socket failed')
       udp.on('error', onError)
       tcp.on('error', onError)
-      let waiting = 0
-      const reply = (query: Buffer, from: RemoteInfo): void => {
-        if (udp.getSendQueueCount() >= MAX_WAITING_ANSWERS) return
-        let answer = this.#answer(query, udpLimit)
-        if (answer instanceof Promise) {
-          if (waiting >= MAX_WAITING_ANSWERS) return
-          waiting++
-          void answer.then(() => {
-            waiting--
-            if (this.#listeners.some((listener) => listener.udp === udp)) reply(query, from)
-          })
-          return
-        }
-        if (answer !== undefined && !this.#budget.take(from.address, answer.length, performance.now()))
-          answer = this.#answer(query, () => 0)
-        // An answer that cannot be sent is lost, like any packet. The client asks again.
-        if (answer instanceof Buffer) udp.send(answer, from.port, from.address, () => undefined)
-      }
-      udp.on('message', reply)
+      this.#serveUdp(udp)
       this.#listeners.push({ udp, tcp })
       return
     }
+  }
+
+  #serveUdp(udp: Socket): void {
+    let waiting = 0
+    const reply = (query: Buffer, from: RemoteInfo): void => {
+      if (udp.getSendQueueCount() >= MAX_WAITING_ANSWERS) return
+      let answer = this.#answer(query, udpLimit)
+      if (answer instanceof Promise) {
+        if (waiting >= MAX_WAITING_ANSWERS) return
+        waiting++
+        void answer.then(() => {
+          waiting--
+          if (this.#listeners.some((listener) => listener.udp === udp)) reply(query, from)
+        })
+        return
+      }
+      if (answer !== undefined && !this.#budget.take(from.address, answer.length, performance.now()))
+        answer = this.#answer(query, () => 0)
+      // An answer that cannot be sent is lost, like any packet. The client asks again.
+      if (answer instanceof Buffer) udp.send(answer, from.port, from.address, () => undefined)
+    }
+    udp.on('message', reply)
   }
 
   /** @returns a promise if a catalog has to arrive first */

@@ -134,8 +134,7 @@ class PinRoutes {
   async list({ request, signal }: Call): Promise<Answer> {
     const { searchParams } = new URL(request.raw.url ?? '/', 'http://localhost')
     const query = readListQuery(searchParams)
-    const done = await this.#listSlots.acquire()
-    const { count, page } = await listPins(this.#peer, query, signal).finally(done)
+    const { count, page } = await this.#listSlots.run(() => listPins(this.#peer, query, signal))
     const addresses = page.length === 0 ? new Map() : await this.#ipfsAddresses(signal)
     const results = page.map((item) => pinStatus(item.pin, item, delegatesOf(item.pin.allocations, addresses)))
     return { status: 200, body: { count, results } }

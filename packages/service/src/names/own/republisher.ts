@@ -3,7 +3,7 @@
  * in its memory, so a new leader announces everything.
  */
 
-import { Activity, type BackgroundWorker, backoffMs, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
+import { backoffMs, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Announcement } from '../../ports.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -44,35 +44,26 @@ interface Task {
 const isSameRecord = (a: StoredPublication, b: StoredPublication | undefined): boolean =>
   a.sequence === b?.sequence && a.expiresAtMs === b.expiresAtMs
 
-export class Republisher implements BackgroundWorker {
+export class Republisher extends LoopWorker {
   readonly #parts: RepublisherComponents
-  readonly #activity = new Activity('names')
-  readonly #stopping = new AbortController()
-  readonly #tasks = new Map<PeerIdString, Task>()
-  readonly #announcing = new Set<Promise<void>>()
-  #renewing: Promise<void> | undefined
+  readonly #byName = new Map<PeerIdString, Task>()
+  #announcingCount = 0
+  #isRenewing = false
   #renewalError: string | undefined
-  #timer: NodeJS.Timeout | undefined
-  #unwatch: (() => void) | undefined
 
   constructor(components: RepublisherComponents) {
+    super('names')
     this.#parts = components
   }
 
-  start(): void {
-    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref()
-    this.#unwatch = this.#parts.state.watchNames(() => queueMicrotask(() => this.#check()))
+  protected async run(signal: AbortSignal): Promise<void> {
+    const unwatch = this.#parts.state.watchNames(() => queueMicrotask(() => this.#check()))
+    while (await pause(CHECK_INTERVAL_MS, signal, { ref: false })) this.#check()
+    unwatch()
   }
 
-  async stop(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#unwatch?.()
-    this.#stopping.abort()
-    await Promise.all([this.#renewing, ...this.#announcing])
-  }
-
-  status(): WorkerStatus {
-    const status = this.#activity.status()
+  override status(): WorkerStatus {
+    const status = this.activity.status()
     if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
     const all = [...this.announcements()]
     const failing = all.filter(([, { state }]) => state === 'failing')
@@ -85,7 +76,7 @@ export class Republisher implements BackgroundWorker {
         detail: `${failing.length} of ${all.length} names fail. ${label}: ${error}`
       }
     }
-    return { ...status, state: this.#announcing.size > 0 ? 'working' : 'idle', detail: `${all.length} with a value` }
+    return { ...status, state: this.#announcingCount > 0 ? 'working' : 'idle', detail: `${all.length} with a value` }
   }
 
   /** Of the names that have a value. Empty unless this peer leads. */
@@ -94,7 +85,7 @@ export class Republisher implements BackgroundWorker {
     if (!this.#parts.isLeader()) return all
     for (const { id, published, highestSequence } of this.#parts.state.names().values()) {
       if (published === undefined) continue
-      const known = this.#tasks.get(id)
+      const known = this.#byName.get(id)
       const task = isSameRecord(published, known?.published) ? known : undefined
       const error =
         highestSequence > published.sequence
@@ -109,31 +100,33 @@ export class Republisher implements BackgroundWorker {
   }
 
   #check(): void {
-    if (this.#stopping.signal.aborted) return
+    if (this.tasks.signal.aborted) return
     const names = this.#parts.isLeader() ? this.#parts.state.names() : new Map<PeerIdString, StoredName>()
-    for (const [id, task] of this.#tasks) {
+    for (const [id, task] of this.#byName) {
       if (isSameRecord(task.published, names.get(id)?.published)) continue
       task.running?.abort()
-      this.#tasks.delete(id)
+      this.#byName.delete(id)
     }
     const due: StoredName[] = []
     for (const name of names.values()) {
       const { id, published } = name
       if (published === undefined) continue
       if (isDue(published)) due.push(name)
-      if (!this.#tasks.has(id))
-        this.#tasks.set(id, { published, running: undefined, dueMs: 0, failures: 0, error: undefined })
+      if (!this.#byName.has(id))
+        this.#byName.set(id, { published, running: undefined, dueMs: 0, failures: 0, error: undefined })
     }
-    if (due.length > 0) {
-      this.#renewing ??= this.#renew(due).finally(() => {
-        this.#renewing = undefined
+    if (due.length > 0 && !this.#isRenewing) {
+      this.#isRenewing = true
+      this.tasks.run(async () => {
+        await this.#renew(due)
+        this.#isRenewing = false
       })
     }
     this.#startAnnouncing()
   }
 
   async #renew(due: readonly StoredName[]): Promise<void> {
-    const { signal } = this.#stopping
+    const { signal } = this.tasks
     let failure: string | undefined
     for (const name of due) {
       if (signal.aborted || !this.#parts.isLeader()) return
@@ -150,21 +143,20 @@ export class Republisher implements BackgroundWorker {
     const { routing } = this.#parts
     if (routing === undefined) return
     // The latest change comes first, because a user waits for it.
-    const waiting = [...this.#tasks]
+    const waiting = [...this.#byName]
       .filter(([, { running, dueMs }]) => running === undefined && dueMs <= Date.now())
       .filter(([, { published }]) => published.expiresAtMs > Date.now())
       .sort(([, a], [, b]) => a.dueMs - b.dueMs || b.published.publishedMs - a.published.publishedMs)
-    for (const [id, task] of waiting.slice(0, MAX_RUNNING - this.#announcing.size)) {
+    for (const [id, task] of waiting.slice(0, MAX_RUNNING - this.#announcingCount)) {
       task.running = new AbortController()
-      const signal = AbortSignal.any([task.running.signal, this.#stopping.signal])
-      const work: Promise<void> = this.#announce(routing, id, task, signal)
-        // The lookup or the note has failed, and the next announcement repeats both.
-        .catch(() => undefined)
-        .finally(() => {
-          task.running = undefined
-          this.#announcing.delete(work)
-        })
-      this.#announcing.add(work)
+      const signal = AbortSignal.any([task.running.signal, this.tasks.signal])
+      this.#announcingCount++
+      this.tasks.run(async () => {
+        // If the lookup or the note fails, the next announcement repeats both.
+        await this.#announce(routing, id, task, signal).catch(() => undefined)
+        task.running = undefined
+        this.#announcingCount--
+      })
     }
   }
 
@@ -176,7 +168,7 @@ export class Republisher implements BackgroundWorker {
       task.dueMs = Date.now() + ANNOUNCE_INTERVAL_MS
       task.failures = 0
       task.error = undefined
-      this.#activity.finish()
+      this.activity.finish()
     } catch (error) {
       if (signal.aborted) return
       task.error = errorMessage(error)
@@ -191,7 +183,7 @@ export class Republisher implements BackgroundWorker {
   }
 
   #report(id: PeerIdString, error: string, isFirst: boolean): void {
-    this.#activity.noteError(error)
+    this.activity.noteError(error)
     const label = this.#parts.state.names().get(id)?.label
     if (isFirst) this.#parts.logger.warn({ label, error }, 'cannot publish a name, will try again')
   }

@@ -3,7 +3,7 @@
  * names, known names and the API each have their own limit. A flood of new names therefore stops neither a site that is in use nor a pin.
  */
 
-import { BoundedMap, Deadline, errorMessage } from '@quorate/base'
+import { BoundedMap, Deadline, errorMessage, untilAborted } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { ResolveOptions } from '../../ports.ts'
 
@@ -118,13 +118,4 @@ export class LookupCache<Value> {
       throw error
     }
   }
-}
-
-function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return work
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason)
-    signal.addEventListener('abort', onAbort, { once: true })
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))
-  })
 }
