@@ -393,6 +393,8 @@ export class Caller<Table> {
       case 'credit':
         call.sender?.credit(message.bytes)
         return
+      default:
+        return
     }
   }
 
@@ -440,6 +442,8 @@ export class Answerer {
         return
       case 'credit':
         call.sender.credit(message.bytes)
+        return
+      default:
         return
     }
   }
