@@ -7,7 +7,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { each, errorMessage } from '@quorate/base'
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
@@ -70,16 +70,13 @@ export class NameContents {
     const survey = this.#parts.survey({ signal })
     const contents = new Map<string, NameContent>()
     const unpinned: Unpinned[] = []
-    const open = names.filter(({ published }) => published !== undefined).values()
+    const open = names.filter(({ published }) => published !== undefined)
     const failed = (error: unknown): NameContent => unknown(`cannot check its content: ${errorMessage(error)}`)
-    const work = async (): Promise<void> => {
-      for (const name of open) {
-        const found = await this.#judge(name, names, survey, signal).catch(failed)
-        if ('root' in found) unpinned.push(found)
-        else contents.set(name.id, found)
-      }
-    }
-    await Promise.all(Array.from({ length: NAMES_AT_ONCE }, work))
+    await each(open, NAMES_AT_ONCE, async (name) => {
+      const found = await this.#judge(name, names, survey, signal).catch(failed)
+      if ('root' in found) unpinned.push(found)
+      else contents.set(name.id, found)
+    })
     if (unpinned.length === 0) return contents
     const { places, isComplete } = await this.#search(unpinned.map(({ root }) => root))
     // A member that is away may have the blocks that the search has missed.

@@ -1,7 +1,7 @@
 /** The operations of the API on the members: list, add, drain and remove them, even out their disks, and transfer leadership. */
 
 import type { AbortOptions } from '@quorate/base'
-import { retry } from '@quorate/base'
+import { errorCode, retry } from '@quorate/base'
 import {
   ApiError,
   type DrainProgress,
@@ -109,7 +109,7 @@ export class PeerOperations implements PeersApi {
       // A peer may learn of its own removal before this call has its answer, and it ends all requests then.
       if (peer === this.#init.id && this.#init.isRemoved?.() === true) return
       // It stays, so it may get new pins again.
-      if ((error as { code?: unknown }).code === 'peer-needed') await this.undrain(peer, options)
+      if (errorCode(error) === 'peer-needed') await this.undrain(peer, options)
       throw error
     }
   }

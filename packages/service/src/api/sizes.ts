@@ -6,7 +6,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { Deadline, errorMessage, threadTurns } from '@quorate/base'
+import { Deadline, each, errorMessage, threadTurns } from '@quorate/base'
 import {
   ApiError,
   type LargestPins,
@@ -136,15 +136,11 @@ export class SizeOperations implements SizesApi {
       else pins = largestFirst([...pins, ...found]).slice(0, limit)
       return isComplete ? undefined : 'it has not measured all of its pins yet'
     }
-    const waiting = holders.values()
-    const work = async (): Promise<void> => {
-      for (const member of waiting) {
-        const reason = await ask(member).catch(reasonOf)
-        call.signal?.throwIfAborted()
-        if (reason !== undefined) gaps.push({ peer: member.id, peername: member.peername, reason })
-      }
-    }
-    await Promise.all(Array.from({ length: CONCURRENT_MEMBERS }, work))
+    await each(holders, CONCURRENT_MEMBERS, async (member) => {
+      const reason = await ask(member).catch(reasonOf)
+      call.signal?.throwIfAborted()
+      if (reason !== undefined) gaps.push({ peer: member.id, peername: member.peername, reason })
+    })
     return { pins, reported: largestFirst(reported), gaps: gaps.sort((a, b) => (a.peer < b.peer ? -1 : 1)) }
   }
 

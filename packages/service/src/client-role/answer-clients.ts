@@ -6,6 +6,7 @@
  * reads an older state. It numbers its writes in a session that belongs to it alone, so a write that it repeats at another server is applied once.
  */
 
+import { errorCode } from '@quorate/base'
 import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
 import type { Trust } from '../access/trust.ts'
@@ -227,9 +228,7 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
   handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
     const results = await pins.pinMany(requests, { signal, stamp, ...(isUpload && { holder: UPLOAD }) })
     const refusals = results.flatMap((error, at) =>
-      error === undefined
-        ? []
-        : [{ at, code: String((error as { code?: unknown }).code ?? ''), message: error.message }]
+      error === undefined ? [] : [{ at, code: String(errorCode(error) ?? ''), message: error.message }]
     )
     return { refusals, index: raft.status().appliedIndex }
   })

@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { backoffMs, errorMessage, pause, Tasks } from '@quorate/base'
+import { backoffMs, errorCode, errorMessage, pause, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { PinsetListener, StoredToken } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
@@ -112,7 +112,7 @@ export class Follower {
         this.#first.resolve()
       }
     } catch (error) {
-      if ((error as { code?: unknown }).code === 'forbidden') await onRefused(server, signal)
+      if (errorCode(error) === 'forbidden') await onRefused(server, signal)
       throw error
     }
   }

@@ -1,5 +1,6 @@
 /** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
 
+import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, StoredToken } from '../ports.ts'
 import { type RpcRequest, rpcMethods, type StreamMethod, type UnaryMethod } from '../rpc/methods.ts'
@@ -105,8 +106,7 @@ export class RemoteBackupState implements BackupState {
 
 function explainRefusal(what: string): (error: unknown) => never {
   return (error) => {
-    if (!(error instanceof ConsensusUnavailableError) || (error.cause as { code?: unknown })?.code !== 'forbidden')
-      throw error
+    if (!(error instanceof ConsensusUnavailableError) || errorCode(error.cause) !== 'forbidden') throw error
     const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
     throw new ApiError('bad-request', message, { cause: error })
   }

@@ -4,6 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
+import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
@@ -20,8 +21,6 @@ export interface RemoteNamesComponents {
   readonly link: ServerLink
   readonly received: Pick<NameReceiver, 'arrival'>
 }
-
-const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
 
 const refuseKeys = (): Promise<never> =>
   Promise.reject(
@@ -52,7 +51,7 @@ export class RemoteNames implements OwnNames {
     const { keyType, bits } = options
     const isFree = await this.get(label, options).then(
       () => false,
-      (error: unknown) => (codeOf(error) === 'name-not-found' ? true : Promise.reject(error))
+      (error: unknown) => (errorCode(error) === 'name-not-found' ? true : Promise.reject(error))
     )
     const { link, rpc } = this.#parts
     let attempts = 0
@@ -63,7 +62,7 @@ export class RemoteNames implements OwnNames {
         return await rpc.call(server, methods.create, { label, keyType, bits }, call)
       } catch (error) {
         // The earlier attempt has created it.
-        if (!isFree || !isRepeated || codeOf(error) !== 'name-exists') throw error
+        if (!isFree || !isRepeated || errorCode(error) !== 'name-exists') throw error
         return await rpc.call(server, methods.get, { which: label }, call)
       }
     })
@@ -86,7 +85,7 @@ export class RemoteNames implements OwnNames {
     // By its ID, so that a repeated call cannot remove a new name with the same label.
     const name = await this.get(which, options)
     await this.#call('remove a name', methods.remove, { which: name.id }, options).catch((error: unknown) => {
-      if (codeOf(error) !== 'name-not-found') throw error
+      if (errorCode(error) !== 'name-not-found') throw error
     })
     await this.#parts.received.arrival(name.id, undefined)
     return name

@@ -6,7 +6,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import {
   type CidString,
   ConsensusUnavailableError,
@@ -269,7 +269,7 @@ async function* decoded(records: AsyncIterable<PinRecord>): AsyncGenerator<Pin> 
   for await (const { record } of records) yield decodePin(record).pin
 }
 
-const isExpiry = (error: unknown): boolean => (error as { code?: unknown }).code === 'session-expired'
+const isExpiry = (error: unknown): boolean => errorCode(error) === 'session-expired'
 
 /** The server has answered that it does not carry out the write. */
 const isRefusal = (error: unknown): boolean =>

@@ -3,6 +3,7 @@
  * `raft-consensus.ts`.
  */
 
+import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Committed, Raft } from '@quorate/raft'
 import { decodeOperation, type OpResult } from '../state/ops.ts'
@@ -24,7 +25,7 @@ export async function proposeHere(
   try {
     return await raft.propose(op, { signal })
   } catch (error) {
-    if ((error as { code?: unknown }).code !== 'disk-full') throw error
+    if (errorCode(error) !== 'disk-full') throw error
     if (!addsPins(op)) return await raft.propose(op, { signal, usesReserve: true })
     const { role, peers } = raft.status()
     const hasSuccessor = peers.some(

@@ -7,7 +7,7 @@
 import { Backoff, BoundedMap, Tasks } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { TrackerClock } from './clock.ts'
+import { pauseOn, type TrackerClock } from './clock.ts'
 import type { OperationStore, Update } from './operation-store.ts'
 import type { Runner } from './runner.ts'
 
@@ -37,6 +37,8 @@ export interface AvailabilityProbeComponents {
 type Waiting = readonly [id: string, cid: CidString]
 
 export class AvailabilityProbe {
+  /** True while it reads the queue from the disk. */
+  busy = false
   readonly #components: AvailabilityProbeComponents
   readonly #tasks = new Tasks()
   /** New pins that were not asked about yet, the newest last. */
@@ -73,7 +75,7 @@ export class AvailabilityProbe {
     while (!this.#tasks.signal.aborted) {
       // An unavailable node or a damaged store is reported by others, which need them more.
       if (runner.isHeldUp && runner.preferredCount <= MAX_PREFERRED) await this.#askBoth().catch(() => undefined)
-      await pause(clock, PAUSE_MS, this.#tasks.signal)
+      await pauseOn(clock, PAUSE_MS, this.#tasks.signal)
     }
   }
 
@@ -83,7 +85,11 @@ export class AvailabilityProbe {
     for (const [id] of fresh) this.#new.delete(id)
     this.#isNewNear = await this.#ask(fresh)
     if (clock.elapsed() < this.#olderDueMs) return
-    if (await this.#ask(await this.#nextOlder())) this.#olderPause.reset()
+    this.busy = true
+    const older = await this.#nextOlder().finally(() => {
+      this.busy = false
+    })
+    if (await this.#ask(older)) this.#olderPause.reset()
     else this.#olderDueMs = clock.elapsed() + this.#olderPause.ms
   }
 
@@ -109,17 +115,4 @@ export class AvailabilityProbe {
     for (const [id, cid] of waiting) if (near.has(cid)) runner.prefer(id)
     return near.size > 0
   }
-}
-
-function pause(clock: TrackerClock, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      cancel()
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const cancel = clock.after(ms, end)
-    signal.addEventListener('abort', end)
-    if (signal.aborted) end()
-  })
 }

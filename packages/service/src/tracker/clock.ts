@@ -24,3 +24,17 @@ export const systemClock: TrackerClock = {
     return () => clearTimeout(timer)
   }
 }
+
+/** Like `pause` of `@quorate/base`, with the timers of `clock`. */
+export function pauseOn(clock: TrackerClock, ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel()
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const cancel = clock.after(ms, end)
+    signal.addEventListener('abort', end)
+    if (signal.aborted) end()
+  })
+}

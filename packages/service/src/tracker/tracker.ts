@@ -3,7 +3,7 @@
  * tracker queues an operation, keeps it on disk until it is done, and reports the status of each copy.
  *
  * This file receives the changes and connects the parts: `decide.ts` chooses the operation, `operation-store.ts` is the queue on disk,
- * `runner.ts` runs the operations, `reconcile.ts` finds missed changes, `kept-copies.ts` releases removed content,
+ * `runner.ts` runs the operations, `comparisons.ts` finds missed changes, `kept-copies.ts` releases removed content,
  * `copy-checks.ts` reads copies for other peers, and `status.ts` reports.
  *
  * Consensus never waits for the tracker's disk. Changes wait in a queue in memory with a limit. If a crash or the limit loses some of them, the
@@ -12,7 +12,6 @@
 
 import type { AbortOptions, Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { isDamage } from '@quorate/base/disk'
 import type { StalledPin } from '@quorate/client/api'
 import {
   ApiError,
@@ -39,10 +38,11 @@ import type {
 } from '../ports.ts'
 import type { CheckAnswer, CheckRequest } from '../rpc/methods.ts'
 import { cidFromBytes } from '../state/pin-codec.ts'
-import { noteDamage, openRenewable } from '../state/renewable-store.ts'
+import { openRenewable } from '../state/renewable-store.ts'
 import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
 import { systemClock, type TrackerClock } from './clock.ts'
+import { Comparisons } from './comparisons.ts'
 import { CopyChecks } from './copy-checks.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
 import { KeptCopies } from './kept-copies.ts'
@@ -51,8 +51,8 @@ import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
 import { ownCopies } from './own-copies.ts'
-import { reconcile } from './reconcile.ts'
-import { isUnavailable, type ReasonToKeep, Runner } from './runner.ts'
+import type { ReasonToKeep } from './run.ts'
+import { Runner } from './runner.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 
 /** Limit of changes in one batch on disk. */
@@ -64,8 +64,6 @@ const DRAIN_CHANGES = 500
 const DRAIN_PAUSE_MS = 50
 /** Limit of waiting changes, about 100 MB. Beyond it, all are dropped and a comparison finds them. */
 const MAX_INBOX_CHANGES = 100_000
-/** Delay of the next comparison after a failed one. Also how often the tracker checks whether the IPFS node has lost its pins. */
-const CHECK_MS = 30_000
 /** The statuses before a copy is made, beginning with those of a pin that has just arrived in the pinset, or not yet. */
 const toBeMade: ReadonlySet<TrackerStatus> = new Set(['unpinned', 'unexpectedly_unpinned', 'pin_queued', 'pinning'])
 
@@ -132,6 +130,7 @@ interface Parts {
   readonly status: StatusReader
   readonly kept: KeptCopies
   readonly checks: CopyChecks
+  readonly comparisons: Comparisons
 }
 
 class DurableTracker implements LocalPinTracker {
@@ -148,22 +147,6 @@ class DurableTracker implements LocalPinTracker {
   #draining: Promise<void> | undefined
   /** Ends the current pause between two batches. */
   #endPause: () => void = () => undefined
-  #comparing: Promise<void> | undefined
-  #compareAgain = false
-  /**
-   * The run of the IPFS node in which it was last compared with the pinset, if no change was lost since. Each pin that the node lacks has an operation
-   * then.
-   */
-  #comparedRun: object | undefined
-  /** Whether the last comparison succeeded, and no change was lost since. */
-  #isCompared = false
-  /** Whether a change was lost since the last comparison began. */
-  #lostChanges = false
-  /** The run of the IPFS node in which a comparison last succeeded. */
-  #reconciledRun: unknown
-  /** The run of the IPFS node that the counters describe: undefined for Kubo, and `null` before the first comparison. */
-  #countedRun: object | undefined | null = null
-  #cancelCompare: (() => void) | undefined
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
   /** Whether a caller waits for changes in the inbox. */
@@ -178,17 +161,10 @@ class DurableTracker implements LocalPinTracker {
   }
 
   async start(): Promise<void> {
-    const { connector, logger, folder, peerId, peername, pinset } = this.#components
+    const { connector, logger, folder, peerId, peername, pinset, ipfsId = () => undefined } = this.#components
     // If its operations are lost, the comparison with the IPFS node finds them again.
     const store = await openRenewable(folder, logger, () => OperationStore.open(folder, this.#config))
-    store.onFailing = (error) => {
-      if (error === undefined) logger.info('the database of pending pins can be written again')
-      else
-        logger.error(
-          { error: errorMessage(error) },
-          'cannot write the database of pending pins: pins and unpins wait until this is possible'
-        )
-    }
+    store.onFailing = (error) => logWriteState(logger, error)
     const now = (): number => this.#clock.now()
     const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
     const repairInKubo = createKuboRepair(connector)
@@ -199,7 +175,7 @@ class DurableTracker implements LocalPinTracker {
         clock: this.#clock,
         logger,
         random: this.#components.random ?? Math.random,
-        onIpfsBack: () => this.#compare(),
+        onIpfsBack: () => comparisons.compare(),
         onPinned: (id) => this.#listings.pinned(id),
         onFetched: (root) => checks.fetched(root),
         repairInKubo,
@@ -209,7 +185,6 @@ class DurableTracker implements LocalPinTracker {
       },
       this.#config
     )
-    const ipfsId = this.#components.ipfsId ?? (() => undefined)
     const status = new StatusReader({
       peerId,
       peername,
@@ -220,7 +195,7 @@ class DurableTracker implements LocalPinTracker {
       store,
       runner,
       config: this.#config,
-      isCompared: () => this.#isCompared,
+      isCompared: () => comparisons.isCompared,
       now
     })
     const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
@@ -230,6 +205,10 @@ class DurableTracker implements LocalPinTracker {
     }
     const stopping = this.#stopping.signal
     const shared = { peerId, store, lookUp, write, clock: this.#clock, logger, stopping }
+    const comparisons: Comparisons = new Comparisons(
+      { ...this.#components, ...shared, runner, listings: this.#listings },
+      this.#config.recoverIntervalMs
+    )
     const kept = new KeptCopies(shared)
     const checks = new CopyChecks({
       ...shared,
@@ -254,12 +233,12 @@ class DurableTracker implements LocalPinTracker {
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
-    this.#parts = { store, runner, availability, status, kept, checks }
+    this.#parts = { store, runner, availability, status, kept, checks, comparisons }
     runner.start()
     void kept.releaseAll()
     availability.start()
     this.#drain()
-    this.#compare()
+    comparisons.compare()
   }
 
   async stop(): Promise<void> {
@@ -269,8 +248,7 @@ class DurableTracker implements LocalPinTracker {
     this.#stopping.abort()
     this.#endPause()
     await this.#draining
-    this.#cancelCompare?.()
-    await this.#comparing
+    await parts.comparisons.stop()
     await parts.checks.stop()
     await parts.kept.stop()
     await parts.availability.stop()
@@ -298,13 +276,13 @@ class DurableTracker implements LocalPinTracker {
   }
 
   compare(): void {
-    if (this.#parts !== undefined) this.#compare()
+    this.#parts?.comparisons.compare()
   }
 
   async *keptPins(signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
-    const { store } = this.#started()
+    const { store, comparisons } = this.#started()
     // A comparison finds the pins that were removed while this peer was down.
-    await this.#comparing
+    await comparisons.running
     await this.#caughtUp()
     // These come first, because an unpin that ends meanwhile leaves a note.
     for await (const page of store.operations({ signal }))
@@ -339,12 +317,13 @@ class DurableTracker implements LocalPinTracker {
   }
 
   async settled(): Promise<void> {
-    const { runner } = this.#started()
+    const { runner, comparisons, availability } = this.#started()
     // Several turns of the event loop, because there may be an idle turn between two steps.
     for (let quietTurns = 0; quietTurns < 3; quietTurns++) {
       this.#endPause()
       await new Promise((resolve) => setImmediate(resolve))
-      if (this.#draining !== undefined || this.#comparing !== undefined || runner.busy) quietTurns = -1
+      if (this.#draining !== undefined || comparisons.running !== undefined || runner.busy || availability.busy)
+        quietTurns = -1
     }
   }
 
@@ -353,7 +332,7 @@ class DurableTracker implements LocalPinTracker {
     if (change.type === 'restored' || this.#inbox.length >= MAX_INBOX_CHANGES) {
       // The waiting changes are outdated or too many. The comparison replaces them.
       this.#giveUpInbox()
-      if (this.#parts !== undefined) this.#compare()
+      this.compare()
       return
     }
     this.#inbox.push(change)
@@ -395,9 +374,8 @@ class DurableTracker implements LocalPinTracker {
 
   async *unsettledPages(options: PageOptions = {}): AsyncGenerator<readonly UnsettledCopy[]> {
     await this.#caughtUp()
-    const isCompared =
-      this.#comparedRun !== undefined && this.#comparedRun === this.#components.connector.embedded?.run()
-    yield* this.#started().status.unsettled(isCompared, options)
+    const { status, comparisons } = this.#started()
+    yield* status.unsettled(comparisons.isRunCompared, options)
   }
 
   label(): CopyLabel {
@@ -405,13 +383,13 @@ class DurableTracker implements LocalPinTracker {
   }
 
   count(): StatusCounts {
-    const { store, runner } = this.#started()
+    const { store, runner, comparisons } = this.#started()
     const running = runner.running()
     const count = (kind: OperationKind, phase?: Operation['phase']): number =>
       running.filter((operation) => operation.kind === kind && (phase ?? operation.phase) === operation.phase).length
     const waiting = (kind: OperationKind, phase: Operation['phase']): number =>
       Math.max(0, store.operationCount(kind, phase) - count(kind, phase))
-    const isObserved = runner.ipfsError === undefined && this.#countedRun === this.#components.connector.embedded?.run()
+    const isObserved = runner.ipfsError === undefined && comparisons.isRunCounted
     const settled = store.heldCount - store.count
     return {
       ...(isObserved || settled === 0 ? { pinned: settled } : { pinned: 0, cluster_error: settled }),
@@ -557,109 +535,15 @@ class DurableTracker implements LocalPinTracker {
 
   /** The next comparison finds these changes. */
   #giveUpInbox(): void {
-    this.#comparedRun = undefined
-    this.#isCompared = false
-    this.#lostChanges = true
+    this.#parts?.comparisons.loseChanges()
     this.#drained += this.#inbox.length
     this.#inbox = []
   }
+}
 
-  // --- comparison
-
-  /** Starts a comparison, or another one after the current one ends. */
-  #compare(): void {
-    if (this.#stopping.signal.aborted) return
-    if (this.#comparing !== undefined) {
-      this.#compareAgain = true
-      return
-    }
-    this.#cancelCompare?.()
-    this.#compareAgain = false
-    this.#comparing = this.#compareOnce().then((nextMs) => this.#compareAfter(nextMs))
-  }
-
-  /** Compares earlier if the IPFS node has lost its pins. */
-  #compareAfter(delayMs: number): void {
-    this.#comparing = undefined
-    if (this.#stopping.signal.aborted) return
-    if (this.#compareAgain) {
-      this.#compare()
-      return
-    }
-    const pauseMs = Math.min(delayMs, CHECK_MS)
-    this.#cancelCompare = this.#clock.after(pauseMs, () => {
-      if (pauseMs === delayMs) this.#compare()
-      else this.#comparing = this.#hasLostPins().then((lost) => this.#compareAfter(lost ? 0 : delayMs - pauseMs))
-    })
-  }
-
-  /** Looks at one pin, because an IPFS node that was restarted with an empty repository has none of them. */
-  async #hasLostPins(): Promise<boolean> {
-    const { store, runner } = this.#started()
-    const { connector } = this.#components
-    const { signal } = this.#stopping
-    if (runner.ipfsError !== undefined) return false
-    const run = connector.embedded?.run()
-    if (run !== undefined) return run !== this.#comparedRun
-    if (store.heldCount === store.count) return false
-    try {
-      for await (const page of store.held(signal)) {
-        const entries = await store.entries(page.map(({ id }) => id))
-        const settled = page.find((_held, at) => entries[at]?.held === true && entries[at].operation === undefined)
-        if (settled === undefined) continue
-        return (await connector.pinLsCid(cidFromBytes(Buffer.from(settled.id, 'hex')), { signal })) === undefined
-      }
-    } catch (error) {
-      if (isUnavailable(error)) runner.ipfsFailed(error)
-    }
-    return false
-  }
-
-  /** Returns the delay until the next comparison. */
-  async #compareOnce(): Promise<number> {
-    const { store, runner } = this.#started()
-    const { logger, peerId, pinset, connector } = this.#components
-    const { signal } = this.#stopping
-    const run = connector.embedded?.run()
-    this.#lostChanges = false
-    try {
-      const hasLostIndex =
-        run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
-      const queued = await reconcile(
-        {
-          peerId,
-          pinset,
-          listings: this.#listings,
-          store,
-          hasLostIndex,
-          now: () => this.#clock.now(),
-          onUpdate: (update) => runner.changed(update)
-        },
-        signal
-      )
-      this.#reconciledRun = run
-      // The node may have started during the comparison, which has waited for it.
-      this.#countedRun = run ?? connector.embedded?.run()
-      if (queued > 0) {
-        logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')
-        this.#components.onProblemsChanged?.()
-      }
-      if (!this.#lostChanges) {
-        this.#comparedRun = run
-        this.#isCompared = true
-      }
-      runner.poke()
-      return this.#config.recoverIntervalMs
-    } catch (error) {
-      if (signal.aborted) return this.#config.recoverIntervalMs
-      this.#isCompared = false
-      // The runner starts a comparison when the node is available again.
-      if (isUnavailable(error)) runner.ipfsFailed(error)
-      else if (isDamage(error)) {
-        noteDamage(this.#components.folder)
-        logger.error({ error }, 'the database of pending pins is damaged: restart this peer to replace it')
-      } else if (!store.isFailing) logger.warn({ error }, 'cannot compare the pinset with the IPFS node')
-      return Math.min(CHECK_MS, this.#config.recoverIntervalMs)
-    }
-  }
+/** @param error - undefined when a write succeeds again */
+function logWriteState(logger: Logger, error: unknown): void {
+  const failure = 'cannot write the database of pending pins: pins and unpins wait until this is possible'
+  if (error === undefined) logger.info('the database of pending pins can be written again')
+  else logger.error({ error: errorMessage(error) }, failure)
 }

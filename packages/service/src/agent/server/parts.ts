@@ -20,13 +20,14 @@ import { type Migration, openMigration } from '../../move-in/ipfs-cluster/migrat
 import type { Network } from '../../network/network.ts'
 import { Candidates } from '../../pins/allocation/candidates.ts'
 import { Repair } from '../../pins/placement/repair.ts'
+import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import { nameRoutingOf, type ResolvingIpfsNode } from '../shared/names.ts'
-import { repinGraceMs } from '../shared/peer.ts'
+import { type PeerSources, repinGraceMs } from '../shared/peer.ts'
 import { openBackups } from './backups.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
 import { createSeries } from './series.ts'
@@ -42,7 +43,7 @@ export async function openServerParts(
   ipfs: ResolvingIpfsNode,
   parts: AsyncDisposableStack
 ): Promise<RoleParts> {
-  const { config, network, agent, logger } = node
+  const { config, network, logger } = node
   const { group } = joined
   let members: RaftMembers | undefined
   const monitor = createMetricStore({ members: () => members?.ids() ?? [] })
@@ -66,17 +67,7 @@ export async function openServerParts(
   }
   const server = parts.use(
     await openReplicatedState({
-      config,
-      network,
-      agent,
-      logger,
-      group,
-      nodeStart: joined.nodeStart,
-      bootstrap: joined.bootstrap,
-      knownPeers: joined.knownPeers,
-      peerstorePeers: node.peerstorePeers.filter((id) => id !== network.id && network.trust.limitOf(id) === undefined),
-      readyTimeoutMs:
-        joined.forming && !(await isMigrated(config.folder)) ? config.consensus.raft.waitForLeaderTimeoutMs : undefined,
+      ...(await startOf(node, joined)),
       signal: control.signal,
       onEnd,
       nameRouting: nameRoutingOf(config, ipfs.connector),
@@ -88,73 +79,18 @@ export async function openServerParts(
   members = server.members
 
   const repair = createRepair(node, server, candidates, isAlive, pausedFor)
-  const leader = (): PeerIdString | undefined => server.consensus.leader()
-  migration = await openMigration({
-    folder: config.folder,
-    rpc: network.rpc,
-    members,
-    leader,
-    pinset: {
-      get: (cid) => server.ownPins.get(cid),
-      caughtUp: (options) => server.consensus.readBarrier(options),
-      commit: (pins, untilMs, options) =>
-        server.consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
-    },
-    logger: logger('migration')
-  })
+  migration = await openServerMigration(node, server)
   const backups = await openBackups(node, server, {
     clusterId: group.clusterId,
     monitor,
     isAlive,
     signal: control.signal
   })
-  const alerts = new Alerts({
-    id: network.id,
-    members,
-    monitor,
-    isAlive,
-    leader,
-    electionProblem: () => server.readiness.electionProblem(),
-    backups: () => backups.worker.schedule(),
-    logger: logger('alerts')
-  })
-  const mirrors = new Mirrors(
-    {
-      members,
-      pins: server.pins,
-      raft: server.raft,
-      monitor,
-      datacenters: agent.datacenters,
-      state: server.stored,
-      consensus: server.consensus,
-      logger: logger('mirrors')
-    },
-    config.cluster.mirrors
-  )
-  const remoteNodes = new RemoteIpfsNodes({
-    datacenters: agent.datacenters,
-    isLeader: () => server.raft.status().role === 'leader',
-    mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
-    known: ipfs.swarm
-  })
+  const alerts = createAlerts(node, server, { monitor, isAlive, backups: () => backups.worker.schedule() })
+  const { mirrors, remoteNodes } = createDatacenterParts(node, server, monitor, ipfs)
   // The tracker releases purged content by itself when it starts.
   let tracker: LocalPinTracker | undefined
-  const trash = new LocalTrash({
-    state: server.stored,
-    shards: server.shards,
-    consensus: server.consensus,
-    pins: server.pins,
-    allocate: (request) => candidates.allocate(request),
-    connector: ipfs.connector,
-    content: new KeptContent({
-      id: network.id,
-      members,
-      rpc: network.rpc,
-      connector: ipfs.connector,
-      releaseHere: async () => await tracker?.releaseKept(),
-      logger: logger('cluster')
-    })
-  })
+  const trash = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
   const series = createSeries(server, ipfs)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
@@ -169,17 +105,9 @@ export async function openServerParts(
   return {
     sources: {
       clusterId: group.clusterId,
-      members,
-      servers: server.servers,
-      pins: server.pins,
+      ...sourcesOf(server, monitor, alerts, config),
       trash,
-      trashPages: (options) => server.stored.trashPages(options),
-      ownPins: server.ownPins,
-      backupState: server.backupState,
-      names: server.ownNames,
       series,
-      holdsPins: true,
-      pinset: server.pinset,
       isRemoved: () => isRemoved,
       pausedFor,
       informers: [
@@ -188,33 +116,9 @@ export async function openServerParts(
         backups.informer,
         createLostWritesInformer(() => server.raft.metrics().alarms, 2 * config.cluster.monitorPingIntervalMs)
       ],
-      monitor,
-      report: async (metric) => ({
-        alerts: alerts.list(),
-        names: monitor.names(),
-        metrics: metric === undefined ? [] : monitor.latest(metric)
-      }),
-      missingCopiesCount: () => repair.missingCopiesCount(),
-      leader,
-      mover: {
-        move: (cid, from, to, options) => server.consensus.reallocate(cid, from, to, options),
-        zones: () =>
-          config.allocator.balanced.allocateBy
-            .map((name) => monitor.latest(name))
-            .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
-      }
+      missingCopiesCount: () => repair.missingCopiesCount()
     },
-    api: {
-      servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
-      tokens: server.tokens,
-      ownRaft: () => ownRaftState(server.raft.status()),
-      notReady: () => server.readiness.reason(),
-      refusal: () => server.readiness.refusal()
-    },
-    ownRecord: (id) => server.stored.names().get(id)?.published,
-    raft: server.raft,
-    serverIds: () => server.consensus.peers(),
-    stateComplete: () => server.stateComplete(),
+    ...viewsOf(server, monitor),
     start(peer) {
       tracker = peer.tracker
       alerts.start()
@@ -232,13 +136,136 @@ export async function openServerParts(
       await server.finishImport(signal)
       await writeMembership(config.folder, { clusterId: group.clusterId, state: 'member' })
       await removeClientFile(config.folder)
-      return { peers: server.consensus.peers().length, leader: leader() ?? 'none' }
+      return { peers: server.consensus.peers().length, leader: server.consensus.leader() ?? 'none' }
     },
     onReady() {
       flushCompileCache()
       remindOfAwaited(group, server, logger('cluster'))
     }
   }
+}
+
+/** How this server enters its cluster. */
+async function startOf({ config, network, agent, logger, ...node }: OpenNode, joined: JoinedServer) {
+  const { group, nodeStart, bootstrap, knownPeers } = joined
+  const peerstorePeers = node.peerstorePeers.filter(
+    (id) => id !== network.id && network.trust.limitOf(id) === undefined
+  )
+  const hasLimit = joined.forming && !(await isMigrated(config.folder))
+  const readyTimeoutMs = hasLimit ? config.consensus.raft.waitForLeaderTimeoutMs : undefined
+  return { config, network, agent, logger, group, nodeStart, bootstrap, knownPeers, peerstorePeers, readyTimeoutMs }
+}
+
+/** What the parts that all peers share read from the state and the metrics of a server. */
+function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts, config: OpenNode['config']) {
+  return {
+    members: server.members,
+    servers: server.servers,
+    pins: server.pins,
+    trashPages: (options) => server.stored.trashPages(options),
+    ownPins: server.ownPins,
+    backupState: server.backupState,
+    names: server.ownNames,
+    holdsPins: true,
+    pinset: server.pinset,
+    monitor,
+    report: async (metric) => ({
+      alerts: alerts.list(),
+      names: monitor.names(),
+      metrics: metric === undefined ? [] : monitor.latest(metric)
+    }),
+    leader: () => server.consensus.leader(),
+    mover: {
+      move: (cid, from, to, options) => server.consensus.reallocate(cid, from, to, options),
+      zones: () =>
+        config.allocator.balanced.allocateBy
+          .map((name) => monitor.latest(name))
+          .filter((metrics) => metrics.some(({ partitionable }) => partitionable))
+    }
+  } satisfies Partial<PeerSources>
+}
+
+/** What the endpoints and the process read from a server. */
+function viewsOf(server: ReplicatedState, monitor: MetricStore) {
+  return {
+    api: {
+      servicesOf: (peer) => monitor.lastOf(SERVICES_METRIC, peer)?.value,
+      tokens: server.tokens,
+      ownRaft: () => ownRaftState(server.raft.status()),
+      notReady: () => server.readiness.reason(),
+      refusal: () => server.readiness.refusal()
+    },
+    ownRecord: (id) => server.stored.names().get(id)?.published,
+    raft: server.raft,
+    serverIds: () => server.consensus.peers(),
+    stateComplete: () => server.stateComplete()
+  } satisfies Partial<RoleParts>
+}
+
+function openServerMigration(
+  { config, network, logger }: OpenNode,
+  server: ReplicatedState
+): Promise<Migration | undefined> {
+  return openMigration({
+    folder: config.folder,
+    rpc: network.rpc,
+    members: server.members,
+    leader: () => server.consensus.leader(),
+    pinset: {
+      get: (cid) => server.ownPins.get(cid),
+      caughtUp: (options) => server.consensus.readBarrier(options),
+      commit: (pins, untilMs, options) =>
+        server.consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
+    },
+    logger: logger('migration')
+  })
+}
+
+function createAlerts(
+  { network, logger }: OpenNode,
+  server: ReplicatedState,
+  parts: Pick<ConstructorParameters<typeof Alerts>[0], 'monitor' | 'isAlive' | 'backups'>
+): Alerts {
+  return new Alerts({
+    ...parts,
+    id: network.id,
+    members: server.members,
+    leader: () => server.consensus.leader(),
+    electionProblem: () => server.readiness.electionProblem(),
+    logger: logger('alerts')
+  })
+}
+
+/** The parts that work with other datacenters. */
+function createDatacenterParts(
+  { config, agent: { datacenters }, logger }: OpenNode,
+  { members, pins, raft, stored, consensus }: ReplicatedState,
+  monitor: MetricStore,
+  ipfs: ResolvingIpfsNode
+): { readonly mirrors: Mirrors; readonly remoteNodes: RemoteIpfsNodes } {
+  const mirrors = new Mirrors(
+    { members, pins, raft, monitor, datacenters, state: stored, consensus, logger: logger('mirrors') },
+    config.cluster.mirrors
+  )
+  const remoteNodes = new RemoteIpfsNodes({
+    datacenters,
+    isLeader: () => raft.status().role === 'leader',
+    mayRead: (datacenter) => roleOfDatacenter(config.cluster.wan, datacenter) !== undefined,
+    known: ipfs.swarm
+  })
+  return { mirrors, remoteNodes }
+}
+
+function createTrash(
+  { network: { id, rpc }, logger }: OpenNode,
+  { stored, shards, consensus, pins, members }: ReplicatedState,
+  candidates: Candidates,
+  { connector }: ResolvingIpfsNode,
+  releaseHere: () => Promise<void>
+): LocalTrash {
+  const content = new KeptContent({ id, members, rpc, connector, releaseHere, logger: logger('cluster') })
+  const allocate: AllocatePin = (request) => candidates.allocate(request)
+  return new LocalTrash({ state: stored, shards, consensus, pins, allocate, connector, content })
 }
 
 /** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */

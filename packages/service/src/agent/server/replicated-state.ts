@@ -121,62 +121,11 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
 
   const { membership, consensus } = startConsensus(init, node, state, parts)
   const records = startMembership(init, node, { state, changes, membership, consensus }, parts)
-  const members = new RaftMembers(
-    {
-      consensus,
-      records: () => state.peerRecords.list(),
-      connected: () => network.connected(),
-      gossiped: () => init.agent.members()
-    },
-    { id, peername: config.cluster.peername }
-  )
-  // After a restart, gossip does not know the members that are down.
-  parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
-  const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
-  const { trust, rpc } = network
-  const admissions = new Admissions({
-    id,
-    raft,
-    consensus,
-    members,
-    trust,
-    rpc,
-    records: state.peerRecords,
-    sharedSecret: () => sharedSecretProblem(config.cluster, init.agent.datacenters.members()),
-    logger: logger('cluster')
-  })
-  // A first server brings the setting of its former cluster, for example after `state import`, because the secret is the same.
-  if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
-    parts.defer(admissions.recordSetting())
-  const servers = new Leadership(
-    { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
-    id
-  )
+  const { members, servers } = startMembers(init, raft, { state, consensus }, parts)
+  const { trust } = network
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
-  const expiry = new Expiry(
-    {
-      raft,
-      consensus,
-      pinset: state,
-      shards,
-      follow: (listener) => changes.follow(listener),
-      commonTime: (options) => servers.commonTime(options),
-      pausedFor: init.pausedFor,
-      logger: logger('cluster')
-    },
-    config.cluster.stateSyncIntervalMs
-  )
-  const oldEntries = new OldEntries(
-    {
-      state,
-      consensus,
-      isLeader: () => raft.status().role === 'leader',
-      commonTime: (options) => servers.commonTime(options),
-      logger: logger('cluster')
-    },
-    config.cluster.stateSyncIntervalMs
-  )
+  const sweepers = createSweepers(init, { raft, state, changes, consensus, servers, shards })
   const pins = new LocalPins(
     { consensus, state, shards, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
@@ -198,19 +147,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     ownPins: state,
     stored: state,
     shards,
-    pinset: {
-      view: () => state.view(),
-      reaches: async (index, { signal } = {}) => {
-        using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
-        try {
-          await raft.waitApplied(index, { signal: deadline.signal })
-          return true
-        } catch {
-          signal?.throwIfAborted()
-          return false
-        }
-      }
-    },
+    pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     backupState,
     ownNames,
     republisher,
@@ -222,8 +159,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     raft,
     consensus,
     readiness,
-    expiry,
-    oldEntries,
+    ...sweepers,
     stateComplete: async () => {
       if (isRebuilt) await stateCaughtUp(raft, node.starting)
     },
@@ -259,6 +195,83 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
         id
       ),
     [Symbol.asyncDispose]: () => running.disposeAsync()
+  }
+}
+
+async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal | undefined): Promise<boolean> {
+  using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
+  try {
+    await raft.waitApplied(index, { signal: deadline.signal })
+    return true
+  } catch {
+    signal?.throwIfAborted()
+    return false
+  }
+}
+
+/** The members, and the operations that change them. */
+function startMembers(
+  init: ReplicatedStateInit,
+  raft: Raft<OpResult>,
+  { state, consensus }: Pick<ConsensusParts, 'state' | 'consensus'>,
+  parts: AsyncDisposableStack
+): { readonly members: RaftMembers; readonly servers: Leadership } {
+  const { config, network, group, logger } = init
+  const { id, trust, rpc } = network
+  const members = new RaftMembers(
+    {
+      consensus,
+      records: () => state.peerRecords.list(),
+      connected: () => network.connected(),
+      gossiped: () => init.agent.members()
+    },
+    { id, peername: config.cluster.peername }
+  )
+  // After a restart, gossip does not know the members that are down.
+  parts.defer(knowNames(() => state.peerRecords.list().map(({ peerId, peername }) => ({ id: peerId, name: peername }))))
+  const peernameOf = (peer: PeerIdString): string => members.list().find((member) => member.id === peer)?.peername ?? ''
+  const admissions = new Admissions({
+    id,
+    raft,
+    consensus,
+    members,
+    trust,
+    rpc,
+    records: state.peerRecords,
+    sharedSecret: () => sharedSecretProblem(config.cluster, init.agent.datacenters.members()),
+    logger: logger('cluster')
+  })
+  // A first server brings the setting of its former cluster, for example after `state import`, because the secret is the same.
+  if (configuresInviteOnly(config.cluster) || (trust.isInviteOnly() && group.joined === undefined))
+    parts.defer(admissions.recordSetting())
+  const servers = new Leadership(
+    { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
+    id
+  )
+  return { members, servers }
+}
+
+/** The workers with which the leader removes what has expired. */
+function createSweepers(
+  { config, logger, pausedFor }: ReplicatedStateInit,
+  {
+    raft,
+    state,
+    changes,
+    consensus,
+    servers,
+    shards
+  }: Pick<ReplicatedState, 'raft' | 'shards'> & Omit<ConsensusParts, 'membership'> & { servers: Leadership }
+): Pick<ReplicatedState, 'expiry' | 'oldEntries'> {
+  const { stateSyncIntervalMs } = config.cluster
+  const shared = { consensus, commonTime: servers.commonTime.bind(servers), logger: logger('cluster') }
+  const follow = changes.follow.bind(changes)
+  return {
+    expiry: new Expiry({ ...shared, raft, pinset: state, shards, follow, pausedFor }, stateSyncIntervalMs),
+    oldEntries: new OldEntries(
+      { ...shared, state, isLeader: () => raft.status().role === 'leader' },
+      stateSyncIntervalMs
+    )
   }
 }
 

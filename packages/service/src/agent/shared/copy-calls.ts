@@ -1,6 +1,7 @@
 /** Connects the checks of copies with the calls between peers: answers them, and makes them at any member. Called by `peer.ts`. */
 
 import type { AbortOptions } from '@quorate/base'
+import { errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
@@ -86,7 +87,7 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
     try {
       return yield* rpc.stream(id, rpcMethods.trash.kept, null, { ...options, timeoutMs: TRASH_SILENCE_MS })
     } catch (error) {
-      if ((error as { code?: unknown }).code !== 'forbidden') failure = error
+      if (errorCode(error) !== 'forbidden') failure = error
     }
   }
   if (failure !== undefined) throw failure

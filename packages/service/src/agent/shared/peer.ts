@@ -58,7 +58,7 @@ import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
-import { type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
+import { type AllCopyCalls, type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
@@ -126,172 +126,17 @@ export interface Peer {
 }
 
 export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSources): Peer {
-  const { config, network, logger, version } = node
-  const { registry } = node.endpoints
-  const { clusterId, members, pins, trash, holdsPins, monitor } = sources
-  const { id, libp2p, rpc } = network
-  const { peername } = config.cluster
+  const { config, logger } = node
+  const { id } = node.network
+  const { clusterId, members, pins, holdsPins } = sources
+  const folders = folderLayout(config.folder)
   const { connector, swarm } = ipfs
   void swarm.follow({ id, members, leader: sources.leader, folder: config.folder })
-  const storingOf = (peer: PeerIdString): StoringCopies | undefined => {
-    const rights = network.trust.rightsOf(peer)
-    return rights === 'full' ? undefined : rights
-  }
-  let isCaughtUp = false
-  /** Whether the tracker has got the changes that were committed before this peer started. */
-  let isFollowed = false
-  const caughtUp = async (options: AbortOptions): Promise<void> => {
-    if (!isCaughtUp) await pins.refresh('linearizable', options)
-    isCaughtUp = true
-  }
-  const folders = folderLayout(config.folder)
-  const { lookUp } = trash
-  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
-  const keepsUnless = async (
-    unchecked: CopiesConfirmedComponents['unchecked'],
-    cid: CidString,
-    signal: AbortSignal
-  ): Promise<string | Kept | undefined> =>
-    sources.pausedFor?.() ??
-    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
-  // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
-  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
-    keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
-  connector.embedded?.setOwner({
-    missingPins: createWantedPins({
-      id,
-      clusterId,
-      holdsPins,
-      folders,
-      pinset: pins,
-      caughtUp,
-      reasonToKeep: keepsCopy,
-      async *keptPins(signal) {
-        if (!isFollowed) await pins.allFollowed({ signal })
-        isFollowed = true
-        yield* tracker.keptPins(signal)
-        // The notes of the tracker may be lost together with the pins of the node.
-        for await (const page of calls.keptRoots({ signal })) {
-          const areHere = await Promise.all(
-            page.map(({ cid }) => connector.embedded?.hasStored?.(parseCid(cid), { signal }))
-          )
-          yield page.filter((_root, at) => areHere[at] !== false)
-        }
-      }
-    }),
-    onPinsLost: () => tracker.compare()
-  })
-  const advice = config.cluster.keepRemovedMs > 0 ? { advise: withSpaceAdvice } : {}
-  const tracker: LocalPinTracker = createTracker(
-    {
-      peerId: id,
-      peername: () => peername,
-      connector,
-      pinset: sources.ownPins,
-      folder: folders.tracker,
-      logger: logger('pintracker'),
-      ipfsId: () => swarm.id(),
-      reasonToKeep: (cid, signal, waitedMs) => {
-        const sinceMs = performance.now() - waitedMs
-        return keepsUnless((pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal), cid, signal)
-      },
-      lookUp: async (cid, options = {}) => {
-        await caughtUp(options)
-        return await trash.lookUp(cid, options)
-      },
-      ...advice,
-      onProblemsChanged: () => exchange.refresh('pin_problems')
-    },
-    {
-      ...config.pinTracker.stateless,
-      recoverIntervalMs: config.cluster.pinRecoverIntervalMs,
-      pinTimeoutMs: config.ipfsConnector.pinTimeoutMs,
-      unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
-    }
-  )
-  rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
-    await pins.refresh('linearizable', { signal })
-    await tracker.releaseKept()
-  })
-  const exchange = new MetricsExchange(
-    {
-      rpc,
-      informers: [
-        ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
-        ...(sources.informers ?? [])
-      ],
-      logger: logger('monitor'),
-      servers: () => members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : [])),
-      connected: () => network.connected(),
-      put: (peer, { ttlMs, ...given }) => {
-        const isStoring = storingOf(peer) !== undefined
-        const metric = isStoring ? limitStoringMetric(given) : given
-        // The sender would repeat all its metrics after a refusal.
-        if (metric === undefined) return true
-        const isStored = monitor.put(peer, metric, ttlMs)
-        noteMetric(swarm, peer, metric, isStoring)
-        return isStored
-      }
-    },
-    id
-  )
-  const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
-  const checks = createChecks(node, ipfs, sources, tracker)
-  const health = new PeerHealth({
-    checks: (options, call) => checks.run(options, call),
-    id,
-    members,
-    report: sources.report,
-    bandwidth: () => network.bandwidth(),
-    connected: () => network.connected(),
-    connector,
-    rpc
-  })
-  const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
-  const blockerTo = checks.blockerTo.bind(checks)
-  const copies = new Copies(
-    { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
-    id
-  )
+  const { tracker, calls } = createHolder(node, ipfs, sources, () => exchange.refresh('pin_problems'))
+  const exchange: MetricsExchange = createExchange(node, ipfs, sources, tracker)
   const workers = new Workers()
-  const api = createClusterPeer(
-    {
-      health,
-      members,
-      servers: sources.servers,
-      pins,
-      pinset: sources.pinset,
-      trash,
-      names: sources.names,
-      series: sources.series,
-      tracker,
-      connector,
-      rpc,
-      directory,
-      copies,
-      backupState: sources.backupState,
-      services: savedServicesOf(registry),
-      ipfsNodeOf,
-      logger: logger('cluster'),
-      mover: sources.mover,
-      workers
-    },
-    {
-      id,
-      peername,
-      version,
-      isRemoved: sources.isRemoved,
-      pausedFor: sources.pausedFor,
-      handOver: (peer, isDown) =>
-        new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
-      ...advice,
-      followerMode: config.cluster.followerMode,
-      onlyStores: () => storingOf(id) !== undefined,
-      waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
-      repinGraceMs: repinGraceMs(config),
-      onCollected: () => exchange.refresh(config.informer.disk?.metricType ?? '')
-    }
-  )
+  const onCollected = (): void => exchange.refresh(config.informer.disk?.metricType ?? '')
+  const api = createApi(node, ipfs, sources, { tracker, calls, workers, onCollected })
   // Begins with the latest changes, which are in memory.
   const { leader, followPins = async (listener) => pins.follow(listener, 0) } = sources
   const events = new EventHub({ peer: api, members, pins, leader, tracker, followPins, logger: logger('events') }, id)
@@ -319,10 +164,213 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
       await swarm.start(() => exchange.refresh('ping'))
       await exchange.start()
       parts.defer(() => exchange.stop())
-      registry.follow(() => exchange.refresh('services'))
+      node.endpoints.registry.follow(() => exchange.refresh('services'))
       return parts.move()
     }
   }
+}
+
+function storingIn({ trust }: PeerComponents['network'], peer: PeerIdString): StoringCopies | undefined {
+  const rights = trust.rightsOf(peer)
+  return rights === 'full' ? undefined : rights
+}
+
+const adviceOf = ({ cluster }: ServiceConfig) => (cluster.keepRemovedMs > 0 ? { advise: withSpaceAdvice } : {})
+
+/** What holds the copies of this peer. */
+interface Holder {
+  readonly tracker: LocalPinTracker
+  readonly calls: AllCopyCalls
+}
+
+/** Creates the tracker, and tells it and the IPFS node which copies must stay. */
+function createHolder(
+  { config, network, logger }: PeerComponents,
+  { connector, swarm }: IpfsNode,
+  sources: PeerSources,
+  onProblemsChanged: () => void
+): Holder {
+  const { id, rpc } = network
+  const { clusterId, members, pins, trash, holdsPins } = sources
+  const storingOf = (peer: PeerIdString): StoringCopies | undefined => storingIn(network, peer)
+  let isCaughtUp = false
+  const caughtUp = async (options: AbortOptions): Promise<void> => {
+    if (!isCaughtUp) await pins.refresh('linearizable', options)
+    isCaughtUp = true
+  }
+  const folders = folderLayout(config.folder)
+  const { lookUp } = trash
+  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
+  const keepsUnless = async (
+    unchecked: CopiesConfirmedComponents['unchecked'],
+    cid: CidString,
+    signal: AbortSignal
+  ): Promise<string | Kept | undefined> =>
+    sources.pausedFor?.() ??
+    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
+  // A collection starts no check. It leaves a copy alone until the tracker has removed it, also if the IPFS node has lost the pin.
+  const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Kept | undefined> =>
+    keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
+  connector.embedded?.setOwner({
+    missingPins: createWantedPins({
+      id,
+      clusterId,
+      holdsPins,
+      folders,
+      pinset: pins,
+      caughtUp,
+      reasonToKeep: keepsCopy,
+      keptPins: keptPinsOf(pins, connector, calls, () => tracker)
+    }),
+    onPinsLost: () => tracker.compare()
+  })
+  const tracker: LocalPinTracker = createTracker(
+    {
+      peerId: id,
+      peername: () => config.cluster.peername,
+      connector,
+      pinset: sources.ownPins,
+      folder: folders.tracker,
+      logger: logger('pintracker'),
+      ipfsId: () => swarm.id(),
+      reasonToKeep: (cid, signal, waitedMs) => {
+        const sinceMs = performance.now() - waitedMs
+        return keepsUnless((pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal), cid, signal)
+      },
+      lookUp: async (cid, options = {}) => {
+        await caughtUp(options)
+        return await trash.lookUp(cid, options)
+      },
+      ...adviceOf(config),
+      onProblemsChanged
+    },
+    {
+      ...config.pinTracker.stateless,
+      recoverIntervalMs: config.cluster.pinRecoverIntervalMs,
+      pinTimeoutMs: config.ipfsConnector.pinTimeoutMs,
+      unpinTimeoutMs: config.ipfsConnector.unpinTimeoutMs
+    }
+  )
+  rpc.handle(rpcMethods.tracker.releaseKept, async (_request, { signal }) => {
+    await pins.refresh('linearizable', { signal })
+    await tracker.releaseKept()
+  })
+  return { tracker, calls }
+}
+
+/** The removed pins whose content a collection must leave alone. */
+function keptPinsOf(
+  pins: Pins,
+  { embedded }: IpfsNode['connector'],
+  calls: AllCopyCalls,
+  tracker: () => LocalPinTracker
+): LocalPinTracker['keptPins'] {
+  /** Whether the tracker has got the changes that were committed before this peer started. */
+  let isFollowed = false
+  return async function* (signal) {
+    if (!isFollowed) await pins.allFollowed({ signal })
+    isFollowed = true
+    yield* tracker().keptPins(signal)
+    // The notes of the tracker may be lost together with the pins of the node.
+    for await (const page of calls.keptRoots({ signal })) {
+      const areHere = await Promise.all(page.map(({ cid }) => embedded?.hasStored?.(parseCid(cid), { signal })))
+      yield page.filter((_root, at) => areHere[at] !== false)
+    }
+  }
+}
+
+function createApi(
+  node: PeerComponents,
+  ipfs: IpfsNode,
+  sources: PeerSources,
+  { tracker, calls, workers, onCollected }: Holder & { readonly workers: Workers; readonly onCollected: () => void }
+): ClusterPeer {
+  const { config, network, logger, version } = node
+  const { id, libp2p, rpc } = network
+  const { peername } = config.cluster
+  const { connector, swarm } = ipfs
+  const { members, pins } = sources
+  const { lookUp } = sources.trash
+  const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
+  const checks = createChecks(node, ipfs, sources, tracker)
+  const health = new PeerHealth({
+    checks: (options, call) => checks.run(options, call),
+    id,
+    members,
+    report: sources.report,
+    bandwidth: () => network.bandwidth(),
+    connected: () => network.connected(),
+    connector,
+    rpc
+  })
+  const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
+  const blockerTo = checks.blockerTo.bind(checks)
+  const copies = new Copies(
+    { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
+    id
+  )
+  return createClusterPeer(
+    {
+      ...sources,
+      health,
+      tracker,
+      connector,
+      rpc,
+      directory,
+      copies,
+      services: savedServicesOf(node.endpoints.registry),
+      ipfsNodeOf,
+      logger: logger('cluster'),
+      workers
+    },
+    {
+      id,
+      peername,
+      version,
+      isRemoved: sources.isRemoved,
+      pausedFor: sources.pausedFor,
+      handOver: (peer, isDown) =>
+        new HandOver({ ...calls, members, pins, lookUp, logger: logger('cluster') }, peer, isDown),
+      ...adviceOf(config),
+      followerMode: config.cluster.followerMode,
+      onlyStores: () => storingIn(network, id) !== undefined,
+      waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
+      repinGraceMs: repinGraceMs(config),
+      onCollected
+    }
+  )
+}
+
+function createExchange(
+  { config, network, endpoints: { registry }, logger }: PeerComponents,
+  ipfs: IpfsNode,
+  sources: PeerSources,
+  tracker: LocalPinTracker
+): MetricsExchange {
+  const { id, rpc } = network
+  const { members, monitor } = sources
+  return new MetricsExchange(
+    {
+      rpc,
+      informers: [
+        ...createInformers(config, ipfs, tracker, registry, sources.missingCopiesCount),
+        ...(sources.informers ?? [])
+      ],
+      logger: logger('monitor'),
+      servers: () => members.list().flatMap(({ id, role }) => (role === 'server' ? [id] : [])),
+      connected: () => network.connected(),
+      put: (peer, { ttlMs, ...given }) => {
+        const isStoring = storingIn(network, peer) !== undefined
+        const metric = isStoring ? limitStoringMetric(given) : given
+        // The sender would repeat all its metrics after a refusal.
+        if (metric === undefined) return true
+        const isStored = monitor.put(peer, metric, ttlMs)
+        noteMetric(ipfs.swarm, peer, metric, isStoring)
+        return isStored
+      }
+    },
+    id
+  )
 }
 
 function createInformers(

@@ -1,6 +1,6 @@
 /** The JSON of access tokens and registered services in a backup, and their restore. A restore replaces nothing that the cluster has. */
 
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import type { BackupState, Member, Members, SavedServices, StoredToken } from '../../ports.ts'
@@ -127,7 +127,7 @@ export class Extras {
 }
 
 const reasonOf = (error: unknown): string =>
-  (error as { code?: unknown }).code === 'forbidden'
+  errorCode(error) === 'forbidden'
     ? 'it refuses the call. If it runs a release without backups, upgrade it'
     : errorMessage(error)
 

@@ -8,6 +8,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
+import { each } from '@quorate/base'
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '../../ports.ts'
@@ -85,7 +86,7 @@ export class HandOver {
     // No copy can be repaired from it.
     if (this.#isDown) return
     const { pins, statusAt } = this.#parts
-    await forEach(pins.list(options), async (pin) => {
+    await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
       if (!concerns(pin, this.#peer) && !moved.has(pin.cid)) return
       const isHeld = (): Promise<boolean> =>
         statusAt(this.#peer, pin.cid, options).then(
@@ -98,7 +99,7 @@ export class HandOver {
 
   /** @param onDone - not called for content that was safe before */
   async passRemoved(onDone: OnDone, options: AbortOptions): Promise<void> {
-    await forEach(this.#removed(options), async (removed) => {
+    await each(this.#removed(options), CONCURRENT_PINS, async (removed) => {
       const { pin, keepers } = removed
       let isSafe = pin !== undefined || keepers.length > 0
       if (!this.#isDown)
@@ -184,17 +185,4 @@ export class HandOver {
       }
     }
   }
-}
-
-/** Works on several items at a time. @throws the first error, when all work has ended */
-async function forEach<T>(items: AsyncIterable<T>, work: (item: T) => Promise<void>): Promise<void> {
-  const shared = (async function* () {
-    yield* items
-  })()
-  const results = await Promise.allSettled(
-    Array.from({ length: CONCURRENT_PINS }, async () => {
-      for await (const item of shared) await work(item)
-    })
-  )
-  for (const result of results) if (result.status === 'rejected') throw result.reason
 }

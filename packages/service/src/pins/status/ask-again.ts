@@ -5,7 +5,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { retry } from '@quorate/base'
+import { errorCode, retry } from '@quorate/base'
 
 const PAUSE_MS = 100
 
@@ -20,7 +20,7 @@ export async function askAgain<T>(ask: () => Promise<T>, timeoutMs: number, { si
   return await retry(ask, {
     firstPauseMs: PAUSE_MS,
     timeoutMs,
-    isTemporary: (error) => passingCodes.has((error as { code?: unknown }).code),
+    isTemporary: (error) => passingCodes.has(errorCode(error)),
     ...(signal === undefined ? {} : { signal })
   })
 }

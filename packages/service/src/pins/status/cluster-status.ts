@@ -3,7 +3,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { errorMessage, threadTurns } from '@quorate/base'
+import { errorCode, errorMessage, threadTurns } from '@quorate/base'
 import type {
   Alert,
   CidString,
@@ -288,7 +288,7 @@ export class ClusterStatus {
         return shortOf(await askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal }))
       } catch (error) {
         // Every peer rejects `recover` for a CID that is not pinned. This is shown as a status and not as an error.
-        if (pin === undefined && (error as { code?: unknown }).code === 'pin-not-found')
+        if (pin === undefined && errorCode(error) === 'pin-not-found')
           return synthesize(label, 'unpinned', '', now, nextOfSettled('unpinned'))
         return await this.#unknownCopy(label, error, pin, silence)
       }

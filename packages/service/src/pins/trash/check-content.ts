@@ -1,7 +1,7 @@
 /** Finds out whether the IPFS node of this peer has all blocks of some DAGs, without fetching any. Answers `kept-content.ts` of any server. */
 
 import type { AbortOptions } from '@quorate/base'
-import { Deadline } from '@quorate/base'
+import { Deadline, each, errorCode } from '@quorate/base'
 import type { ContentState } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import { isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
@@ -26,14 +26,10 @@ export async function checkContent(
     options
   )
   const states = roots.map((root, at): ContentState => (covers(modes?.[at] ?? 'absent', root) ? 'present' : 'unknown'))
-  const open = roots.flatMap((root, at) => (states[at] === 'present' ? [] : [{ root, at }])).values()
-  const work = async (): Promise<void> => {
-    for (const { root, at } of open) {
-      if (deadline.signal.aborted) return
+  await each(roots.entries(), CONCURRENT_ROOTS, async ([at, root]) => {
+    if (states[at] !== 'present' && !deadline.signal.aborted)
       states[at] = await stateOf(connector, root, deadline.signal)
-    }
-  }
-  await Promise.all(Array.from({ length: CONCURRENT_ROOTS }, work))
+  })
   signal?.throwIfAborted()
   return states
 }
@@ -63,4 +59,4 @@ async function stateOf(connector: IpfsConnector, root: PinRoot, signal: AbortSig
 const isMissingBlock = (error: unknown): boolean =>
   error instanceof Error &&
   error.name === 'IpfsRequestError' &&
-  ((error as { code?: unknown }).code === 'not-found' || /not found locally|could not find/.test(error.message))
+  (errorCode(error) === 'not-found' || /not found locally|could not find/.test(error.message))
