@@ -162,13 +162,8 @@ export class SizeOperations implements SizesApi {
       const { pins: measured, isComplete } = await this.#largestAt(peer, query, { signal })
       for (let at = 0; at < measured.length && found.length < limit; at += CONCURRENT_READS) {
         signal.throwIfAborted()
-        const some = measured.slice(at, at + CONCURRENT_READS)
-        const pins = await Promise.all(some.map(({ cid }) => this.#parts.pins.get(parseCid(cid))))
-        for (const [index, { mode, bytes }] of some.entries()) {
-          const pin = pins[index]
-          if (pin?.mode !== mode || pin.type === 'meta-pin') continue
-          if (!onlyStores || isSourceOf(pin, peer, storing)) found.push({ pin, bytes })
-        }
+        const known = await this.#inPinset(measured.slice(at, at + CONCURRENT_READS))
+        found.push(...known.filter(({ pin }) => !onlyStores || isSourceOf(pin, peer, storing)))
       }
       // The rest of a member that only stores is smaller than the many pins that it shares with others.
       if (found.length >= limit || measured.length < query.limit || (onlyStores && calls === STORING_CALLS))
@@ -178,6 +173,14 @@ export class SizeOperations implements SizesApi {
         throw new Error('its list is not sorted')
       after = last
     }
+  }
+
+  async #inPinset(measured: readonly MeasuredPin[]): Promise<KnownSize[]> {
+    const pins = await Promise.all(measured.map(({ cid }) => this.#parts.pins.get(parseCid(cid))))
+    return measured.flatMap(({ mode, bytes }, at) => {
+      const pin = pins[at]
+      return pin?.mode === mode && pin.type !== 'meta-pin' ? [{ pin, bytes }] : []
+    })
   }
 
   /** The members that hold pins, this peer first. @throws {ApiError} if this member may not ask them */

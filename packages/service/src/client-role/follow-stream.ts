@@ -3,7 +3,7 @@
  * it, and `follower.ts` reads it.
  */
 
-import { pause } from '@quorate/base'
+import { pause, Wakeup } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -90,20 +90,18 @@ async function* follow(
   { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
   { peer, signal }: CallContext
 ): AsyncGenerator<Row> {
-  let wake = (): void => undefined
+  const news = new Wakeup()
   const begun = raft.status().appliedIndex
   const queue = new ChangeQueue(which === 'all' ? undefined : peer)
   if (after === undefined) queue.push({ type: 'restored' }, begun)
   const unfollow = pins.follow((change, index) => {
     // A server that restarted applies again what the client has seen.
     if (index > (after ?? begun) || change.type === 'restored') queue.push(change, index)
-    if (queue.length > 0) wake()
+    if (queue.length > 0) news.wake()
   }, after)
   const nameSender = new NameSender()
   const hasNames = (): boolean => which === 'own' && nameSender.hasNews(storedNames.names())
-  const unwatch = storedNames.watchNames(() => wake())
-  const onAbort = (): void => wake()
-  signal.addEventListener('abort', onAbort)
+  const unwatch = storedNames.watchNames(() => news.wake())
   let told: RowMembers | undefined
   let toldTokens: ReturnType<typeof readTokens> | undefined
   try {
@@ -130,17 +128,9 @@ async function* follow(
       told = members
       toldTokens = tokens
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
-      if (queue.length > 0 || hasNames() || signal.aborted) continue
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, FOLLOW_INTERVAL_MS)
-        wake = () => {
-          clearTimeout(timer)
-          resolve()
-        }
-      })
+      if (queue.length === 0 && !hasNames()) await news.wait(FOLLOW_INTERVAL_MS, signal)
     }
   } finally {
-    signal.removeEventListener('abort', onAbort)
     unfollow()
     unwatch()
   }

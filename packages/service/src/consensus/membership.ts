@@ -72,13 +72,7 @@ const without = (names: readonly NodeId[], peer: PeerIdString): NodeId[] =>
   names.filter((name) => peerOf(name) !== peer)
 
 export class Membership {
-  private readonly raft: Raft<OpResult>
-  private readonly logger: Logger
-  private readonly sessions: Pick<Sessions, 'duplicatesOf'>
-  private readonly records: () => readonly PeerRecord[]
-  private readonly clusterOf: MembershipComponents['clusterOf']
-  private readonly grants: Pick<Grants, 'issue'>
-  private readonly trust: MembershipComponents['trust']
+  private readonly parts: MembershipComponents
   private readonly clusterId: string
   private timer: NodeJS.Timeout | undefined
   private promoting = false
@@ -87,13 +81,7 @@ export class Membership {
   private readonly lock = new Lock()
 
   constructor(components: MembershipComponents, clusterId: string) {
-    this.raft = components.raft
-    this.logger = components.logger
-    this.sessions = components.sessions
-    this.records = components.records
-    this.clusterOf = components.clusterOf
-    this.grants = components.grants
-    this.trust = components.trust
+    this.parts = components
     this.clusterId = clusterId
   }
 
@@ -114,10 +102,10 @@ export class Membership {
    */
   async join(request: JoinRequest, options: AbortOptions = {}): Promise<JoinAnswer> {
     await this.refuseDuplicateIdentity(request)
-    await this.raft.readBarrier(options)
+    await this.parts.raft.readBarrier(options)
     const { peer, peername, addresses, current } = request
     this.refuseLimited(peer)
-    const names = namesOf(this.raft.status().config, peer)
+    const names = namesOf(this.parts.raft.status().config, peer)
     const alreadyMember = current?.clusterId === this.clusterId && names.includes(current.name)
     if (!alreadyMember) {
       if (request.returns === true && names.length === 0) {
@@ -126,22 +114,25 @@ export class Membership {
           `${nameOfPeer(peer)} was removed from cluster ${this.clusterId}: start it with --bootstrap to join again`
         )
       }
-      const admitted = this.records().find(({ peerId }) => peerId === peer)?.admitted
+      const admitted = this.parts.records().find(({ peerId }) => peerId === peer)?.admitted
       await this.propose({ peerId: peer, peername, addresses, ...(admitted && { admitted }) }, options)
       // The record of an earlier membership may still exist.
-      if (names.length === 0 && this.records().some(({ peerId, draining }) => peerId === peer && draining === true)) {
-        await this.raft.propose(encodeOperation({ kind: 'peer-drain', peerId: peer, draining: false }), options)
+      if (
+        names.length === 0 &&
+        this.parts.records().some(({ peerId, draining }) => peerId === peer && draining === true)
+      ) {
+        await this.parts.raft.propose(encodeOperation({ kind: 'peer-drain', peerId: peer, draining: false }), options)
       }
       await this.addLearner(peer, nodeNameOf(peer, request.incarnation), options)
-      this.logger.info(
+      this.parts.logger.info(
         { peer, peername },
         names.length > 0
           ? 'a member rejoins without its data: it is a learner until it has caught up'
           : `added peer ${peername}, starting replication: it is a learner until it has caught up`
       )
     }
-    const index = this.raft.status().commitIndex
-    const proof = await this.grants.issue(peer, index)
+    const index = this.parts.raft.status().commitIndex
+    const proof = await this.parts.grants.issue(peer, index)
     return { clusterId: this.clusterId, alreadyMember, peers: this.members(), index, proof }
   }
 
@@ -150,7 +141,7 @@ export class Membership {
    * @throws {IdentityInUseError}
    */
   async refuseDuplicateIdentity({ peer, session }: Pick<JoinRequest, 'peer' | 'session'>): Promise<void> {
-    const [duplicate] = await this.sessions.duplicatesOf(peer, session)
+    const [duplicate] = await this.parts.sessions.duplicatesOf(peer, session)
     if (duplicate === undefined) return
     throw new IdentityInUseError(peer, duplicate.address)
   }
@@ -161,7 +152,7 @@ export class Membership {
    * @throws {ApiError} if the peer could never catch up: `peer-unreachable`, or `bad-request` if it belongs to another cluster
    */
   async addPeer(peer: PeerIdString, options: AbortOptions = {}): Promise<void> {
-    if (namesOf(this.raft.status().config, peer).length > 0) return
+    if (namesOf(this.parts.raft.status().config, peer).length > 0) return
     this.refuseLimited(peer)
     if (this.isClient(peer)) {
       throw new ApiError(
@@ -170,7 +161,7 @@ export class Membership {
       )
     }
     const advice = 'The members are as before. To let a peer join, start it with --bootstrap <address of a member>'
-    const clusterId = await this.clusterOf(peer, options).catch((error: unknown) => {
+    const clusterId = await this.parts.clusterOf(peer, options).catch((error: unknown) => {
       options.signal?.throwIfAborted()
       const reason = error instanceof Error ? error.message : String(error)
       throw new ApiError(
@@ -208,19 +199,19 @@ export class Membership {
       timeoutMs: ANSWERS_TIMEOUT_MS,
       isTemporary: (error) => error instanceof ApiError && error.code === 'peer-needed'
     })
-    const isAdmitted = this.records().some(({ peerId, admitted }) => peerId === peer && admitted === true)
-    if ((!known && !this.isClient(peer) && !isAdmitted) || this.raft.status().role !== 'leader') return
-    await this.raft
+    const isAdmitted = this.parts.records().some(({ peerId, admitted }) => peerId === peer && admitted === true)
+    if ((!known && !this.isClient(peer) && !isAdmitted) || this.parts.raft.status().role !== 'leader') return
+    await this.parts.raft
       .propose(encodeOperation({ kind: 'peer-forget', peerId: peer }), { ...options, usesReserve: true })
       .catch((error: unknown) => {
-        this.logger.warn({ peer, error: String(error) }, 'removed a peer, but cannot delete its address record')
+        this.parts.logger.warn({ peer, error: String(error) }, 'removed a peer, but cannot delete its address record')
       })
   }
 
   /** All members with their names and addresses. */
   members(): { id: string; peername: string; addresses: string[] }[] {
-    const records = new Map(this.records().map((record) => [record.peerId, record]))
-    return peersOf(namesIn(this.raft.status().config)).map((id) => {
+    const records = new Map(this.parts.records().map((record) => [record.peerId, record]))
+    return peersOf(namesIn(this.parts.raft.status().config)).map((id) => {
       const record = records.get(id)
       return { id, peername: record?.peername ?? '', addresses: [...(record?.addresses ?? [])] }
     })
@@ -228,7 +219,7 @@ export class Membership {
 
   /** The removal itself needs a majority of the voters that stay, so without one, the cluster could not even take the peer back. */
   private refuseLossOfQuorum(peer: PeerIdString, staying: readonly NodeId[]): void {
-    const silent = this.raft
+    const silent = this.parts.raft
       .status()
       .peers.filter(({ id, lastContactAgoMs }) => staying.includes(id) && lastContactAgoMs > MAX_SILENCE_MS)
     const [answering, needed] = [staying.length - silent.length, Math.floor(staying.length / 2) + 1]
@@ -244,14 +235,14 @@ export class Membership {
 
   /** @throws {ApiError} if the peer may not become a server */
   private refuseLimited(peer: PeerIdString): void {
-    const limit = this.trust?.limitOf(peer)
+    const limit = this.parts.trust?.limitOf(peer)
     if (limit === undefined) return
     const reason = limit === 'storing' ? `${nameOfPeer(peer)} only stores, and cannot be a server` : notInvited(peer)
     throw new ApiError('bad-request', reason)
   }
 
   private isClient(peer: PeerIdString): boolean {
-    return this.records().some(({ peerId, session }) => peerId === peer && session !== undefined)
+    return this.parts.records().some(({ peerId, session }) => peerId === peer && session !== undefined)
   }
 
   /**
@@ -267,7 +258,7 @@ export class Membership {
   }
 
   private async propose(record: PeerRecord, options: AbortOptions): Promise<void> {
-    await this.raft.propose(encodeOperation({ kind: 'peer-record', record }), { ...options, usesReserve: true })
+    await this.parts.raft.propose(encodeOperation({ kind: 'peer-record', record }), { ...options, usesReserve: true })
   }
 
   /** Changes the configuration once earlier changes are done. `next` returns undefined if nothing has to change. */
@@ -277,15 +268,15 @@ export class Membership {
   ): Promise<void> {
     return this.lock.run(async () => {
       options.signal?.throwIfAborted()
-      const { voters, learners } = this.raft.status().config
+      const { voters, learners } = this.parts.raft.status().config
       const target = next({ voters, learners })
-      if (target !== undefined) await this.raft.changeMembers(target, options)
+      if (target !== undefined) await this.parts.raft.changeMembers(target, options)
     })
   }
 
   /** Gives or takes a vote when it is time. If a learner already has a voter under an old name, the same change removes that one. */
   private async promote(): Promise<void> {
-    const next = this.choice.next(this.raft.status(), performance.now())
+    const next = this.choice.next(this.parts.raft.status(), performance.now())
     if (this.promoting || next === undefined) return
     const node = next.type === 'promote' ? next.learner : next.voter
     const peer = peerOf(node)
@@ -301,15 +292,15 @@ export class Membership {
           ? { voters: [...without(voters, peer), node].sort(), learners: learners.filter((name) => name !== node) }
           : undefined
       })
-      if (next.type === 'promote') this.logger.info({ peer }, 'a learner has caught up and is a voter now')
+      if (next.type === 'promote') this.parts.logger.info({ peer }, 'a learner has caught up and is a voter now')
       else {
-        this.logger.warn(
+        this.parts.logger.warn(
           { peer },
           'a voter does not answer, and others have taken its place: it votes again when it is back and stable'
         )
       }
     } catch (error) {
-      this.logger.debug({ peer, error: String(error) }, 'cannot change the votes yet')
+      this.parts.logger.debug({ peer, error: String(error) }, 'cannot change the votes yet')
     } finally {
       this.promoting = false
     }

@@ -3,6 +3,7 @@
  * session. After it has expired, the next write opens a new one. Used by `raft-consensus.ts`.
  */
 
+import { untilAborted } from '@quorate/base'
 import { SessionClient, type SessionCommand } from '@quorate/raft'
 
 export class WriteSession {
@@ -66,20 +67,16 @@ export class WriteSession {
   }
 
   async #turn(signal: AbortSignal): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const onAbort = (): void => reject(signal.reason)
+    const { promise, resolve } = Promise.withResolvers<void>()
     this.#waiting.add(resolve)
-    signal.addEventListener('abort', onAbort, { once: true })
     try {
       signal.throwIfAborted()
-      await promise
+      await untilAborted(promise, signal)
       signal.throwIfAborted()
     } catch (error) {
       // If this write was woken already, another one takes its turn.
       if (!this.#waiting.delete(resolve)) this.#wake()
       throw error
-    } finally {
-      signal.removeEventListener('abort', onAbort)
     }
   }
 }

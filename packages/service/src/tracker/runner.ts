@@ -203,24 +203,35 @@ export class Runner {
     const reserved = Math.floor(concurrentPins / 4)
     const runs = this.#running('pin')
     if (runs.length >= concurrentPins) {
-      // Checks memory before the disk, because this runs after every change and every attempt.
-      const tried = runs.find((run) => run.trial && run.waits(this.#trialMs()))
-      const interrupted = tried ?? this.#stalledLongest(runs, reserved)
-      if (interrupted !== undefined && (this.#preferred.size > 0 || (await this.#peekFresh())))
-        interrupted.end(tried === undefined ? 'stalled' : 'tried')
+      await this.#freeSlot(runs, reserved)
       return false
     }
     if (await this.#startPreferred()) return true
     const retries = runs.filter((run) => run.retry).length
-    const retryLanes: readonly Lane[] = ['retry-priority', 'retry']
-    if (retries < reserved) for (const lane of retryLanes) if (await this.#startFrom(lane)) return true
+    if (retries < reserved && (await this.#startRetry())) return true
     const trial = runs.filter((run) => !run.trial).length >= concurrentPins - reserved
+    return (await this.#startFresh(trial)) || (await this.#startRetry())
+  }
+
+  /** Interrupts a pin without progress if another one waits. */
+  async #freeSlot(runs: readonly Run[], reserved: number): Promise<void> {
+    // Checks memory before the disk, because this runs after every change and every attempt.
+    const tried = runs.find((run) => run.trial && run.waits(this.#trialMs()))
+    const interrupted = tried ?? this.#stalledLongest(runs, reserved)
+    if (interrupted !== undefined && (this.#preferred.size > 0 || (await this.#peekFresh())))
+      interrupted.end(tried === undefined ? 'stalled' : 'tried')
+  }
+
+  async #startRetry(): Promise<boolean> {
+    return (await this.#startFrom('retry-priority')) || (await this.#startFrom('retry'))
+  }
+
+  async #startFresh(trial: boolean): Promise<boolean> {
     if (!trial) this.#newestNext = !this.#newestNext
     for (const lane of ['fresh-priority', 'fresh'] as const) {
       if ((trial || this.#newestNext) && (await this.#startNewest(lane, trial))) return true
       if (await this.#startFrom(lane, trial)) return true
     }
-    for (const lane of retryLanes) if (await this.#startFrom(lane)) return true
     return false
   }
 
@@ -237,10 +248,7 @@ export class Runner {
   }
 
   async #peekFresh(): Promise<boolean> {
-    for (const lane of ['fresh-priority', 'fresh'] as const) {
-      if ((await this.#peek(lane)) !== undefined) return true
-    }
-    return false
+    return ((await this.#peek('fresh-priority')) ?? (await this.#peek('fresh'))) !== undefined
   }
 
   async #peek(lane: Lane): Promise<Scheduled | undefined> {

@@ -11,7 +11,7 @@
  */
 
 import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, Wakeup } from '@quorate/base'
 import type { StalledPin } from '@quorate/client/api'
 import {
   ApiError,
@@ -145,8 +145,8 @@ class DurableTracker implements LocalPinTracker {
   #received = 0
   #drained = 0
   #draining: Promise<void> | undefined
-  /** Ends the current pause between two batches. */
-  #endPause: () => void = () => undefined
+  /** Between two batches. A real pause, not the tracker's clock, so that tests need not advance it. */
+  readonly #pause = new Wakeup()
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
   /** Whether a caller waits for changes in the inbox. */
@@ -246,7 +246,7 @@ class DurableTracker implements LocalPinTracker {
     if (parts === undefined || this.#stopping.signal.aborted) return
     // The comparison at the next start finds the changes that are not written yet.
     this.#stopping.abort()
-    this.#endPause()
+    this.#pause.wake()
     await this.#draining
     await parts.comparisons.stop()
     await parts.checks.stop()
@@ -320,7 +320,7 @@ class DurableTracker implements LocalPinTracker {
     const { runner, comparisons, availability } = this.#started()
     // Several turns of the event loop, because there may be an idle turn between two steps.
     for (let quietTurns = 0; quietTurns < 3; quietTurns++) {
-      this.#endPause()
+      this.#pause.wake()
       await new Promise((resolve) => setImmediate(resolve))
       if (this.#draining !== undefined || comparisons.running !== undefined || runner.busy || availability.busy)
         quietTurns = -1
@@ -493,22 +493,14 @@ class DurableTracker implements LocalPinTracker {
     })
     runner.poke()
     if (this.#isHurried) this.#isHurried = false
-    else if (this.#inbox.length < DRAIN_CHANGES && !this.#stopping.signal.aborted) await this.#pause()
+    else if (this.#inbox.length < DRAIN_CHANGES && !this.#stopping.signal.aborted)
+      await this.#pause.wait(DRAIN_PAUSE_MS)
   }
 
   /** Ends the current pause, or omits the next one. */
   #hurry(): void {
     this.#isHurried = true
-    this.#endPause()
-  }
-
-  /** A real pause, not the tracker's clock, so that tests need not advance it. */
-  async #pause(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, DRAIN_PAUSE_MS)
-    this.#endPause = resolve
-    await promise
-    clearTimeout(timer)
+    this.#pause.wake()
   }
 
   async #decide(store: OperationStore, changes: ReadonlyMap<string, PinChange>): Promise<Update[]> {

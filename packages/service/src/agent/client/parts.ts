@@ -3,7 +3,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { retry } from '@quorate/base'
+import { retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
 import { ClusterTokens } from '../../access/cluster-tokens.ts'
@@ -31,7 +31,6 @@ import type { ClusterHealth, Member, PinRecordReader, StoredToken } from '../../
 import { rpcMethods } from '../../rpc/methods.ts'
 import { encodeTokenRecord } from '../../state/access-token.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
-import { aborted } from '../process/signals.ts'
 import type { RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { noteMembers } from '../shared/swarm-news.ts'
@@ -151,7 +150,7 @@ export async function openClientParts(
       parts.defer(() => services.stop())
     },
     async waitReady(signal) {
-      await Promise.race([follower.connected(), aborted(signal)])
+      await untilAborted(follower.connected(), signal)
       signal.throwIfAborted()
       return { role: 'client', server: link.server() }
     }

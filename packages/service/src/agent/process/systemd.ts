@@ -9,7 +9,7 @@
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, Tasks, Wakeup } from '@quorate/base'
 
 /** How often the status is compared with the one that systemd has. A message that failed is repeated then. */
 const LOOK_INTERVAL_MS = 2_000
@@ -36,7 +36,7 @@ export function notifySystemd(
   if (!NOTIFY_SOCKET) return undefined
   delete env.NOTIFY_SOCKET
   const tasks = new Tasks()
-  let waking = new AbortController()
+  const becameReady = new Wakeup()
   let isReady = false
 
   const message = (): string[] => {
@@ -48,7 +48,7 @@ export function notifySystemd(
     let sent = ''
     let hasWarned = false
     while (!signal.aborted) {
-      waking = new AbortController()
+      const wasReady = isReady
       try {
         const words = message()
         const options = { env: { NOTIFY_SOCKET, PATH }, timeout: SEND_TIMEOUT_MS, signal }
@@ -58,17 +58,14 @@ export function notifySystemd(
         if (!signal.aborted && !hasWarned) logger.warn(`cannot notify systemd, will try again: ${errorMessage(error)}`)
         hasWarned = true
       }
-      await pause(LOOK_INTERVAL_MS, waking.signal)
+      if (wasReady === isReady) await becameReady.wait(LOOK_INTERVAL_MS, signal)
     }
   })
   return {
     ready() {
       isReady = true
-      waking.abort()
+      becameReady.wake()
     },
-    async [Symbol.asyncDispose]() {
-      waking.abort()
-      await tasks.stop()
-    }
+    [Symbol.asyncDispose]: () => tasks.stop()
   }
 }

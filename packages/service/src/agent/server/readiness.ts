@@ -5,7 +5,7 @@
  */
 
 import type { AbortOptions, Logger } from '@quorate/base'
-import { pause } from '@quorate/base'
+import { pause, Wakeup } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
 import { describeQuorum } from '../../consensus/quorum-report.ts'
@@ -109,23 +109,14 @@ export class Readiness {
   }
 
   /** A joiner starts as a learner, and the leader makes it a voter when it has caught up. */
-  #becomesVoter(signal: AbortSignal): Promise<boolean> {
+  async #becomesVoter(signal: AbortSignal): Promise<boolean> {
     const { raft } = this.#parts
     const isVoter = (): boolean => raft.status().config.voters.includes(this.#init.name)
-    if (isVoter()) return Promise.resolve(true)
-    return new Promise((resolve) => {
-      const finish = (answer: boolean): void => {
-        off()
-        signal.removeEventListener('abort', onAbort)
-        resolve(answer)
-      }
-      const onAbort = (): void => finish(isVoter())
-      const off = raft.on('config', () => {
-        if (isVoter()) finish(true)
-      })
-      signal.addEventListener('abort', onAbort)
-      if (signal.aborted) onAbort()
-    })
+    const changed = new Wakeup()
+    const off = raft.on('config', () => changed.wake())
+    while (!isVoter() && !signal.aborted) await changed.wait(undefined, signal)
+    off()
+    return isVoter()
   }
 
   #waitingFor(): string {

@@ -6,7 +6,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, TrackerStatus } from '@quorate/client/api'
+import { Wakeup } from '@quorate/base'
+import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '../../ports.ts'
 import { holdersIn } from '../upload/copies.ts'
 import { type HandOver, HELD } from './hand-over.ts'
@@ -41,12 +42,7 @@ export async function* watchDrain(
   let fewestAtMs = performance.now()
   for (;;) {
     const beganMs = performance.now()
-    let allocated = 0
-    let everywhere = 0
-    for await (const { allocations } of pins.list(options)) {
-      if (allocations.includes(peer)) allocated++
-      if (allocations.length === 0) everywhere++
-    }
+    const { allocated, everywhere } = await countPins(pins.list(options), peer)
     const kept = await keptCopies(options)
     const left = allocated + kept
     if (left < fewest) {
@@ -56,15 +52,8 @@ export async function* watchDrain(
     const stopped = performance.now() - fewestAtMs >= STUCK_AFTER_MS
     let needed: Needed = { copying: 0, failed: 0, moved: new Set() }
     // Nothing moves the pins that every peer holds, but the others may still be copying them from this one.
-    if (stopped || (left === 0 && everywhere > 0)) {
-      // A member that is drained too may leave before the others have copied its pins.
-      // The word of a storing member does not replace the copy of a full one.
-      const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
-      const others = holdersIn(members).filter(
-        ({ id, draining, storing }) => id !== peer && !draining && (isStoring || storing === undefined)
-      )
-      needed = await countNeeded(statuses(options), peer, new Set(others.map(({ id }) => id)))
-    }
+    if (stopped || (left === 0 && everywhere > 0))
+      needed = await countNeeded(statuses(options), peer, successorsOf(peer, members))
     const { copying, failed, moved } = needed
     const ended = copying === 0 && (stopped || left + failed === 0)
     const countedMs = performance.now() - beganMs
@@ -80,6 +69,30 @@ export async function* watchDrain(
     if (ended) return
     await delay(Math.max(INTERVAL_MS, PAUSE_PER_COUNT * countedMs), undefined, options)
   }
+}
+
+/** Counts the pins that are allocated to a peer, and those that every peer holds. */
+async function countPins(
+  pins: AsyncIterable<Pin>,
+  peer: PeerIdString
+): Promise<{ allocated: number; everywhere: number }> {
+  let allocated = 0
+  let everywhere = 0
+  for await (const { allocations } of pins) {
+    if (allocations.includes(peer)) allocated++
+    if (allocations.length === 0) everywhere++
+  }
+  return { allocated, everywhere }
+}
+
+function successorsOf(peer: PeerIdString, members: Members): ReadonlySet<PeerIdString> {
+  // A member that is drained too may leave before the others have copied its pins.
+  // The word of a storing member does not replace the copy of a full one.
+  const isStoring = members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+  const others = holdersIn(members).filter(
+    ({ id, draining, storing }) => id !== peer && !draining && (isStoring || storing === undefined)
+  )
+  return new Set(others.map(({ id }) => id))
 }
 
 const withRemoved = (progress: DrainProgress, removed: number): DrainProgress =>
@@ -99,7 +112,7 @@ async function* finish(
   const call = { signal: AbortSignal.any([abandoned.signal, ...(options.signal ? [options.signal] : [])]) }
   let [stuckPins, stuckRemoved, isDone] = [last.stuck, 0, false]
   let leftCopies = last.kept
-  let wake = (): void => undefined
+  const done = new Wakeup()
   const work = async (): Promise<void> => {
     // Pins that are stuck already would be counted twice.
     if (last.stuck === 0) await handOver.confirmPins(moved, (isSafe) => (isSafe ? unchecked-- : stuckPins++), call)
@@ -116,16 +129,13 @@ async function* finish(
   }
   const working = work().finally(() => {
     isDone = true
-    wake()
+    done.wake()
   })
   working.catch(() => undefined)
-  const timer = setInterval(() => wake(), INTERVAL_MS)
   try {
     if (removed > 0) yield withRemoved({ ...last, stuck: 0 }, removed)
     while (!isDone) {
-      await new Promise<void>((resolve) => {
-        wake = resolve
-      })
+      await done.wait(INTERVAL_MS)
       const kept = Math.max(unchecked, removed > 0 ? 0 : 1)
       if (!isDone) yield withRemoved({ allocated: last.allocated, kept, stuck: 0 }, Math.max(0, removed))
     }
@@ -133,7 +143,6 @@ async function* finish(
     const kept = Math.max(leftCopies, stuckPins)
     yield withRemoved({ allocated: last.allocated, kept, stuck: stuckPins + stuckRemoved }, stuckRemoved)
   } finally {
-    clearInterval(timer)
     abandoned.abort()
   }
 }
