@@ -5,7 +5,6 @@ import * as z from 'zod'
 import { stream, unary } from './method.ts'
 import { announcement, keyFile, ownName, savedName } from './name-schemas.ts'
 import {
-  after,
   cid,
   contentState,
   count,
@@ -26,6 +25,9 @@ import {
   storingCopies,
   tokenRecord
 } from './schemas.ts'
+
+/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
+const after = count
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
 const which = z.string()

@@ -12,7 +12,6 @@ import { progressSchema } from '../data-folder/migration-file.ts'
 import { clientMethods } from './client-methods.ts'
 import { type RpcMethod, stream, unary } from './method.ts'
 import {
-  after,
   cid,
   contentState,
   count,
@@ -150,7 +149,7 @@ export const rpcMethods = {
     follow: stream(
       'Cluster.follow',
       'member',
-      { after: after.optional(), knowsStoring: z.boolean().optional() },
+      { after: count.optional(), knowsStoring: z.boolean().optional() },
       followed
     )
   },

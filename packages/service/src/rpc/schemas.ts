@@ -344,9 +344,6 @@ export const proposeOutcome = z.union([
 ])
 export type ProposeOutcome = z.infer<typeof proposeOutcome>
 
-/** The client has seen the state at this log index. The server waits until it has it too, so that a client never reads an older state. */
-export const after = count
-
 /** In one call of a backup, or for sizes. */
 export const MAX_CIDS = 1024
 /** In one call about the content of removed pins. */
