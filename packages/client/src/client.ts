@@ -1,50 +1,16 @@
 /** The typed client, with `call` for the routes of `api/routes.ts`, and methods that make them convenient. Used by the command line, the dashboard and applications. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
-import type { AccessToken, AccessTokenRequest, CreatedAccessToken, Invitation } from './api/access-codec.ts'
-import type { AddedOutput, GlobalRepoGc } from './api/add-codec.ts'
-import type { AddOptions } from './api/add-options.ts'
-import type {
-  AgentInfo,
-  DatacenterInfo,
-  GroupMember,
-  JoinOutcome,
-  LogLine,
-  ReloadOutcome,
-  ServerReach
-} from './api/agent-codec.ts'
-import type { NodeCheck } from './api/check-codec.ts'
-import type { PinClaims } from './api/claims-codec.ts'
 import { errorCodes, staleHeader } from './api/error-codes.ts'
 import { ApiError } from './api/errors.ts'
-import type { EventType, ReceivedEvent } from './api/event-codec.ts'
-import type {
-  Alert,
-  BandwidthByProtocol,
-  ConnectGraph,
-  DrainProgress,
-  PeerMetric,
-  RebalanceProgress
-} from './api/health-codec.ts'
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './api/identifiers.ts'
+import type * as api from './api/index.ts'
 import { DecodeError } from './api/json.ts'
-import type { MirrorStatus } from './api/mirror-codec.ts'
 import { ndjsonType } from './api/ndjson.ts'
-import type { PeerInfo } from './api/peer-codec.ts'
-import type { Pin, PinOptions } from './api/pin-codec.ts'
-import type { PinAnswer } from './api/pin-many-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
-import type { PinPage, PinSearch } from './api/pin-search.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
-import type { RaftPeer } from './api/raft-codec.ts'
 import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
-import type { AdmitQuery, InviteStoringQuery, LogQuery } from './api/routes/agent.ts'
-import type { PinManyQuery } from './api/routes/pins.ts'
 import { routes } from './api/routes.ts'
-import type { GlobalPinInfo, GlobalStatusCount } from './api/status-codec.ts'
-import type { RemovedPin, TrashOutcome, TrashSelection } from './api/trash-codec.ts'
-import type { Consistency, PeerIdString, PinType, TrackerStatus } from './api/types.ts'
-import type { WorkerStatus } from './api/worker-codec.ts'
 import { BackupCalls } from './backup-calls.ts'
 import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
@@ -63,7 +29,7 @@ export interface LocalOptions extends AbortOptions {
 
 export interface StatusAllOptions extends LocalOptions {
   /** Return only pins that have a copy with one of these statuses. @default all */
-  readonly filter?: Iterable<TrackerStatus>
+  readonly filter?: Iterable<api.TrackerStatus>
   /** Return only these CIDs. The filter is ignored then. */
   readonly cids?: readonly string[]
 }
@@ -131,7 +97,7 @@ export class QuorateClient {
   }
 
   /** Returns the identity of the peer, and the peers that it knows. */
-  async id(options: AbortOptions = {}): Promise<PeerInfo> {
+  async id(options: AbortOptions = {}): Promise<api.PeerInfo> {
     return await this.#send.object(routes.id, {}, {}, options)
   }
 
@@ -150,11 +116,11 @@ export class QuorateClient {
   }
 
   /** Lists all members. For an unreachable member, `error` is set and most other fields are empty. */
-  peers(options: AbortOptions = {}): AsyncGenerator<PeerInfo> {
+  peers(options: AbortOptions = {}): AsyncGenerator<api.PeerInfo> {
     return this.#send.stream(routes.peers, {}, {}, options)
   }
 
-  async peerAdd(peer: string, options: AbortOptions = {}): Promise<PeerInfo> {
+  async peerAdd(peer: string, options: AbortOptions = {}): Promise<api.PeerInfo> {
     return await this.#send.object(routes.peerAdd, {}, {}, options, { peerId: parsePeerId(peer) })
   }
 
@@ -167,7 +133,7 @@ export class QuorateClient {
    * Moves the pins of a peer to other peers, and reports how many are left until there are none. Stopping the iteration does not stop the
    * drain. Another call reports its progress again.
    */
-  peerDrain(peer: string, options: AbortOptions = {}): AsyncGenerator<DrainProgress> {
+  peerDrain(peer: string, options: AbortOptions = {}): AsyncGenerator<api.DrainProgress> {
     return this.#send.stream(routes.peerDrain, { peer: parsePeerId(peer) }, {}, options)
   }
 
@@ -180,12 +146,12 @@ export class QuorateClient {
    * Moves pins from peers whose disks are fuller than the average to emptier ones, and reports the progress. Stopping the iteration stops the
    * rebalance, and another call continues it.
    */
-  peersRebalance(options: AbortOptions = {}): AsyncGenerator<RebalanceProgress> {
+  peersRebalance(options: AbortOptions = {}): AsyncGenerator<api.RebalanceProgress> {
     return this.#send.stream(routes.peersRebalance, {}, {}, options)
   }
 
   /** Returns the Raft state of each member: its role, whether it votes, and its log position. For an unreachable member, `error` is set. */
-  peersRaft(options: AbortOptions = {}): AsyncGenerator<RaftPeer> {
+  peersRaft(options: AbortOptions = {}): AsyncGenerator<api.RaftPeer> {
     return this.#send.stream(routes.peersRaft, {}, {}, options)
   }
 
@@ -196,13 +162,13 @@ export class QuorateClient {
    * @throws {ApiError} `transfer-refused` if `to` is already the leader or does not vote, `transfer-failed` if it did not take over in
    *   time, `no-leader` if the cluster has no leader
    */
-  async peersTransfer(to?: string, options: AbortOptions = {}): Promise<PeerIdString> {
+  async peersTransfer(to?: string, options: AbortOptions = {}): Promise<api.PeerIdString> {
     const query = { to: to === undefined ? undefined : parsePeerId(to) }
     return (await this.#send.object(routes.peersTransfer, {}, query, options)).leader
   }
 
   /** Describes the node that answers, also while it has no cluster yet. */
-  async agent(options: AbortOptions = {}): Promise<AgentInfo> {
+  async agent(options: AbortOptions = {}): Promise<api.AgentInfo> {
     return await this.#send.object(routes.agent, {}, {}, options)
   }
 
@@ -211,22 +177,22 @@ export class QuorateClient {
    *
    * @param options - `wan`: the servers of all datacenters instead
    */
-  members(options: AbortOptions & { readonly wan?: boolean } = {}): AsyncGenerator<GroupMember> {
+  members(options: AbortOptions & { readonly wan?: boolean } = {}): AsyncGenerator<api.GroupMember> {
     return this.#send.stream(routes.members, {}, { wan: options.wan ?? false }, options)
   }
 
   /** Lists the datacenters that the node knows: its own first, then by distance. */
-  datacenters(options: AbortOptions = {}): AsyncGenerator<DatacenterInfo> {
+  datacenters(options: AbortOptions = {}): AsyncGenerator<api.DatacenterInfo> {
     return this.#send.stream(routes.datacenters, {}, {}, options)
   }
 
   /** Tries to reach the servers of all datacenters from the server that answers. */
-  healthReachability(options: AbortOptions = {}): AsyncGenerator<ServerReach> {
+  healthReachability(options: AbortOptions = {}): AsyncGenerator<api.ServerReach> {
     return this.#send.stream(routes.healthReachability, {}, {}, options)
   }
 
   /** Lets the nodes check each other's ports, and report their stalled pins. @param options - `local`: only the node that answers checks */
-  healthChecks(options: AbortOptions & { readonly local?: boolean } = {}): AsyncGenerator<NodeCheck> {
+  healthChecks(options: AbortOptions & { readonly local?: boolean } = {}): AsyncGenerator<api.NodeCheck> {
     return this.#send.stream(routes.healthChecks, {}, { local: options.local ?? false }, options)
   }
 
@@ -239,7 +205,7 @@ export class QuorateClient {
   async join(
     addresses: readonly string[],
     options: AbortOptions & { readonly wan?: boolean } = {}
-  ): Promise<JoinOutcome> {
+  ): Promise<api.JoinOutcome> {
     return await this.#send.object(routes.join, {}, { addresses, wan: options.wan ?? false }, options)
   }
 
@@ -249,7 +215,7 @@ export class QuorateClient {
   }
 
   /** Returns a text with which one new machine can join the cluster: `quorate-service join <token>`. @param options - `expireInMs`: 15 minutes by default. `storing`: the machine only stores, and the cluster admits by invitation only from now on */
-  async invite(options: AbortOptions & Partial<InviteStoringQuery> = {}): Promise<Invitation> {
+  async invite(options: AbortOptions & Partial<api.InviteStoringQuery> = {}): Promise<api.Invitation> {
     const { expireInMs = 15 * 60_000, storing } = options
     return storing === undefined
       ? await this.#send.object(routes.invite, {}, { expireInMs }, options)
@@ -257,7 +223,7 @@ export class QuorateClient {
   }
 
   /** Lets a peer that has the secret join a cluster that admits by invitation only. @param options - `storing`: as for `invite` */
-  async admit(peer: PeerIdString, options: AbortOptions & Partial<AdmitQuery> = {}): Promise<void> {
+  async admit(peer: api.PeerIdString, options: AbortOptions & Partial<api.AdmitQuery> = {}): Promise<void> {
     await this.#send.nothing(routes.admit, { peer }, { storing: options.storing }, options)
   }
 
@@ -272,15 +238,15 @@ export class QuorateClient {
   }
 
   /** Lists the access tokens of the cluster, without their secret parts. */
-  tokens(options: AbortOptions = {}): AsyncGenerator<AccessToken> {
+  tokens(options: AbortOptions = {}): AsyncGenerator<api.AccessToken> {
     return this.#send.stream(routes.tokens, {}, {}, options)
   }
 
   /** Creates an access token. Its `token` is not stored anywhere, and cannot be read again. */
   async tokenCreate(
-    request: Pick<AccessTokenRequest, 'role'> & Partial<AccessTokenRequest>,
+    request: Pick<api.AccessTokenRequest, 'role'> & Partial<api.AccessTokenRequest>,
     options: AbortOptions = {}
-  ): Promise<CreatedAccessToken> {
+  ): Promise<api.CreatedAccessToken> {
     return await this.#send.object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
   }
 
@@ -290,7 +256,7 @@ export class QuorateClient {
   }
 
   /** Yields the log lines of the node that answers, from now on. */
-  log(options: AbortOptions & Partial<LogQuery> = {}): AsyncGenerator<LogLine> {
+  log(options: AbortOptions & Partial<api.LogQuery> = {}): AsyncGenerator<api.LogLine> {
     return this.#send.stream(routes.log, {}, { level: options.level ?? 'info' }, options)
   }
 
@@ -301,8 +267,8 @@ export class QuorateClient {
    * @param options - `after`: the `index` of an earlier event. `types`: only these events
    */
   async *events(
-    options: AbortOptions & { readonly types?: Iterable<EventType>; readonly after?: number } = {}
-  ): AsyncGenerator<ReceivedEvent> {
+    options: AbortOptions & { readonly types?: Iterable<api.EventType>; readonly after?: number } = {}
+  ): AsyncGenerator<api.ReceivedEvent> {
     const types = options.types === undefined ? undefined : new Set(options.types)
     let { after } = options
     let pauseMs = 0
@@ -330,7 +296,7 @@ export class QuorateClient {
   }
 
   /** Reads the configuration again. Returns the keys that changed. */
-  async reload(options: AbortOptions = {}): Promise<ReloadOutcome> {
+  async reload(options: AbortOptions = {}): Promise<api.ReloadOutcome> {
     return await this.#send.object(routes.reload, {}, {}, options)
   }
 
@@ -341,7 +307,7 @@ export class QuorateClient {
    * @returns the pin as it was submitted
    * @throws {SyntaxError} if `content` is neither
    */
-  async pin(content: string, pin: Partial<PinOptions> = {}, options: AbortOptions = {}): Promise<Pin> {
+  async pin(content: string, pin: Partial<api.PinOptions> = {}, options: AbortOptions = {}): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
     // Plain CIDs use the route for paths as well, because IPFS Cluster ignores `mode` on the other route.
     const route = { ipfs: routes.pinIpfs, ipns: routes.pinIpns, ipld: routes.pinIpld }[namespace]
@@ -356,8 +322,8 @@ export class QuorateClient {
    */
   async *pinMany(
     pins: Iterable<PinManyItem | string> | AsyncIterable<PinManyItem | string>,
-    { merge = false, ...options }: AbortOptions & PinManyQuery = {}
-  ): AsyncGenerator<PinAnswer> {
+    { merge = false, ...options }: AbortOptions & api.PinManyQuery = {}
+  ): AsyncGenerator<api.PinAnswer> {
     const exchange = await this.#send.exchange(routes.pinMany, {}, { merge }, options, {
       contentType: ndjsonType,
       stream: encodePins(pins)
@@ -366,47 +332,47 @@ export class QuorateClient {
   }
 
   /** Removes a pin. @returns the removed pin. @throws {PinNotFoundError} @throws {SyntaxError} */
-  async unpin(content: string, options: AbortOptions = {}): Promise<Pin> {
+  async unpin(content: string, options: AbortOptions = {}): Promise<api.Pin> {
     const { namespace, path } = pathOf(content)
     const route = { ipfs: routes.unpinIpfs, ipns: routes.unpinIpns, ipld: routes.unpinIpld }[namespace]
     return await this.#send.object(route, { path }, {}, options)
   }
 
   /** Lists the holders that need a CID, and the names that point to it. Both are empty for an unknown CID. */
-  async claims(cid: string, options: AbortOptions = {}): Promise<PinClaims> {
+  async claims(cid: string, options: AbortOptions = {}): Promise<api.PinClaims> {
     return await this.#send.object(routes.pinClaims, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Lets nobody remove a pin until it is unprotected. @throws {PinNotFoundError} */
-  async protect(cid: string, options: AbortOptions = {}): Promise<Pin> {
+  async protect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.protect, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Lets a protected pin be removed again. @throws {PinNotFoundError} */
-  async unprotect(cid: string, options: AbortOptions = {}): Promise<Pin> {
+  async unprotect(cid: string, options: AbortOptions = {}): Promise<api.Pin> {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 
   /** Yields the pins in the trash, or those that the options select. */
-  async *removedPins(options: AbortOptions & Partial<TrashSelection> = {}): AsyncGenerator<RemovedPin> {
+  async *removedPins(options: AbortOptions & Partial<api.TrashSelection> = {}): AsyncGenerator<api.RemovedPin> {
     yield* this.#send.stream(routes.removedPins, {}, selectionOf(options), options)
   }
 
   /** Pins the selected pins of the trash again while the results are read. A pin that cannot be restored has an `error`. */
-  async *restorePins(options: AbortOptions & Partial<TrashSelection>): AsyncGenerator<TrashOutcome> {
+  async *restorePins(options: AbortOptions & Partial<api.TrashSelection>): AsyncGenerator<api.TrashOutcome> {
     yield* this.#send.stream(routes.restorePins, {}, selectionOf(options), options)
   }
 
   /** Deletes the selected pins from the trash while they are read, and lets the peers release their content. */
-  async *purgePins(options: AbortOptions & Partial<TrashSelection>): AsyncGenerator<RemovedPin> {
+  async *purgePins(options: AbortOptions & Partial<api.TrashSelection>): AsyncGenerator<api.RemovedPin> {
     yield* this.#send.stream(routes.purgePins, {}, selectionOf(options), options)
   }
 
   /** Returns the pin of one CID. `stale` is true if the peer reached no quorum. @throws {PinNotFoundError} */
   async allocation(
     cid: string,
-    options: AbortOptions & { readonly consistency?: Consistency } = {}
-  ): Promise<{ pin: Pin; stale: boolean }> {
+    options: AbortOptions & { readonly consistency?: api.Consistency } = {}
+  ): Promise<{ pin: api.Pin; stale: boolean }> {
     const query = { consistency: options.consistency ?? 'default' }
     const exchange = await this.#send.exchange(routes.allocation, { cid: parseCid(cid) }, query, options)
     const pin = await readObjectAnswer(exchange, routes.allocation.answer.codec)
@@ -415,18 +381,18 @@ export class QuorateClient {
 
   /** Lists the pinset. @param options - `consistency` is `local` by default: the peer answers from its own data */
   allocations(
-    options: AbortOptions & { readonly filter?: Iterable<PinType>; readonly consistency?: Consistency } = {}
-  ): AsyncGenerator<Pin> {
+    options: AbortOptions & { readonly filter?: Iterable<api.PinType>; readonly consistency?: api.Consistency } = {}
+  ): AsyncGenerator<api.Pin> {
     const filter = options.filter === undefined ? undefined : new Set(options.filter)
     return this.#send.stream(routes.allocations, {}, { filter, consistency: options.consistency ?? 'local' }, options)
   }
 
   /** Returns the status of one CID on every peer. It is `unpinned` everywhere if the CID is not in the pinset. */
-  async status(cid: string, options: LocalOptions = {}): Promise<GlobalPinInfo> {
+  async status(cid: string, options: LocalOptions = {}): Promise<api.GlobalPinInfo> {
     return await this.#send.object(routes.status, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
   }
 
-  statusAll(options: StatusAllOptions = {}): AsyncGenerator<GlobalPinInfo> {
+  statusAll(options: StatusAllOptions = {}): AsyncGenerator<api.GlobalPinInfo> {
     const query = {
       local: options.local ?? false,
       filter: options.filter === undefined ? undefined : new Set(options.filter),
@@ -439,21 +405,21 @@ export class QuorateClient {
    * Finds pins by name, metadata and status. Returns one page, which may have fewer pins than `limit`, also none, although more follow: continue with
    * `after` until `next` is undefined.
    */
-  async searchPins(search: Partial<PinSearch>, options: AbortOptions = {}): Promise<PinPage> {
+  async searchPins(search: Partial<api.PinSearch>, options: AbortOptions = {}): Promise<api.PinPage> {
     return await this.#send.object(routes.search, {}, { ...defaultPinSearch, ...search }, options)
   }
 
   /** Returns how many copies are in which state, over all peers. Takes no longer for more pins. */
-  async statusCount(options: LocalOptions = {}): Promise<GlobalStatusCount> {
+  async statusCount(options: LocalOptions = {}): Promise<api.GlobalStatusCount> {
     return await this.#send.object(routes.statusCount, {}, { local: options.local ?? false }, options)
   }
 
   /** Retries failed pins at once, and returns their new status. */
-  async recover(cid: string, options: LocalOptions = {}): Promise<GlobalPinInfo> {
+  async recover(cid: string, options: LocalOptions = {}): Promise<api.GlobalPinInfo> {
     return await this.#send.object(routes.recover, { cid: parseCid(cid) }, { local: options.local ?? false }, options)
   }
 
-  recoverAll(options: LocalOptions = {}): AsyncGenerator<GlobalPinInfo> {
+  recoverAll(options: LocalOptions = {}): AsyncGenerator<api.GlobalPinInfo> {
     return this.#send.stream(routes.recoverAll, {}, { local: options.local ?? false }, options)
   }
 
@@ -463,33 +429,33 @@ export class QuorateClient {
       readonly maxKeys?: number | undefined
       readonly collectUnknown?: boolean | undefined
     } = {}
-  ): Promise<GlobalRepoGc> {
+  ): Promise<api.GlobalRepoGc> {
     const { local = false, maxKeys, collectUnknown } = options
     return await this.#send.object(routes.repoGc, {}, { local, maxKeys, collectUnknown }, options)
   }
 
   /** Returns the connections between peers and IPFS nodes. */
-  async healthGraph(options: AbortOptions = {}): Promise<ConnectGraph> {
+  async healthGraph(options: AbortOptions = {}): Promise<api.ConnectGraph> {
     return await this.#send.object(routes.healthGraph, {}, {}, options)
   }
 
   /** Lists the current alerts of this peer, the newest first. */
-  async healthAlerts(options: AbortOptions = {}): Promise<readonly Alert[]> {
+  async healthAlerts(options: AbortOptions = {}): Promise<readonly api.Alert[]> {
     return await this.#send.object(routes.healthAlerts, {}, {}, options)
   }
 
   /** Returns the traffic of this peer in the cluster network. */
-  async healthBandwidth(options: AbortOptions = {}): Promise<BandwidthByProtocol> {
+  async healthBandwidth(options: AbortOptions = {}): Promise<api.BandwidthByProtocol> {
     return await this.#send.object(routes.healthBandwidth, {}, {}, options)
   }
 
   /** Lists the datacenters whose pins are copied to this one, and how far that is. */
-  mirrors(options: AbortOptions = {}): AsyncGenerator<MirrorStatus> {
+  mirrors(options: AbortOptions = {}): AsyncGenerator<api.MirrorStatus> {
     return this.#send.stream(routes.mirrors, {}, {}, options)
   }
 
   /** Lists the background work of the peer that answers. @throws {ApiError} `route-not-found` from a release before 0.4.0 */
-  workers(options: AbortOptions = {}): AsyncGenerator<WorkerStatus> {
+  workers(options: AbortOptions = {}): AsyncGenerator<api.WorkerStatus> {
     return this.#send.stream(routes.workers, {}, {}, options)
   }
 
@@ -499,7 +465,7 @@ export class QuorateClient {
   }
 
   /** Returns the latest value of a metric for each member. */
-  async metrics(name: string, options: AbortOptions = {}): Promise<readonly PeerMetric[]> {
+  async metrics(name: string, options: AbortOptions = {}): Promise<readonly api.PeerMetric[]> {
     return await this.#send.object(routes.metrics, { name }, {}, options)
   }
 
@@ -510,9 +476,9 @@ export class QuorateClient {
    */
   async *add(
     sources: Iterable<AddSource> | AsyncIterable<AddSource>,
-    add: Partial<AddOptions> = {},
+    add: Partial<api.AddOptions> = {},
     options: AddCallOptions = {}
-  ): AsyncGenerator<AddedOutput> {
+  ): AsyncGenerator<api.AddedOutput> {
     yield* upload(this.#send, { route: routes.add, params: {} }, sources, add, options)
   }
 }
@@ -523,7 +489,7 @@ function pathOf(content: string): { namespace: 'ipfs' | 'ipns' | 'ipld'; path: s
   return { namespace: parts.namespace, path: formatContentPath(parts) }
 }
 
-const selectionOf = ({ cids = [], sinceMs, by, all }: Partial<TrashSelection>): TrashSelection => ({
+const selectionOf = ({ cids = [], sinceMs, by, all }: Partial<api.TrashSelection>): api.TrashSelection => ({
   cids: cids.map(parseCid),
   sinceMs,
   by,

@@ -9,6 +9,7 @@ import { parseCid } from './api/identifiers.ts'
 import type { GlobalPinInfo, PinInfoShort } from './api/status-codec.ts'
 import type { TrackerStatus } from './api/types.ts'
 import type { QuorateClient } from './client.ts'
+import { pause } from './requester.ts'
 
 /** Statuses that do not change without another request. */
 const failed: ReadonlySet<TrackerStatus> = new Set<TrackerStatus>([
@@ -100,20 +101,6 @@ export async function waitForStatus(client: QuorateClient, cid: string, options:
     if (verdict.type === 'reached') return info
     if (verdict.type === 'failed') throw new WaitFailedError(verdict.reason, info)
     await pause(intervalMs, signal)
+    signal?.throwIfAborted()
   }
-}
-
-function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      clearTimeout(timer)
-      reject(signal?.reason)
-    }
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort)
-      resolve()
-    }, ms)
-    if (signal?.aborted) onAbort()
-    else signal?.addEventListener('abort', onAbort, { once: true })
-  })
 }

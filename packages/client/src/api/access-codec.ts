@@ -5,7 +5,7 @@
 
 import { BadRequestError } from './errors.ts'
 import { type Codec, DecodeError } from './json.ts'
-import { converted, type Field, givenTime, named, object, parsed, type Shape, text } from './shape.ts'
+import * as s from './shape.ts'
 import { formatTime, parseTime } from './times.ts'
 
 export const accessRoles = ['read', 'pin', 'admin'] as const
@@ -21,20 +21,20 @@ export function parseAccessRole(text: string): AccessRole {
   throw new BadRequestError(`there is no role ${JSON.stringify(text.slice(0, 80))}, only ${accessRoles.join(', ')}`)
 }
 
-const role: Field<AccessRole> = parsed(parseAccessRole)
+const role: s.Field<AccessRole> = s.parsed(parseAccessRole)
 
 const accessToken = {
-  id: text,
+  id: s.text,
   /** What the token is for, as its creator describes it. */
-  name: text,
+  name: s.text,
   role,
-  createdMs: named('created', givenTime),
+  createdMs: s.named('created', s.givenTime),
   /** The token is invalid from this time on. Undefined: it does not expire. */
-  expireAtMs: named('expire_at', converted(text, parseTime, formatTime))
+  expireAtMs: s.named('expire_at', s.converted(s.text, parseTime, formatTime))
 }
 /** A token without its secret part. */
-export interface AccessToken extends Shape<typeof accessToken> {}
-export const accessTokenCodec: Codec<AccessToken> = object('token', accessToken)
+export interface AccessToken extends s.Shape<typeof accessToken> {}
+export const accessTokenCodec: Codec<AccessToken> = s.object('token', accessToken)
 
 function refuseEmpty(found: string, at: string): string {
   if (found === '') throw new DecodeError(at, 'it is missing')
@@ -43,29 +43,29 @@ function refuseEmpty(found: string, at: string): string {
 
 const secret = {
   /** The text that the owner of the token sends. The cluster does not store it. */
-  token: converted(text, refuseEmpty)
+  token: s.converted(s.text, refuseEmpty)
 }
-export interface CreatedAccessToken extends AccessToken, Shape<typeof secret> {}
-export const createdAccessTokenCodec: Codec<CreatedAccessToken> = object('token', { ...accessToken, ...secret })
+export interface CreatedAccessToken extends AccessToken, s.Shape<typeof secret> {}
+export const createdAccessTokenCodec: Codec<CreatedAccessToken> = s.object('token', { ...accessToken, ...secret })
 
 const invitation = {
   /** The text for `quorate-service join`. */
-  token: text,
-  expireAtMs: named('expire_at', givenTime)
+  token: s.text,
+  expireAtMs: s.named('expire_at', s.givenTime)
 }
 /** Lets one new machine join the cluster, once. */
-export interface Invitation extends Shape<typeof invitation> {}
-export const invitationCodec: Codec<Invitation> = object('invitation', invitation)
+export interface Invitation extends s.Shape<typeof invitation> {}
+export const invitationCodec: Codec<Invitation> = s.object('invitation', invitation)
 
 const accessTokenRequest = {
-  name: text,
+  name: s.text,
   role,
-  expireAtMs: named(
+  expireAtMs: s.named(
     'expire_at',
-    converted(text, (at) => (at === '' ? undefined : parseTime(at)), formatTime)
+    s.converted(s.text, (at) => (at === '' ? undefined : parseTime(at)), formatTime)
   )
 }
-export interface AccessTokenRequest extends Shape<typeof accessTokenRequest> {}
-export const accessTokenRequestCodec: Codec<AccessTokenRequest> = object('token', accessTokenRequest)
+export interface AccessTokenRequest extends s.Shape<typeof accessTokenRequest> {}
+export const accessTokenRequestCodec: Codec<AccessTokenRequest> = s.object('token', accessTokenRequest)
 
-export const userTokenCodec: Codec<{ readonly token: string }> = object('token', { token: text })
+export const userTokenCodec: Codec<{ readonly token: string }> = s.object('token', { token: s.text })

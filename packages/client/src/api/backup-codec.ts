@@ -2,9 +2,10 @@
 
 import { BadRequestError } from './errors.ts'
 import type { Codec, JsonValue } from './json.ts'
-import { booleanParameter, type QueryCodec } from './query.ts'
+import type { QueryCodec } from './query.ts'
 import type { ParamsCodec } from './route.ts'
-import { boolean, integer, list, object, omitEmpty, oneOf, type Shape, strings, text, wrapped } from './shape.ts'
+import { queryFlag, queryOf } from './routes/query-of.ts'
+import * as s from './shape.ts'
 
 export const backupLimits = {
   /** In one request for blocks, or for the state of pins. */
@@ -20,46 +21,40 @@ export const backupLimits = {
 } as const
 
 const pinsetHead = {
-  cluster: text,
+  cluster: s.text,
   /** The log index at which the pinset was read. */
-  index: integer,
+  index: s.integer,
   /** The number of pins that follow. */
-  count: integer,
+  count: s.integer,
   /** A hash of all pins with their options and allocations. */
-  version: text
+  version: s.text
 }
 /** The first line of the pinset. */
-export interface PinsetHead extends Shape<typeof pinsetHead> {}
-export const pinsetHeadCodec: Codec<PinsetHead> = object('the head of the pinset', pinsetHead)
+export interface PinsetHead extends s.Shape<typeof pinsetHead> {}
+export const pinsetHeadCodec: Codec<PinsetHead> = s.object('the head of the pinset', pinsetHead)
 
 /** For each CID of the request, whether it is pinned and a peer has all of its content. */
-export const storedCodec: Codec<readonly boolean[]> = wrapped('the answer', 'stored', list(boolean))
+export const storedCodec: Codec<readonly boolean[]> = s.wrapped('the answer', 'stored', s.list(s.boolean))
 
 const restoredPin = {
   /** `present`: the cluster had the pin, and has kept its options. */
-  outcome: oneOf(['restored', 'present', 'refused']),
+  outcome: s.oneOf(['restored', 'present', 'refused']),
   /** Why the pin was refused, or what it lacks. Otherwise empty. */
-  note: omitEmpty(text)
+  note: s.omitEmpty(s.text)
 }
 /** What has become of one pin of a restore. */
-export interface RestoredPin extends Shape<typeof restoredPin> {}
-export const restoredPinCodec: Codec<RestoredPin> = object('a restored pin', restoredPin)
+export interface RestoredPin extends s.Shape<typeof restoredPin> {}
+export const restoredPinCodec: Codec<RestoredPin> = s.object('a restored pin', restoredPin)
 
 export interface RestoreQuery {
   /** Also pin what lacks blocks, and do not wait for its copies. */
   readonly allowIncomplete: boolean
 }
 
-export const restoreQuery: QueryCodec<RestoreQuery> = {
-  read: (query) => ({ allowIncomplete: booleanParameter(query, 'allow-incomplete', false) }),
-  write: ({ allowIncomplete }) => new URLSearchParams(allowIncomplete ? { 'allow-incomplete': 'true' } : {})
-}
+export const restoreQuery: QueryCodec<RestoreQuery> = queryOf({ allowIncomplete: queryFlag('allow-incomplete') })
 
 /** `isPartial`: only some pins of the backup were restored. */
-export const partialQuery: QueryCodec<{ readonly isPartial: boolean }> = {
-  read: (query) => ({ isPartial: booleanParameter(query, 'partial', false) }),
-  write: ({ isPartial }) => new URLSearchParams(isPartial ? { partial: 'true' } : {})
-}
+export const partialQuery: QueryCodec<{ readonly isPartial: boolean }> = queryOf({ isPartial: queryFlag('partial') })
 
 /** What a backup can contain besides pins and content. */
 export type BackupExtra = 'services' | 'tokens'
@@ -80,4 +75,4 @@ export const extraParams: ParamsCodec<ExtraParams> = {
 export const extraCodec: Codec<unknown> = { encode: (value) => value as JsonValue, decode: (value) => value }
 
 /** A sentence for each thing that was left out, or that needs attention. */
-export const notesCodec: Codec<readonly string[]> = wrapped('the answer', 'notes', strings())
+export const notesCodec: Codec<readonly string[]> = s.wrapped('the answer', 'notes', s.strings())

@@ -1,26 +1,14 @@
 import type { Codec } from './json.ts'
-import {
-  cid,
-  integer,
-  list,
-  object,
-  omitEmpty,
-  oneOf,
-  peerId,
-  type Shape,
-  strings,
-  text,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 
 export const portNetworks = ['cluster', 'ipfs', 'wan'] as const
 export const portStates = ['open', 'closed', 'unconnected', 'dial-out', 'unknown'] as const
 
 const portCheck = {
   /** The node that was dialled. */
-  peer: peerId,
-  name: text,
-  network: oneOf(portNetworks),
+  peer: s.peerId,
+  name: s.text,
+  network: s.oneOf(portNetworks),
   /**
    * - `open`: one of its addresses accepts connections.
    * - `closed`: none does.
@@ -28,39 +16,39 @@ const portCheck = {
    * - `dial-out`: none does, and none has to, because the node is a client that opens its connections itself.
    * - `unknown`: no TCP address of the node is known.
    */
-  state: oneOf(portStates),
+  state: s.oneOf(portStates),
   /** Host and port: the address that has accepted the connection, or all that have not. */
-  addresses: strings(),
+  addresses: s.strings(),
   /** Why the connections have failed. */
-  error: omitEmpty(text)
+  error: s.omitEmpty(s.text)
 }
 /** The result of opening a new connection to one node, in one of its networks. */
-export interface PortCheck extends Shape<typeof portCheck> {}
-const portCheckCodec: Codec<PortCheck> = object('check.ports', portCheck)
+export interface PortCheck extends s.Shape<typeof portCheck> {}
+const portCheckCodec: Codec<PortCheck> = s.object('check.ports', portCheck)
 
 const stalledPin = {
-  cid,
+  cid: s.cid,
   /** The time since its last block, or since its start. */
-  idleMs: integer
+  idleMs: s.integer
 }
 /** A running attempt to pin that gets no blocks. */
-export interface StalledPin extends Shape<typeof stalledPin> {}
-const stalledPinCodec: Codec<StalledPin> = object('check.stalled_pins', stalledPin)
+export interface StalledPin extends s.Shape<typeof stalledPin> {}
+const stalledPinCodec: Codec<StalledPin> = s.object('check.stalled_pins', stalledPin)
 
 const nodeCheck = {
   /** Undefined for another datacenter of which no server has answered. */
-  id: unlessBlank(peerId),
-  name: text,
+  id: s.unlessBlank(s.peerId),
+  name: s.text,
   /** `silent`: the node did not answer. `unsupported`: its release has no checks, or its datacenter does not permit them. */
-  state: oneOf(['checked', 'silent', 'unsupported']),
+  state: s.oneOf(['checked', 'silent', 'unsupported']),
   /** Why the node has checked nothing. */
-  error: omitEmpty(text),
-  ports: list(portCheckCodec),
-  stalledPins: list(stalledPinCodec)
+  error: s.omitEmpty(s.text),
+  ports: s.list(portCheckCodec),
+  stalledPins: s.list(stalledPinCodec)
 }
 /** What one node has observed. */
-export interface NodeCheck extends Shape<typeof nodeCheck> {}
-export const nodeCheckCodec: Codec<NodeCheck> = object('check', nodeCheck)
+export interface NodeCheck extends s.Shape<typeof nodeCheck> {}
+export const nodeCheckCodec: Codec<NodeCheck> = s.object('check', nodeCheck)
 
 const networkNames: Readonly<Record<PortCheck['network'], string>> = {
   cluster: 'the cluster port',

@@ -19,46 +19,8 @@ export interface ErrorCodeEntry {
   readonly pattern?: RegExp
 }
 
-export type ErrorCode =
-  | 'bad-request'
-  | 'unauthorized'
-  | 'forbidden'
-  | 'role-missing'
-  | 'route-not-found'
-  | 'pin-not-found'
-  | 'member-not-found'
-  | 'token-not-found'
-  | 'name-not-found'
-  | 'name-exists'
-  | 'name-changed'
-  | 'unknown-datacenter'
-  | 'datacenter-unreachable'
-  | 'method-not-allowed'
-  | 'request-timeout'
-  | 'too-large'
-  | 'rate-limited'
-  | 'invalid-pin'
-  | 'pin-protected'
-  | 'not-enough-allocations'
-  | 'no-leader'
-  | 'consensus-unavailable'
-  | 'last-peer'
-  | 'peer-needed'
-  | 'transfer-refused'
-  | 'transfer-failed'
-  | 'peer-unreachable'
-  | 'read-only'
-  | 'disk-full'
-  | 'ipfs-error'
-  | 'ipfs-unavailable'
-  | 'ipfs-timeout'
-  | 'content-not-found'
-  | 'add-failed'
-  | 'not-ready'
-  | 'shutting-down'
-  | 'response-timeout'
-  | 'too-many-streams'
-  | 'internal'
+// With `& string`, TypeScript shows the type by its name.
+export type ErrorCode = keyof typeof table & string
 
 /** The response header with the {@link ErrorCode}. */
 export const errorCodeHeader = 'X-Quorate-Error'
@@ -69,7 +31,7 @@ export const staleHeader = 'X-Quorate-Stale'
 /** The trailer with the error of a stream that failed after its start. Empty on success. */
 export const streamErrorTrailer = 'X-Stream-Error'
 
-export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
+const table = {
   'bad-request': {
     status: 400,
     retryable: false,
@@ -331,6 +293,8 @@ export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = {
     message: 'internal error'
   }
 }
+
+export const errorCodes: Readonly<Record<ErrorCode, ErrorCodeEntry>> = table
 
 const codes = Object.keys(errorCodes) as ErrorCode[]
 const byStatus: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([

@@ -97,57 +97,20 @@ export class LastPeerError extends ApiError {
   }
 }
 
+const classes: Partial<Record<ErrorCode, new (message: string, options?: ApiErrorOptions) => ApiError>> = {
+  'bad-request': BadRequestError,
+  unauthorized: UnauthorizedError,
+  'pin-not-found': PinNotFoundError,
+  'route-not-found': RouteNotFoundError,
+  'invalid-pin': InvalidPinError,
+  'not-enough-allocations': NotEnoughAllocationsError,
+  'no-leader': NoLeaderError,
+  'consensus-unavailable': ConsensusUnavailableError,
+  'last-peer': LastPeerError
+}
+
 /** Creates an error of the class for this code, or an {@link ApiError} if the code has no class. */
 export function createApiError(code: ErrorCode, message: string, options?: ApiErrorOptions): ApiError {
-  switch (code) {
-    case 'bad-request':
-      return new BadRequestError(message, options)
-    case 'unauthorized':
-      return new UnauthorizedError(message, options)
-    case 'pin-not-found':
-      return new PinNotFoundError(message, options)
-    case 'route-not-found':
-      return new RouteNotFoundError(message, options)
-    case 'invalid-pin':
-      return new InvalidPinError(message, options)
-    case 'not-enough-allocations':
-      return new NotEnoughAllocationsError(message, options)
-    case 'no-leader':
-      return new NoLeaderError(message, options)
-    case 'consensus-unavailable':
-      return new ConsensusUnavailableError(message, options)
-    case 'last-peer':
-      return new LastPeerError(message, options)
-    case 'forbidden':
-    case 'role-missing':
-    case 'token-not-found':
-    case 'name-not-found':
-    case 'name-exists':
-    case 'name-changed':
-    case 'member-not-found':
-    case 'unknown-datacenter':
-    case 'datacenter-unreachable':
-    case 'method-not-allowed':
-    case 'request-timeout':
-    case 'too-large':
-    case 'rate-limited':
-    case 'peer-needed':
-    case 'pin-protected':
-    case 'transfer-refused':
-    case 'transfer-failed':
-    case 'peer-unreachable':
-    case 'read-only':
-    case 'disk-full':
-    case 'ipfs-error':
-    case 'ipfs-unavailable':
-    case 'ipfs-timeout':
-    case 'content-not-found':
-    case 'add-failed':
-    case 'not-ready':
-    case 'shutting-down':
-    case 'response-timeout':
-    case 'too-many-streams':
-    case 'internal':
-      return new ApiError(code, message, options)
-  }
+  const OwnClass = classes[code]
+  return OwnClass === undefined ? new ApiError(code, message, options) : new OwnClass(message, options)
 }

@@ -8,25 +8,7 @@
 import { alertCodec, type DiskUse } from './health-codec.ts'
 import { type Codec, readObject } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
-import {
-  boolean,
-  type Field,
-  givenTime,
-  integer,
-  list,
-  map,
-  named,
-  number,
-  object,
-  omitEmpty,
-  oneOf,
-  optional,
-  orUndefined,
-  peerId,
-  type Shape,
-  text,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 import { trackerStatuses } from './status.ts'
 import type { StatusCounts, StoringCopies } from './types.ts'
 
@@ -34,61 +16,61 @@ export const eventTypes = ['state', 'restored', 'pin', 'unpin', 'copy', 'member'
 export type EventType = (typeof eventTypes)[number]
 
 const eventMember = {
-  id: peerId,
-  peername: text,
-  role: oneOf(['server', 'client']),
-  status: oneOf(['alive', 'left', 'failed', 'removed']),
-  datacenter: text,
+  id: s.peerId,
+  peername: s.text,
+  role: s.oneOf(['server', 'client']),
+  status: s.oneOf(['alive', 'left', 'failed', 'removed']),
+  datacenter: s.text,
   /** Its pins move to other peers. */
-  draining: boolean,
+  draining: s.boolean,
   /** Set for a client that only stores. */
-  storing: optional(oneOf<StoringCopies>(['counted', 'uncounted']))
+  storing: s.optional(s.oneOf<StoringCopies>(['counted', 'uncounted']))
 }
 /** A member of the cluster. `removed`: it is not a member any more. */
-export interface EventMember extends Shape<typeof eventMember> {}
-const memberCodec: Codec<EventMember> = object('event.member', eventMember)
+export interface EventMember extends s.Shape<typeof eventMember> {}
+const memberCodec: Codec<EventMember> = s.object('event.member', eventMember)
 
 const stateEvent = {
-  type: oneOf(['state']),
+  type: s.oneOf(['state']),
   /** The number of pins. */
-  pins: integer,
-  leader: unlessBlank(peerId),
-  members: list(memberCodec),
+  pins: s.integer,
+  leader: s.unlessBlank(s.peerId),
+  members: s.list(memberCodec),
   /** The newest first. */
-  alerts: list(alertCodec)
+  alerts: s.list(alertCodec)
 }
 /** The first event of each stream. Later events say what changes. */
-export interface StateEvent extends Shape<typeof stateEvent> {}
+export interface StateEvent extends s.Shape<typeof stateEvent> {}
 
-const copies = map(integer) as Field<StatusCounts>
-const disk: Codec<Omit<DiskUse, 'peer'>> = object('event.peers.disk', { usedBytes: integer, totalBytes: integer })
+const copies = s.map(s.integer) as s.Field<StatusCounts>
+const disk: Codec<Omit<DiskUse, 'peer'>> = s.object('event.peers.disk', { usedBytes: s.integer, totalBytes: s.integer })
 /** A rounded number. JSON has no integers for averages. */
-const average: Field<number> = { ...number, encode: (value) => Math.round(value * 100) / 100 }
-const latency: Field<number | undefined> = {
-  ...orUndefined(average),
+const average: s.Field<number> = { ...s.number, encode: (value) => Math.round(value * 100) / 100 }
+const latency: s.Field<number | undefined> = {
+  ...s.orUndefined(average),
   decode: (json, at) => (json === undefined || json === null ? undefined : average.decode(json, at))
 }
 
 const peerStats = {
-  id: peerId,
-  peername: text,
+  id: s.peerId,
+  peername: s.text,
   /** Why the peer does not answer. Otherwise empty. */
-  error: omitEmpty(text),
+  error: s.omitEmpty(s.text),
   /** The number of copies of this peer in each state. */
   copies,
   /** The number of committed log entries that the peer has not applied yet. Undefined for clients, and if it is unknown. */
-  lagEntries: orUndefined(integer),
+  lagEntries: s.orUndefined(s.integer),
   /** Undefined if the peer has not reported it. */
-  disk: orUndefined(disk)
+  disk: s.orUndefined(disk)
 }
 /** One peer in a {@link StatsEvent}. */
-export interface PeerStats extends Shape<typeof peerStats> {}
-const peerStatsCodec: Codec<PeerStats> = object('event.peers', peerStats)
+export interface PeerStats extends s.Shape<typeof peerStats> {}
+const peerStatsCodec: Codec<PeerStats> = s.object('event.peers', peerStats)
 
 const statsEvent = {
-  type: oneOf(['stats']),
-  timeMs: named('time', givenTime),
-  pins: integer,
+  type: s.oneOf(['stats']),
+  timeMs: s.named('time', s.givenTime),
+  pins: s.integer,
   /** Since the previous event. */
   pinsPerSecond: average,
   unpinsPerSecond: average,
@@ -96,10 +78,10 @@ const statsEvent = {
   commitLatencyMs: latency,
   /** The sum over all peers that answer. */
   copies,
-  peers: list(peerStatsCodec)
+  peers: s.list(peerStatsCodec)
 }
 /** Sent every two seconds. */
-export interface StatsEvent extends Shape<typeof statsEvent> {}
+export interface StatsEvent extends s.Shape<typeof statsEvent> {}
 
 /** The fields of the other events, by their type. */
 const changes = {
@@ -107,18 +89,18 @@ const changes = {
   restored: {},
   /** A new or changed pin. */
   pin: { pin: pinCodec },
-  unpin: { cid: text, name: text },
+  unpin: { cid: s.text, name: s.text },
   /** The copy on the peer that sends the events has another status. */
-  copy: { cid: text, name: text, peer: peerId, status: oneOf(trackerStatuses), error: omitEmpty(text) },
+  copy: { cid: s.text, name: s.text, peer: s.peerId, status: s.oneOf(trackerStatuses), error: s.omitEmpty(s.text) },
   member: { member: memberCodec },
-  leader: { leader: unlessBlank(peerId) },
-  alert: { raised: boolean, alert: alertCodec }
+  leader: { leader: s.unlessBlank(s.peerId) },
+  alert: { raised: s.boolean, alert: alertCodec }
 }
 type Changes = typeof changes
 
 export type ClusterEvent =
   | StateEvent
-  | { [T in keyof Changes]: Shape<{ type: Field<T> } & Changes[T]> }[keyof Changes]
+  | { [T in keyof Changes]: s.Shape<{ type: s.Field<T> } & Changes[T]> }[keyof Changes]
   | StatsEvent
 
 /** An event with its position in the stream. */
@@ -128,10 +110,10 @@ export interface ReceivedEvent {
   readonly index: number | undefined
 }
 
-const type = oneOf(eventTypes)
+const type = s.oneOf(eventTypes)
 const fieldsByType = { state: stateEvent, ...changes, stats: statsEvent }
 const codecs = Object.fromEntries(
-  eventTypes.map((name) => [name, object('event', { type, ...fieldsByType[name] }) as Codec<unknown>])
+  eventTypes.map((name) => [name, s.object('event', { type, ...fieldsByType[name] }) as Codec<unknown>])
 ) as Readonly<Record<EventType, Codec<ClusterEvent>>>
 
 export const clusterEventCodec: Codec<ClusterEvent> = {

@@ -7,14 +7,7 @@
 export { type Route, type Routes, routes } from '../deprecated.ts'
 export * from './access-codec.ts'
 export * from './add-codec.ts'
-export {
-  type AddOptions,
-  addDefaultsOf,
-  addOptionsQuery,
-  defaultAddOptions,
-  readAddOptions,
-  writeAddOptions
-} from './add-options.ts'
+export * from './add-options.ts'
 export * from './agent-codec.ts'
 export {
   type BackupExtra,

@@ -4,80 +4,67 @@ import { formatDuration, parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
 import { type Codec, DecodeError } from './json.ts'
 import { integerParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
-import {
-  named,
-  object,
-  omissible,
-  oneOf,
-  optional,
-  orUndefined,
-  parsed,
-  type Shape,
-  text,
-  time,
-  timeOrNever,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 
-const duration = parsed(parseDuration, formatDuration)
+const duration = s.parsed(parseDuration, formatDuration)
 
 const nameValue = {
   /** A path below `/ipfs/` or `/ipns/`. */
-  value: text,
+  value: s.text,
   // It is a string, because it has 64 bits, which many readers of JSON would round.
-  sequence: parsed<bigint>(BigInt, String),
+  sequence: s.parsed<bigint>(BigInt, String),
   /** How long a resolver may keep the value. */
-  ttlMs: named('ttl', duration),
+  ttlMs: s.named('ttl', duration),
   /** How long each record is valid. The leader signs a new one after half of it. */
-  lifetimeMs: named('lifetime', duration),
+  lifetimeMs: s.named('lifetime', duration),
   /** When the value was set. */
-  publishedMs: named('time', time),
-  expiresAtMs: named('expire_at', time)
+  publishedMs: s.named('time', s.time),
+  expiresAtMs: s.named('expire_at', s.time)
 }
 /** The newest record of a name. */
-export interface NameValue extends Shape<typeof nameValue> {}
-const nameValueCodec: Codec<NameValue> = object('name', nameValue)
+export interface NameValue extends s.Shape<typeof nameValue> {}
+const nameValueCodec: Codec<NameValue> = s.object('name', nameValue)
 
 const nameAnnouncement = {
   /** `private`: the leader has a private node, so only members resolve the name. `unknown`: the leader does not answer. */
-  state: oneOf(['announced', 'pending', 'failing', 'private', 'unknown'], 'unknown'),
-  announcedMs: named('time', omissible(orUndefined(timeOrNever))),
-  error: omissible(unlessBlank(text))
+  state: s.oneOf(['announced', 'pending', 'failing', 'private', 'unknown'], 'unknown'),
+  announcedMs: s.named('time', s.omissible(s.orUndefined(s.timeOrNever))),
+  error: s.omissible(s.unlessBlank(s.text))
 }
 /** Whether the leader has given the record to the IPFS network. */
-export interface NameAnnouncement extends Shape<typeof nameAnnouncement> {}
-const announcementCodec: Codec<NameAnnouncement> = object('name', nameAnnouncement)
+export interface NameAnnouncement extends s.Shape<typeof nameAnnouncement> {}
+const announcementCodec: Codec<NameAnnouncement> = s.object('name', nameAnnouncement)
 
 const nameContent = {
-  state: oneOf(['kept', 'not-kept', 'unknown'], 'unknown'),
+  state: s.oneOf(['kept', 'not-kept', 'unknown'], 'unknown'),
   /** Why it is not kept, or not known. Empty if it is kept. */
-  reason: text,
+  reason: s.text,
   /** What to do. May be empty. */
-  advice: text
+  advice: s.text
 }
 /** Whether the cluster keeps the content to which a name leads. */
-export interface NameContent extends Shape<typeof nameContent> {}
-const contentCodec: Codec<NameContent> = object('name', nameContent)
+export interface NameContent extends s.Shape<typeof nameContent> {}
+const contentCodec: Codec<NameContent> = s.object('name', nameContent)
 
 const clusterName = {
   /** Known only in the cluster, such as `blog`. */
-  label: text,
+  label: s.text,
   /** As it is written after `/ipns/`, like `k51…`. */
-  name: text,
+  name: s.text,
   /** The same as a peer ID, like `12D3KooW…`. */
-  id: text,
-  keyType: text,
-  createdMs: named('created', time),
+  id: s.text,
+  keyType: s.text,
+  createdMs: s.named('created', s.time),
   /** The newest record. Undefined until the name has a value. */
-  published: omissible(orUndefined(nameValueCodec)),
+  published: s.omissible(s.orUndefined(nameValueCodec)),
   /** Only in a list, and only if the name has a value. */
-  announcement: omissible(orUndefined(announcementCodec)),
+  announcement: s.omissible(s.orUndefined(announcementCodec)),
   /** Only in a list, and only if the name has a value. Earlier releases leave it out. */
-  content: optional(orUndefined(contentCodec))
+  content: s.optional(s.orUndefined(contentCodec))
 }
 /** A name without its key. */
-export interface ClusterName extends Shape<typeof clusterName> {}
-export const clusterNameCodec: Codec<ClusterName> = object('name', clusterName)
+export interface ClusterName extends s.Shape<typeof clusterName> {}
+export const clusterNameCodec: Codec<ClusterName> = s.object('name', clusterName)
 
 /** @throws {BadRequestError} if the parameter is none of the words */
 function choiceParameter<T extends string>(query: URLSearchParams, name: string, words: readonly T[]): T | undefined {
@@ -170,5 +157,5 @@ export const keyFileCodec: Codec<Uint8Array> = {
     }
     throw new DecodeError('key', 'expected the key file in base64')
   },
-  schema: object('key', { key: text }).schema
+  schema: s.object('key', { key: s.text }).schema
 }

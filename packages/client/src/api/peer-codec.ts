@@ -5,18 +5,7 @@
  */
 
 import type { Codec, JsonValue } from './json.ts'
-import {
-  integer,
-  multiaddr,
-  nullable,
-  object,
-  omitEmpty,
-  peerId,
-  type Shape,
-  strings,
-  text,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 import type { PeerIdString } from './types.ts'
 
 /** In IPFS Cluster, an empty list of these objects is null, but only for a peer that did not answer. */
@@ -26,46 +15,46 @@ function withEmptyLists<T>(codec: Codec<T>, hasAnswered: (value: T) => boolean):
   return { ...codec, encode: (value) => (hasAnswered(value) ? fillLists(codec.encode(value)) : codec.encode(value)) }
 }
 
-const addresses = nullable(strings(multiaddr))
+const addresses = s.nullable(s.strings(s.multiaddr))
 
 const ipfsId = {
   /** Undefined if the node did not answer. */
-  id: omitEmpty(unlessBlank(peerId)),
+  id: s.omitEmpty(s.unlessBlank(s.peerId)),
   addresses,
-  error: text
+  error: s.text
 }
-export interface IpfsId extends Shape<typeof ipfsId> {}
-const ipfsIdCodec: Codec<IpfsId> = withEmptyLists(object('id.ipfs', ipfsId), ({ id }) => id !== undefined)
+export interface IpfsId extends s.Shape<typeof ipfsId> {}
+const ipfsIdCodec: Codec<IpfsId> = withEmptyLists(s.object('id.ipfs', ipfsId), ({ id }) => id !== undefined)
 
 const peerInfo = {
-  id: peerId,
+  id: s.peerId,
   addresses,
   /** The members to which this peer is connected, and the peer itself, sorted. */
-  clusterPeers: nullable(strings(peerId)),
+  clusterPeers: s.nullable(s.strings(s.peerId)),
   clusterPeersAddresses: addresses,
-  version: text,
-  commit: text,
-  rpcProtocolVersion: text,
+  version: s.text,
+  commit: s.text,
+  rpcProtocolVersion: s.text,
   /** Not empty if the peer did not answer. Then only `id` is known. */
-  error: text,
+  error: s.text,
   ipfs: { ...ipfsIdCodec, decode: (json: unknown) => ipfsIdCodec.decode(json ?? {}) },
-  peername: text
+  peername: s.text
 }
-export interface PeerInfo extends Shape<typeof peerInfo> {}
-export const peerInfoCodec: Codec<PeerInfo> = withEmptyLists(object('id', peerInfo), ({ error }) => error === '')
+export interface PeerInfo extends s.Shape<typeof peerInfo> {}
+export const peerInfoCodec: Codec<PeerInfo> = withEmptyLists(s.object('id', peerInfo), ({ error }) => error === '')
 
-const versionInfo = { version: text }
-export interface VersionInfo extends Shape<typeof versionInfo> {}
-export const versionCodec: Codec<VersionInfo> = object('version', versionInfo)
+const versionInfo = { version: s.text }
+export interface VersionInfo extends s.Shape<typeof versionInfo> {}
+export const versionCodec: Codec<VersionInfo> = s.object('version', versionInfo)
 
 /** The body of `POST /peers`. */
-export const peerAddCodec: Codec<{ readonly peerId: PeerIdString }> = object('body', { peerId })
+export const peerAddCodec: Codec<{ readonly peerId: PeerIdString }> = s.object('body', { peerId: s.peerId })
 
 const errorBody = {
   /** The HTTP status. Never 0, because the client of IPFS Cluster treats 0 as a failed connection. */
-  code: integer,
-  message: text
+  code: s.integer,
+  message: s.text
 }
 /** The body of every error response. */
-export interface ErrorBody extends Shape<typeof errorBody> {}
-export const errorBodyCodec: Codec<ErrorBody> = object('error', errorBody)
+export interface ErrorBody extends s.Shape<typeof errorBody> {}
+export const errorBodyCodec: Codec<ErrorBody> = s.object('error', errorBody)

@@ -6,29 +6,7 @@
  */
 
 import { type Codec, DecodeError, encodeJson, type JsonObject, mapToJson, readObject, writeString } from './json.ts'
-import {
-  boolean,
-  cid,
-  converted,
-  type Field,
-  integer,
-  map,
-  multiaddr,
-  named,
-  nullable,
-  object,
-  omitEmpty,
-  oneOf,
-  optional,
-  parsed,
-  peerId,
-  type Shape,
-  strings,
-  text,
-  time,
-  timeOrNever,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 import { pinTypes } from './status.ts'
 import { formatTime } from './times.ts'
 import type { PinMode, PinType } from './types.ts'
@@ -49,52 +27,54 @@ function readMetadata(json: unknown, at: string): Record<string, string> {
 }
 
 /** A map from strings to strings. Pins and their statuses contain such maps. */
-export const metadata: Field<Readonly<Record<string, string>>> = { ...map(text), decode: readMetadata }
+export const metadata: s.Field<Readonly<Record<string, string>>> = { ...s.map(s.text), decode: readMetadata }
 
 export const pinOptionFields = {
   /** -1 means every peer. In a request, 0 means the default of the peer. */
-  replicationFactorMin: integer,
-  replicationFactorMax: integer,
-  name: text,
-  mode: oneOf<PinMode>(['recursive', 'direct'], 'recursive'),
-  shardSizeBytes: named('shard_size', integer),
+  replicationFactorMin: s.integer,
+  replicationFactorMax: s.integer,
+  name: s.text,
+  mode: s.oneOf<PinMode>(['recursive', 'direct'], 'recursive'),
+  shardSizeBytes: s.named('shard_size', s.integer),
   /** Peers to prefer when the pin is allocated. Not stored. */
-  userAllocations: nullable(strings(peerId)),
+  userAllocations: s.nullable(s.strings(s.peerId)),
   /** Undefined if the pin does not expire. Stored with a precision of seconds. */
-  expireAtMs: named('expire_at', timeOrNever),
+  expireAtMs: s.named('expire_at', s.timeOrNever),
   metadata,
-  pinUpdate: nullable(unlessBlank(cid)),
-  origins: strings(multiaddr),
+  pinUpdate: s.nullable(s.unlessBlank(s.cid)),
+  origins: s.strings(s.multiaddr),
   /** The pin cannot be removed until it is unprotected. Pinning the CID again without this option keeps the protection. */
-  protected: optional<boolean | undefined>(omitEmpty(converted(boolean, (isSet) => isSet || undefined, Boolean)))
+  protected: s.optional<boolean | undefined>(
+    s.omitEmpty(s.converted(s.boolean, (isSet) => isSet || undefined, Boolean))
+  )
 }
-export interface PinOptions extends Shape<typeof pinOptionFields> {}
+export interface PinOptions extends s.Shape<typeof pinOptionFields> {}
 
 const pinFields = {
-  cid,
-  type: parsed(readType),
+  cid: s.cid,
+  type: s.parsed(readType),
   /** Empty means every peer. */
-  allocations: strings(peerId),
+  allocations: s.strings(s.peerId),
   /** -1 for recursive, 0 for direct. */
-  maxDepth: integer,
-  reference: nullable(unlessBlank(cid)),
+  maxDepth: s.integer,
+  reference: s.nullable(s.unlessBlank(s.cid)),
   /** When the pin was submitted. */
-  timestampMs: named('timestamp', time)
+  timestampMs: s.named('timestamp', s.time)
 }
-export interface Pin extends PinOptions, Shape<typeof pinFields> {}
+export interface Pin extends PinOptions, s.Shape<typeof pinFields> {}
 
 // `protected` is not part of IPFS Cluster's API, so it comes last, and is left out of most pins.
 const { protected: protection, ...clusterOptions } = pinOptionFields
-const declared: Codec<Pin> = object('pin', { ...clusterOptions, ...pinFields, protected: protection })
+const declared: Codec<Pin> = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection })
 
 /**
  * `mode` and `max_depth` say the same, so each stands in for the other. A missing depth must not be read as 0, because that is a direct pin, which
  * does not keep the content below its first block. An unknown mode is read as recursive, as in IPFS Cluster.
  */
 function readDepth(json: JsonObject, type: PinType): Pick<Pin, 'mode' | 'maxDepth'> {
-  const mode = text.decode(json.mode, 'pin.mode')
+  const mode = s.text.decode(json.mode, 'pin.mode')
   const usual = mode === 'direct' || type === 'clusterdag-pin' ? 0 : type === 'shard-pin' ? 1 : -1
-  const maxDepth = (json.max_depth ?? null) === null ? usual : integer.decode(json.max_depth, 'pin.max_depth')
+  const maxDepth = (json.max_depth ?? null) === null ? usual : s.integer.decode(json.max_depth, 'pin.max_depth')
   const isDirect = mode === '' ? maxDepth === 0 : mode === 'direct'
   return { mode: isDirect ? 'direct' : 'recursive', maxDepth }
 }
@@ -105,11 +85,11 @@ function readDepth(json: JsonObject, type: PinType): Pick<Pin, 'mode' | 'maxDept
  * @throws {DecodeError} if one is invalid, or they contradict each other
  */
 export function checkPinDepth(json: JsonObject): void {
-  const mode = text.decode(json.mode, 'pin.mode')
+  const mode = s.text.decode(json.mode, 'pin.mode')
   if (mode !== '' && mode !== 'recursive' && mode !== 'direct')
     throw new DecodeError('pin.mode', `${JSON.stringify(mode.slice(0, 80))} is neither "recursive" nor "direct"`)
   if ((json.max_depth ?? null) === null) return
-  const depth = integer.decode(json.max_depth, 'pin.max_depth')
+  const depth = s.integer.decode(json.max_depth, 'pin.max_depth')
   if (depth < -1) throw new DecodeError('pin.max_depth', `${depth} is less than -1`)
   // IPFS Cluster sets only the depth of the pin that lists the shards.
   if (mode === '' || (mode === 'direct') === (depth === 0) || json.type === 'clusterdag-pin') return

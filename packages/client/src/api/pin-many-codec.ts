@@ -8,7 +8,7 @@ import type { PinOptions } from './pin-codec.ts'
 import { checkPinDepth, pinOptionFields } from './pin-codec.ts'
 import { checkPinOptions } from './pin-limits.ts'
 import { parseOrigin } from './pin-options.ts'
-import { cid, converted, integer, object, omitEmpty, parsed, type Shape, strings, text, unlessBlank } from './shape.ts'
+import * as s from './shape.ts'
 import { formatTime } from './times.ts'
 import type { CidString } from './types.ts'
 
@@ -58,9 +58,9 @@ const lineOptions = {
   ...pinOptionFields,
   // The pin that this one was copied from. The line has the copied options, and that pin may be gone.
   pinUpdate: { ...pinOptionFields.pinUpdate, decode: () => undefined },
-  origins: strings(parsed(parseOrigin))
+  origins: s.strings(s.parsed(parseOrigin))
 }
-const optionsCodec: Codec<PinOptions> = object('pin', lineOptions)
+const optionsCodec: Codec<PinOptions> = s.object('pin', lineOptions)
 
 export const pinRequestCodec: Codec<PinRequest> = {
   encode: ({ cid, options, stated }) => {
@@ -89,7 +89,7 @@ export const pinRequestCodec: Codec<PinRequest> = {
     for (const member in json) {
       if (!pinMembers.has(member)) throw new DecodeError(`pin.${member.slice(0, 80)}`, 'a pin has no such field')
     }
-    const type = text.decode(json.type, 'pin.type')
+    const type = s.text.decode(json.type, 'pin.type')
     if (type !== '' && type !== 'pin') {
       throw new DecodeError(
         'pin.type',
@@ -100,20 +100,20 @@ export const pinRequestCodec: Codec<PinRequest> = {
     const options = optionsCodec.decode(json)
     if (options.shardSizeBytes < 0) throw new DecodeError('pin.shard_size', `${options.shardSizeBytes} is less than 0`)
     checkPinOptions(options)
-    return { cid: cid.decode(json.cid, 'pin.cid'), options }
+    return { cid: s.cid.decode(json.cid, 'pin.cid'), options }
   },
 
-  schema: object('pin', { cid, ...lineOptions }).schema
+  schema: s.object('pin', { cid: s.cid, ...lineOptions }).schema
 }
 
 const pinAnswer = {
   /** The number of the line in the request, from 1 on. */
-  line: integer,
+  line: s.integer,
   /** Empty if the line contains no CID. */
-  cid: converted(unlessBlank(cid), (found) => found ?? ''),
+  cid: s.converted(s.unlessBlank(s.cid), (found) => found ?? ''),
   /** The reason if the pin was refused. Otherwise empty. */
-  error: omitEmpty(text)
+  error: s.omitEmpty(s.text)
 }
 /** The answer to one line of `POST /pins`. */
-export interface PinAnswer extends Shape<typeof pinAnswer> {}
-export const pinAnswerCodec: Codec<PinAnswer> = object('answer', pinAnswer)
+export interface PinAnswer extends s.Shape<typeof pinAnswer> {}
+export const pinAnswerCodec: Codec<PinAnswer> = s.object('answer', pinAnswer)

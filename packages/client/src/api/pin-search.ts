@@ -6,7 +6,7 @@ import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
 import { readMetadataParameters, writeMetadataParameters } from './pin-options.ts'
 import { integerParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
-import { cid, list, object, omitEmpty, type Shape, unlessBlank } from './shape.ts'
+import * as s from './shape.ts'
 import { formatStatusFilter, parseStatusFilter } from './status.ts'
 import type { CidString, TrackerStatus } from './types.ts'
 
@@ -66,9 +66,9 @@ export const pinSearchQuery: QueryCodec<PinSearch> = {
 
 const pinPage = {
   /** In the order of the CIDs. There may be fewer than `limit`, also none, although more follow. */
-  pins: list(pinCodec),
+  pins: s.list(pinCodec),
   /** The `after` of the next page. Undefined if this is the last one. */
-  next: omitEmpty(unlessBlank(cid))
+  next: s.omitEmpty(s.unlessBlank(s.cid))
 }
-export interface PinPage extends Shape<typeof pinPage> {}
-export const pinPageCodec: Codec<PinPage> = object('page', pinPage)
+export interface PinPage extends s.Shape<typeof pinPage> {}
+export const pinPageCodec: Codec<PinPage> = s.object('page', pinPage)

@@ -4,20 +4,7 @@
  */
 
 import type { Codec } from './json.ts'
-import {
-  integer,
-  list,
-  object,
-  omitEmpty,
-  oneOf,
-  optional,
-  orUndefined,
-  peerId,
-  type Shape,
-  strings,
-  text,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 
 export const raftRoles = ['leader', 'candidate', 'pre-candidate', 'follower', ''] as const
 /** The current Raft role of a peer. Empty if the peer did not answer. */
@@ -38,63 +25,63 @@ export const raftProgressStates = ['probe', 'replicate', 'snapshot'] as const
 export type RaftProgressState = (typeof raftProgressStates)[number]
 
 const raftFollower = {
-  id: peerId,
-  state: oneOf<RaftProgressState>(raftProgressStates),
+  id: s.peerId,
+  state: s.oneOf<RaftProgressState>(raftProgressStates),
   /** The last entry that is known to be on the follower's disk. */
-  matchIndex: integer,
-  nextIndex: integer,
+  matchIndex: s.integer,
+  nextIndex: s.integer,
   /** The number of messages with entries that the follower has not answered yet. */
-  inflightMessages: integer,
+  inflightMessages: s.integer,
   /** Whole milliseconds since its last answer. Undefined if there was none in this term. */
-  lastContactMs: orUndefined(integer)
+  lastContactMs: s.orUndefined(s.integer)
 }
 /** The state of a follower, as its leader knows it. */
-export interface RaftFollower extends Shape<typeof raftFollower> {}
-const followerCodec: Codec<RaftFollower> = object('raft.followers', raftFollower)
+export interface RaftFollower extends s.Shape<typeof raftFollower> {}
+const followerCodec: Codec<RaftFollower> = s.object('raft.followers', raftFollower)
 
 const raftCommits = {
-  count: integer,
+  count: s.integer,
   /** The sum of the times from the proposal of each change until the peer has applied it. */
-  totalMs: { ...integer, encode: Math.round }
+  totalMs: { ...s.integer, encode: Math.round }
 }
 /** Changes that a peer has proposed as the leader, since its start. */
-export interface RaftCommits extends Shape<typeof raftCommits> {}
-const commitsCodec: Codec<RaftCommits> = object('raft.commits', raftCommits)
+export interface RaftCommits extends s.Shape<typeof raftCommits> {}
+const commitsCodec: Codec<RaftCommits> = s.object('raft.commits', raftCommits)
 
 const raftPeer = {
-  id: peerId,
-  peername: text,
+  id: s.peerId,
+  peername: s.text,
   /** Not empty if the peer did not answer. Then only `voice` is known, from the peer that handles the request. */
-  error: text,
-  role: oneOf<RaftRole>(raftRoles),
-  voice: oneOf<RaftVoice>(raftVoices),
-  term: integer,
+  error: s.text,
+  role: s.oneOf<RaftRole>(raftRoles),
+  voice: s.oneOf<RaftVoice>(raftVoices),
+  term: s.integer,
   /** The leader that this peer knows. */
-  leader: omitEmpty(unlessBlank(peerId)),
+  leader: s.omitEmpty(s.unlessBlank(s.peerId)),
   /** The log begins after this index. */
-  baseIndex: integer,
-  lastIndex: integer,
+  baseIndex: s.integer,
+  lastIndex: s.integer,
   /** The last entry on its disk. */
-  durableIndex: integer,
-  commitIndex: integer,
+  durableIndex: s.integer,
+  commitIndex: s.integer,
   /** The last entry that was applied to its pinset. */
-  appliedIndex: integer,
-  voters: strings(peerId),
-  learners: strings(peerId),
+  appliedIndex: s.integer,
+  voters: s.strings(s.peerId),
+  learners: s.strings(s.peerId),
   /** The voters of the configuration that the current change replaces. */
-  outgoing: strings(peerId),
+  outgoing: s.strings(s.peerId),
   /** Empty unless this peer is the leader. */
-  followers: list(followerCodec),
+  followers: s.list(followerCodec),
   /** Further information as text, such as `level: 2`, in order. */
-  notes: strings(),
+  notes: s.strings(),
   /** Undefined if the peer did not answer or runs an older version. */
-  commits: optional(orUndefined(commitsCodec))
+  commits: s.optional(s.orUndefined(commitsCodec))
 }
 /** The Raft state of one peer, as the peer reports it. */
-export interface RaftPeer extends Shape<typeof raftPeer> {}
-export const raftPeerCodec: Codec<RaftPeer> = object('raft', raftPeer)
+export interface RaftPeer extends s.Shape<typeof raftPeer> {}
+export const raftPeerCodec: Codec<RaftPeer> = s.object('raft', raftPeer)
 
-const raftLeader = { leader: peerId }
+const raftLeader = { leader: s.peerId }
 /** The leader after a transfer of leadership. */
-export interface RaftLeader extends Shape<typeof raftLeader> {}
-export const raftLeaderCodec: Codec<RaftLeader> = object('transfer', raftLeader)
+export interface RaftLeader extends s.Shape<typeof raftLeader> {}
+export const raftLeaderCodec: Codec<RaftLeader> = s.object('transfer', raftLeader)

@@ -2,12 +2,12 @@
  * Declares an object of the API once. Its TypeScript type, its JSON, the checks of received JSON and its schema follow from the declaration:
  *
  *     const stalledPin = {
- *       cid,
- *       idleMs: integer,                      // "idle_ms" in JSON
- *       sinceMs: named('since', time)
+ *       cid: s.cid,
+ *       idleMs: s.integer,                    // "idle_ms" in JSON
+ *       sinceMs: s.named('since', s.time)
  *     }
- *     export interface StalledPin extends Shape<typeof stalledPin> {}
- *     export const stalledPinCodec: Codec<StalledPin> = object('stalled pin', stalledPin)
+ *     export interface StalledPin extends s.Shape<typeof stalledPin> {}
+ *     export const stalledPinCodec: Codec<StalledPin> = s.object('stalled pin', stalledPin)
  *
  * A comment on a field becomes that of the property. Members are written in the order of the declaration. Like Go, the readers accept null and
  * missing members as the zero value, ignore unknown members, and refuse a member of the wrong type.

@@ -6,49 +6,29 @@
 
 import { type Codec, encodeJson, mapToJson, readObject, writeString } from './json.ts'
 import { metadata } from './pin-codec.ts'
-import {
-  boolean,
-  cid,
-  converted,
-  type Field,
-  integer,
-  map,
-  multiaddr,
-  named,
-  object,
-  omitEmpty,
-  oneOf,
-  optional,
-  orUndefined,
-  peerId,
-  type Shape,
-  strings,
-  text,
-  time,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 import { parseStatus, trackerStatuses } from './status.ts'
 import { formatTime } from './times.ts'
 import type { CidString, MultiaddrString, PeerIdString, StatusCounts, StoringCopies } from './types.ts'
 
 const pinInfoShort = {
-  peername: text,
-  ipfsPeerId: omitEmpty(unlessBlank(peerId)),
-  ipfsPeerAddresses: omitEmpty(strings(multiaddr)),
-  status: converted(text, parseStatus),
-  timestampMs: named('timestamp', time),
+  peername: s.text,
+  ipfsPeerId: s.omitEmpty(s.unlessBlank(s.peerId)),
+  ipfsPeerAddresses: s.omitEmpty(s.strings(s.multiaddr)),
+  status: s.converted(s.text, parseStatus),
+  timestampMs: s.named('timestamp', s.time),
   /** The cause of the problem. Empty if there is none. */
-  error: text,
+  error: s.text,
   /** What happens next, when, and what the user can do, as a text for users. Empty for `pinned`. */
-  next: omitEmpty(text),
-  attemptCount: integer,
-  priorityPin: boolean,
+  next: s.omitEmpty(s.text),
+  attemptCount: s.integer,
+  priorityPin: s.boolean,
   /** Set if the peer only stores. The cluster cannot check what it says of its copy. */
-  storing: optional(orUndefined(oneOf<StoringCopies>(['counted', 'uncounted'], 'uncounted')))
+  storing: s.optional(s.orUndefined(s.oneOf<StoringCopies>(['counted', 'uncounted'], 'uncounted')))
 }
 /** The copy of a pin on one peer, as part of a `GlobalPinInfo`. */
-export interface PinInfoShort extends Shape<typeof pinInfoShort> {}
-export const pinInfoShortCodec: Codec<PinInfoShort> = object('status.peer_map', pinInfoShort)
+export interface PinInfoShort extends s.Shape<typeof pinInfoShort> {}
+export const pinInfoShortCodec: Codec<PinInfoShort> = s.object('status.peer_map', pinInfoShort)
 
 /** The copy of a pin on one peer, together with the CID and name of the pin. */
 export interface PinInfo extends PinInfoShort {
@@ -62,15 +42,15 @@ export interface PinInfo extends PinInfoShort {
 }
 
 const globalPinInfo = {
-  cid,
-  name: text,
-  allocations: strings(peerId),
-  origins: strings(multiaddr),
-  createdMs: named('created', time),
+  cid: s.cid,
+  name: s.text,
+  allocations: s.strings(s.peerId),
+  origins: s.strings(s.multiaddr),
+  createdMs: s.named('created', s.time),
   metadata,
-  peerMap: map(pinInfoShortCodec)
+  peerMap: s.map(pinInfoShortCodec)
 }
-export interface GlobalPinInfo extends Shape<typeof globalPinInfo> {}
+export interface GlobalPinInfo extends s.Shape<typeof globalPinInfo> {}
 
 /** The text of a copy around its time. Thousands of copies in a list differ only in the time. */
 interface CopyText {
@@ -104,7 +84,7 @@ function copyText(info: PinInfoShort): string {
 }
 
 export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
-  ...object('status', globalPinInfo),
+  ...s.object('status', globalPinInfo),
 
   encodeLine: (info) => {
     let copies = ''
@@ -122,31 +102,31 @@ export const globalPinInfoCodec: Codec<GlobalPinInfo> = {
 }
 
 /** The reader leaves out the statuses of later releases. */
-const copies: Field<StatusCounts> = {
-  ...(map(integer) as Field<StatusCounts>),
+const copies: s.Field<StatusCounts> = {
+  ...(s.map(s.integer) as s.Field<StatusCounts>),
   decode(json, at) {
     const counts = readObject(json ?? {}, at)
     const known = trackerStatuses.filter((status) => counts[status] !== undefined)
-    return Object.fromEntries(known.map((status) => [status, integer.decode(counts[status], `${at}.${status}`)]))
+    return Object.fromEntries(known.map((status) => [status, s.integer.decode(counts[status], `${at}.${status}`)]))
   }
 }
 
 const peerStatusCount = {
-  peername: text,
+  peername: s.text,
   copies,
   /** Why the copies of this peer are unknown. Otherwise empty. */
-  error: text
+  error: s.text
 }
-export interface PeerStatusCount extends Shape<typeof peerStatusCount> {}
-const peerStatusCountCodec: Codec<PeerStatusCount> = object('count.peer_map', peerStatusCount)
+export interface PeerStatusCount extends s.Shape<typeof peerStatusCount> {}
+const peerStatusCountCodec: Codec<PeerStatusCount> = s.object('count.peer_map', peerStatusCount)
 
 const globalStatusCount = {
   /** The number of pins in the pinset. */
-  pins: integer,
+  pins: s.integer,
   /** The sum over all peers that answered. */
   copies,
-  peerMap: map(peerStatusCountCodec)
+  peerMap: s.map(peerStatusCountCodec)
 }
 /** The number of copies in each state, over the whole cluster. */
-export interface GlobalStatusCount extends Shape<typeof globalStatusCount> {}
-export const globalStatusCountCodec: Codec<GlobalStatusCount> = object('count', globalStatusCount)
+export interface GlobalStatusCount extends s.Shape<typeof globalStatusCount> {}
+export const globalStatusCountCodec: Codec<GlobalStatusCount> = s.object('count', globalStatusCount)

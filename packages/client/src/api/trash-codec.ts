@@ -5,51 +5,39 @@ import { parseCid } from './identifiers.ts'
 import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
 import { booleanParameter, listParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
-import {
-  boolean,
-  cid,
-  named,
-  object,
-  omitEmpty,
-  oneOf,
-  orUndefined,
-  type Shape,
-  text,
-  time,
-  timeOrNever
-} from './shape.ts'
+import * as s from './shape.ts'
 import { formatTime, parseTime } from './times.ts'
 import type { CidString } from './types.ts'
 
 const removedPin = {
   /** As it was when it was removed. */
   pin: pinCodec,
-  removedAtMs: named('removed_at', time),
+  removedAtMs: s.named('removed_at', s.time),
   /** A user, `token <name>`, a datacenter or an address. The cluster itself is `expiry`, `mirror` or `state import`. */
-  by: text,
+  by: s.text,
   /** The peers keep the content until then. Undefined without `cluster.keep_removed`. */
-  keptUntilMs: named('kept_until', orUndefined(timeOrNever))
+  keptUntilMs: s.named('kept_until', s.orUndefined(s.timeOrNever))
 }
 /** A pin in the trash. */
-export interface RemovedPin extends Shape<typeof removedPin> {}
-export const removedPinCodec: Codec<RemovedPin> = object('removed pin', removedPin)
+export interface RemovedPin extends s.Shape<typeof removedPin> {}
+export const removedPinCodec: Codec<RemovedPin> = s.object('removed pin', removedPin)
 
 /** `present`: a peer has all blocks. `collected`: no peer has all of them. `unknown`: a holder did not answer, or not in time. */
 export const contentStates = ['present', 'collected', 'unknown'] as const
 export type ContentState = (typeof contentStates)[number]
 
 const trashOutcome = {
-  cid,
-  name: text,
-  content: oneOf<ContentState>(contentStates, 'unknown'),
+  cid: s.cid,
+  name: s.text,
+  content: s.oneOf<ContentState>(contentStates, 'unknown'),
   /** The pin came back without its expiry, because that had passed. */
-  hadExpired: boolean,
+  hadExpired: s.boolean,
   /** Why the pin was not restored; empty if it was. */
-  error: omitEmpty(text)
+  error: s.omitEmpty(s.text)
 }
 /** The result of restoring one pin. */
-export interface TrashOutcome extends Shape<typeof trashOutcome> {}
-export const trashOutcomeCodec: Codec<TrashOutcome> = object('restored pin', trashOutcome)
+export interface TrashOutcome extends s.Shape<typeof trashOutcome> {}
+export const trashOutcomeCodec: Codec<TrashOutcome> = s.object('restored pin', trashOutcome)
 
 /** Selects the removed pins that meet all conditions. */
 export interface TrashSelection {

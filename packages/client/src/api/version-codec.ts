@@ -5,63 +5,50 @@ import type { Codec } from './json.ts'
 import type { PinOptions } from './pin-codec.ts'
 import { readPinOptions, writePinOptions } from './pin-options.ts'
 import { integerParameter, type QueryCodec, textParameter } from './query.ts'
-import {
-  boolean,
-  cid,
-  integer,
-  list,
-  named,
-  object,
-  omissible,
-  omitEmpty,
-  type Shape,
-  text,
-  time,
-  unlessBlank
-} from './shape.ts'
+import * as s from './shape.ts'
 
 export const versionLimits = { defaultKeep: 5, keep: 100 } as const
 
 const nameVersion = {
   /** Counts from 1. */
-  number: integer,
-  cid,
-  publishedAtMs: named('published_at', time),
+  number: s.integer,
+  cid: s.cid,
+  publishedAtMs: s.named('published_at', s.time),
   /** Who has published it. */
-  by: text,
+  by: s.text,
   /** Whether the name points to it. */
-  isCurrent: named('current', boolean)
+  isCurrent: s.named('current', s.boolean)
 }
-export interface NameVersion extends Shape<typeof nameVersion> {}
-const nameVersionCodec: Codec<NameVersion> = object('versions', nameVersion)
+export interface NameVersion extends s.Shape<typeof nameVersion> {}
+const nameVersionCodec: Codec<NameVersion> = s.object('versions', nameVersion)
 
 const nameVersions = {
-  name: text,
+  name: s.text,
   /** The name below `/ipns/`. */
-  key: text,
+  key: s.text,
   /** How many versions stay pinned. */
-  keep: integer,
+  keep: s.integer,
   /** The newest first. */
-  versions: list(nameVersionCodec),
+  versions: s.list(nameVersionCodec),
   /** Content that is pinned for this name, and was not published yet. */
-  pending: list(object('versions', { cid, sinceMs: named('since', time) }))
+  pending: s.list(s.object('versions', { cid: s.cid, sinceMs: s.named('since', s.time) }))
 }
-export interface NameVersions extends Shape<typeof nameVersions> {}
-export const nameVersionsCodec: Codec<NameVersions> = object('versions', nameVersions)
+export interface NameVersions extends s.Shape<typeof nameVersions> {}
+export const nameVersionsCodec: Codec<NameVersions> = s.object('versions', nameVersions)
 
 const follow = {
   /** `/ipns/…` */
-  path: text,
+  path: s.text,
   /** The content that is pinned for it. */
-  cid,
-  sinceMs: named('since', time),
+  cid: s.cid,
+  sinceMs: s.named('since', s.time),
   /** The successor, while it waits for its copies. */
-  next: omissible(unlessBlank(cid)),
+  next: s.omissible(s.unlessBlank(s.cid)),
   /** Why the pin may be out of date. Empty if the last check has succeeded. */
-  error: omitEmpty(text)
+  error: s.omitEmpty(s.text)
 }
-export interface Follow extends Shape<typeof follow> {}
-export const followCodec: Codec<Follow> = object('follow', follow)
+export interface Follow extends s.Shape<typeof follow> {}
+export const followCodec: Codec<Follow> = s.object('follow', follow)
 
 export interface PublishVersionQuery {
   /** 0: as many as before. */

@@ -1,17 +1,5 @@
 import type { Codec } from './json.ts'
-import {
-  converted,
-  type Field,
-  integer,
-  named,
-  object,
-  omitEmpty,
-  optional,
-  type Shape,
-  text,
-  time,
-  timeOrNever
-} from './shape.ts'
+import * as s from './shape.ts'
 
 /**
  * - `working`: a run is in progress.
@@ -24,17 +12,17 @@ import {
 const workerStates = ['working', 'idle', 'failing', 'standby', 'off', 'unknown'] as const
 
 const workerStatus = {
-  name: text,
-  state: converted(text, (found) => workerStates.find((known) => known === found) ?? 'unknown'),
+  name: s.text,
+  state: s.converted(s.text, (found) => workerStates.find((known) => known === found) ?? 'unknown'),
   /** What it does or waits for, in words. May be empty. */
-  detail: omitEmpty(text),
+  detail: s.omitEmpty(s.text),
   /** Of the current run, or else of the last one. `total` is missing if it is not known. */
-  progress: optional(object('worker.progress', { done: integer, total: optional(integer), unit: text })),
+  progress: s.optional(s.object('worker.progress', { done: s.integer, total: s.optional(s.integer), unit: s.text })),
   /** When a run last succeeded. */
-  finishedAtMs: named('finished_at', optional(timeOrNever as Field<number>)),
+  finishedAtMs: s.named('finished_at', s.optional(s.timeOrNever as s.Field<number>)),
   /** It stays after a later run has succeeded. */
-  lastError: optional(object('worker.last_error', { message: text, atMs: named('at', time) }))
+  lastError: s.optional(s.object('worker.last_error', { message: s.text, atMs: s.named('at', s.time) }))
 }
 /** Times are milliseconds since the Unix epoch. */
-export interface WorkerStatus extends Shape<typeof workerStatus> {}
-export const workerCodec: Codec<WorkerStatus> = object('worker', workerStatus)
+export interface WorkerStatus extends s.Shape<typeof workerStatus> {}
+export const workerCodec: Codec<WorkerStatus> = s.object('worker', workerStatus)

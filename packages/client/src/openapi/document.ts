@@ -24,7 +24,7 @@ const ofType = (type: string, ...names: string[]) => Object.fromEntries(names.ma
 /** The parameters that are not text, in the queries that `queryOf` has not made. */
 const parameterTypes: Readonly<Record<string, string>> = {
   ...ofType('integer', 'replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'),
-  ...ofType('boolean', 'allow-incomplete', 'all', 'collect-unknown', 'local', 'partial', 'protected'),
+  ...ofType('boolean', 'all', 'collect-unknown', 'local', 'protected'),
   ...ofType('boolean', 'raw-leaves', 'wrap-with-directory', 'progress', 'stream-channels', 'no-pin', 'shard')
 }
 

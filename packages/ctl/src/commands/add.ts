@@ -13,7 +13,7 @@ import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
-import { pinFlags, readPinFlags, readWaitTimeout, waitForCopies } from '../pin-flags.ts'
+import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
 import { measureSources, openSources } from '../sources.ts'
 
@@ -61,12 +61,7 @@ export const add: Command = {
     ...pinFlags,
     'no-pin': { type: 'boolean', describe: 'Store the blocks without pinning them' },
     wait: { type: 'boolean', describe: 'Wait until enough peers have pinned the content' },
-    'wait-timeout': {
-      alias: 'wt',
-      type: 'string',
-      default: '0s',
-      describe: 'With --wait: stop waiting after this time. 0s: no limit'
-    },
+    'wait-timeout': waitFlags['wait-timeout'] as object,
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
     layout: { type: 'string', default: '', describe: 'Layout of the DAG: balanced or trickle' },

@@ -34,7 +34,6 @@ export const backupRoutes = {
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
     query: partialQuery,
-    parameters: ['partial'],
     body: extraCodec,
     maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec),
@@ -62,7 +61,6 @@ export const backupRoutes = {
   backupRestore: route('POST', '/backup/pins', {
     role: 'admin',
     query: restoreQuery,
-    parameters: ['allow-incomplete'],
     body: 'frames',
     answer: streamOf(restoredPinCodec),
     meaning: 'Stores the blocks of the body, restores its pins, and waits for their copies.'

@@ -6,7 +6,7 @@ import type { Codec } from '../json.ts'
 import type { Pin } from '../pin-codec.ts'
 import { pinCodec } from '../pin-codec.ts'
 import { listParameter, type QueryCodec } from '../query.ts'
-import { integer, list, named, nullable, object, omissible, orUndefined, peerId, text, unlessBlank } from '../shape.ts'
+import * as s from '../shape.ts'
 import type { CidString, PeerIdString } from '../types.ts'
 import { objectOf, route, streamOf } from './declare.ts'
 import { type AllocationsQuery, allocationsQuery } from './parameters.ts'
@@ -62,16 +62,16 @@ const sizesQuery: QueryCodec<SizesQuery> = {
 
 const largestQuery = queryOf({ limit: queryInteger('limit', DEFAULT_LARGEST, 1, sizeLimits.largest) })
 
-export const sizedPinCodec: Codec<SizedPin> = object('sized pin', {
+export const sizedPinCodec: Codec<SizedPin> = s.object('sized pin', {
   pin: pinCodec,
-  bytes: named('size', nullable(orUndefined(integer))),
-  reportedBy: omissible(unlessBlank(peerId))
+  bytes: s.named('size', s.nullable(s.orUndefined(s.integer))),
+  reportedBy: s.omissible(s.unlessBlank(s.peerId))
 })
 
-const largestPinsCodec: Codec<LargestPins> = object('largest pins', {
-  pins: list(sizedPinCodec),
-  reported: list(sizedPinCodec),
-  gaps: list(object('gap', { peer: peerId, peername: text, reason: text }))
+const largestPinsCodec: Codec<LargestPins> = s.object('largest pins', {
+  pins: s.list(sizedPinCodec),
+  reported: s.list(sizedPinCodec),
+  gaps: s.list(s.object('gap', { peer: s.peerId, peername: s.text, reason: s.text }))
 })
 
 export const sizeRoutes = {
