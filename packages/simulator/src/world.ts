@@ -3,25 +3,14 @@
  * nothing, and a run depends only on its seed. Events are pooled, because an hour of virtual time has millions.
  */
 
-/** The kinds of events. The run's `dispatch` passes each event to the part that handles its kind. */
+/** The kinds of events. Only the frequent ones have a kind of their own, which saves a closure for each. */
 export const EventKind = {
   tick: 1,
   deliver: 2,
   diskDone: 3,
   applyDone: 4,
-  flushDone: 5,
-  snapshotDone: 6,
-  fetchDone: 7,
-  resume: 8,
-  restart: 9,
-  nemesis: 10,
-  workload: 11,
-  peerHint: 12,
-  inspect: 13,
-  heal: 14,
-  strike: 15,
   /** The payload is a function to be called. */
-  call: 16
+  call: 5
 } as const
 export type EventKind = (typeof EventKind)[keyof typeof EventKind]
 
@@ -67,6 +56,11 @@ export class World {
       event.payload = payload
     }
     this.#add(this.nowUs + delayUs, event)
+  }
+
+  /** Schedules an event of the kind `call`. */
+  after(delayUs: number, happen: () => void): void {
+    this.schedule(delayUs, EventKind.call, -1, 0, 0, happen)
   }
 
   /** Dispatches events until none is left before `untilUs`, and then sets the time to `untilUs`. Stops early if `dispatch` returns false. */

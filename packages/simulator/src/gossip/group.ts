@@ -251,7 +251,7 @@ export class GossipGroup {
   /** Calls a function after some time, unless the process of the node has ended by then. */
   after(ms: number, index: number, run: () => void): void {
     const { boot } = this.#node(index)
-    this.#world.schedule(Math.round(ms * 1000), EventKind.call, 0, 0, 0, () => {
+    this.#world.after(Math.round(ms * 1000), () => {
       if (this.#node(index).boot === boot) run()
     })
   }
@@ -441,7 +441,7 @@ export class GossipGroup {
     this.#dialling.add(pair)
     const { boot } = from
     const delayUs = waitUs + DIAL_MESSAGES * this.#farUs(from, to) + MIN_DIAL_US + this.#prng.exponential(MEAN_DIAL_US)
-    this.#world.schedule(delayUs, EventKind.call, 0, 0, 0, () => {
+    this.#world.after(delayUs, () => {
       this.#dialling.delete(pair)
       if (from.boot !== boot || from.state === 'ended') {
         if (to.wanted.has(from.peerId)) this.#dial(to, from.peerId, 0)

@@ -4,8 +4,13 @@
  */
 
 import type { CoreStatus, Health, NodeId } from '../../../raft/src/core/types.ts'
+import type { Network } from '../network.ts'
+import type { World } from '../world.ts'
+import type { History } from './history.ts'
+import type { Panel } from './judges/panel.ts'
 import type { NodeView } from './judges/view.ts'
 import type { Settle } from './outcome.ts'
+import type { SwarmProfile } from './swarm.ts'
 
 /** The requests of clients and of the nemesis. */
 interface ActorRequests {
@@ -34,7 +39,19 @@ export interface SimActor {
   resume(): void
   /** Undefined while the node is not running, or is still starting. */
   status(): CoreStatus | undefined
+  /** Tells the node that its connection to a peer has opened or closed, unless it has restarted since `boot`. */
+  peerHint(boot: number, peer: NodeId, up: boolean): void
   readonly requests: ActorRequests
   /** Sets the health that the node reports from now on. Only some kinds of nodes have this. */
   setHealth?(health: Health): void
+}
+
+/** What workload, nemesis and liveness phase act on. */
+export interface Stage {
+  readonly world: World
+  readonly network: Network<never>
+  readonly history: History
+  readonly panel: Panel
+  readonly nodes: readonly SimActor[]
+  readonly profile: SwarmProfile
 }

@@ -113,7 +113,7 @@ export class SimApplier {
   }
 
   finishApply(): void {
-    const { world, history, panel } = this.#around
+    const { history, panel } = this.#around
     const batch = this.#queue.splice(0, this.#applying)
     this.#applying = 0
     // While this batch was being applied, a snapshot may have replaced the state and emptied the queue.
@@ -133,7 +133,7 @@ export class SimApplier {
       const broken = this.#breaksNow() || this.state.broken === true
       this.state = { index, digest, registers, broken }
       this.#node.view.broken = broken
-      history.note(world.nowUs, TraceCode.applied, this.#node.slot, index, digest, undefined)
+      history.note(TraceCode.applied, this.#node.slot, index, digest)
       panel.stateStands(this.#node.view, this.state)
       this.#settleProposals(batch)
       this.#refused.clear()
@@ -205,7 +205,7 @@ export class SimApplier {
 
   /** @param batch - the entries that were just applied. Undefined if a snapshot replaced the state. */
   #settleProposals(batch: readonly Entry[] | undefined): void {
-    const { panel, history, world } = this.#around
+    const { panel, history } = this.#around
     if (!this.#proposals.some(({ last }) => last <= this.state.index)) return
     const waiting: PendingProposal[] = []
     const reached: PendingProposal[] = []
@@ -217,7 +217,7 @@ export class SimApplier {
       if (entry === undefined) settle({ type: 'unknown' })
       else if (entry.term !== term) settle({ type: 'lost' })
       else {
-        history.note(world.nowUs, TraceCode.acknowledged, slot, last, term, undefined)
+        history.note(TraceCode.acknowledged, slot, last, term)
         panel.promises.acknowledged(slot, last, entry.chain)
         settle(this.#refused.has(last) ? { type: 'expired' } : { type: 'acknowledged', index: last, term })
       }
@@ -245,15 +245,21 @@ export class SimApplier {
   }
 
   #maybeFlush(): void {
-    const { world, profile } = this.#around
+    const { profile } = this.#around
     if (this.#flushing || this.state.index - this.#flushedIndex < profile.node.flushEveryEntries) return
     this.#flushing = true
     this.#flushedIndex = this.state.index
     const delayUs = 1 + this.#prng.exponential(profile.disk.meanWriteUs)
-    world.schedule(delayUs, EventKind.flushDone, this.#node.slot, this.#node.boot, 0, this.stored())
+    const flushed = this.stored()
+    this.#node.after(delayUs, () => {
+      const { image } = this.#node.disk
+      // The flush reaches the disk even if the process is paused, unless a snapshot has replaced the state.
+      if (flushed.index > image.state.index) image.state = flushed
+      this.#node.whenAwake(() => this.#finishFlush(flushed.index))
+    })
   }
 
-  finishFlush(index: Index): void {
+  #finishFlush(index: Index): void {
     this.#flushing = false
     this.#node.step({ type: 'compactable', index })
     this.#maybeFlush()

@@ -6,6 +6,7 @@
  */
 
 import type { Message } from '../../../raft/src/core/messages.ts'
+import type { World } from '../world.ts'
 
 /** The kinds of events in the trace. */
 export const TraceCode = {
@@ -115,15 +116,21 @@ export class History {
   readonly #firsts = new Float64Array(KEPT)
   readonly #seconds = new Float64Array(KEPT)
   readonly #notes: unknown[] = new Array<unknown>(KEPT)
+  readonly #world: World
+
+  constructor(world: World) {
+    this.#world = world
+  }
 
   /**
-   * Records one event.
+   * Records one event, at the present time.
    *
    * @param slot - the node, or -1 if the event concerns none
    * @param a - hashed and shown, like `b`
    * @param note - a message or a text. Shown, but not hashed.
    */
-  note(timeUs: number, code: TraceCode, slot: number, a: number, b: number, note: unknown): void {
+  note(code: TraceCode, slot: number, a: number, b: number, note?: unknown): void {
+    const timeUs = this.#world.nowUs
     let low = Math.imul(this.#low ^ (timeUs | 0), 0x0100_0193)
     low = Math.imul(low ^ (code | (slot << 8)), 0x0100_0193)
     low = Math.imul(low ^ (a | 0), 0x0100_0193)

@@ -6,11 +6,8 @@
 import { LONGEST_RETRY_TIMEOUTS } from '../../../raft/src/core/fitness.ts'
 import { membersOf } from '../../../raft/src/core/members.ts'
 import type { CoreStatus, Index, Term } from '../../../raft/src/core/types.ts'
-import type { Network } from '../network.ts'
 import { Violation } from '../violation.ts'
-import { EventKind, type World } from '../world.ts'
-import type { SimActor } from './actor.ts'
-import type { Panel } from './judges/panel.ts'
+import type { SimActor, Stage } from './actor.ts'
 import type { Nemesis } from './nemesis.ts'
 import { SLOWEST_WRITE_US } from './node.ts'
 import type { Outcome } from './outcome.ts'
@@ -23,12 +20,7 @@ const INSPECT_EVERY_US = 50_000
 /** Several times the number of writes after which the nodes compare their states. */
 const MAX_EXTRA_WRITES = 64
 
-export interface LivenessComponents {
-  readonly world: World
-  readonly network: Network<never>
-  readonly panel: Panel
-  readonly nodes: readonly SimActor[]
-  readonly profile: SwarmProfile
+export interface LivenessComponents extends Stage {
   /** The profile that the nodes use. */
   readonly around: { profile: SwarmProfile }
   readonly nemesis: Nemesis
@@ -67,11 +59,11 @@ export class LivenessPhase {
     workload.stop()
     nemesis.stop()
     this.#progressUs = world.nowUs
-    world.schedule(INSPECT_EVERY_US, EventKind.inspect, -1, 0, 0, undefined)
+    world.after(INSPECT_EVERY_US, () => this.#inspect())
   }
 
   /** Checks all nodes, and ends the run when the group has recovered. */
-  inspect(): void {
+  #inspect(): void {
     const { world, nodes, panel } = this.#c
     const statuses = nodes.map((node) => {
       const status = node.status()
@@ -110,7 +102,7 @@ export class LivenessPhase {
     ) {
       throw new Violation('liveness', this.#complaint(statuses, leader))
     }
-    world.schedule(INSPECT_EVERY_US, EventKind.inspect, -1, 0, 0, undefined)
+    world.after(INSPECT_EVERY_US, () => this.#inspect())
   }
 
   /**

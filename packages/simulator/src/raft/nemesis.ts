@@ -2,22 +2,16 @@
  * Injects the faults that come from outside a node: crashes, pauses, network partitions, membership changes, transfers of leadership, and faults
  * aimed at a new leader. The profile of the seed says which are on, and how often. Each kind has its own random generator.
  *
- * `simulate.ts` passes it events. It acts on nodes and network, and does not know the judges.
+ * It acts on nodes and network, and does not know the judges.
  */
 
 import { membersOf } from '../../../raft/src/core/members.ts'
 import type { ClusterConfig, Health, NodeId } from '../../../raft/src/core/types.ts'
-import type { Network } from '../network.ts'
 import type { Prng } from '../prng.ts'
-import { EventKind, type World } from '../world.ts'
-import type { SimActor } from './actor.ts'
-import { type History, TraceCode } from './history.ts'
-import type { Panel } from './judges/panel.ts'
+import type { SimActor, Stage } from './actor.ts'
+import { TraceCode } from './history.ts'
 import { Overload } from './overload.ts'
 import type { ElectionStage } from './surroundings.ts'
-import type { SwarmProfile } from './swarm.ts'
-
-const Fault = { crash: 0, pause: 1, partition: 2, churn: 3, transfer: 4, churnAtOnce: 5, health: 6 } as const
 
 const HEALTHS: readonly Health[] = ['good', 'good', 'degraded', 'unfit']
 
@@ -31,15 +25,11 @@ export interface NemesisStats {
   diskFailures: number
 }
 
-export interface NemesisComponents {
-  readonly world: World
-  readonly network: Network<never>
-  readonly history: History
-  readonly panel: Panel
-  readonly nodes: readonly SimActor[]
-  readonly profile: SwarmProfile
+export interface NemesisComponents extends Stage {
   /** A leader was isolated, and its clients do not know it yet. */
   readonly onLeaderCut?: (slot: number) => void
+  /** The time for which a node was to stay down is over. */
+  readonly onRestart?: (slot: number) => void
 }
 
 export class Nemesis {
@@ -52,13 +42,8 @@ export class Nemesis {
     strikes: 0,
     diskFailures: 0
   }
-  readonly #world: World
-  readonly #network: Network<never>
-  readonly #history: History
-  readonly #panel: Panel
-  readonly #nodes: readonly SimActor[]
-  readonly #profile: SwarmProfile
-  readonly #prngs: readonly Prng[]
+  readonly #c: NemesisComponents
+  readonly #prng: Prng
   readonly #strikes: Prng
   readonly #hints: Prng
   readonly #churnAtOnce: Prng
@@ -66,23 +51,15 @@ export class Nemesis {
   readonly #healths: Prng
   readonly #insistence: Prng
   readonly #overload: Overload
-  readonly #onLeaderCut: ((slot: number) => void) | undefined
   /** The approximate time from a decision of one node until it is durable on another. */
   readonly #hopUs: number
-  readonly #everyUs: readonly number[]
   #stopped = false
   /** Counts the partitions, so that the end of an earlier one can be ignored. */
   #cut = 0
 
   constructor(components: NemesisComponents, prng: Prng) {
-    this.#world = components.world
-    this.#network = components.network
-    this.#history = components.history
-    this.#panel = components.panel
-    this.#nodes = components.nodes
-    this.#profile = components.profile
-    const { nemesis } = components.profile
-    this.#prngs = ['crash', 'pause', 'partition', 'churn', 'transfer'].map((label) => prng.fork(label))
+    this.#c = components
+    this.#prng = prng
     this.#strikes = prng.fork('strikes')
     this.#hints = prng.fork('hints')
     this.#churnAtOnce = prng.fork('churn at once')
@@ -90,73 +67,54 @@ export class Nemesis {
     this.#healths = prng.fork('health')
     this.#insistence = prng.fork('insistence')
     this.#overload = new Overload(components, prng.fork('overload'))
-    this.#onLeaderCut = components.onLeaderCut
     const { network, disk } = components.profile
     this.#hopUs = network.minDelayUs + network.meanDelayUs + disk.minWriteUs + disk.meanWriteUs
-    this.#everyUs = [
-      nemesis.crashEveryUs,
-      nemesis.pauseEveryUs,
-      nemesis.partitionEveryUs,
-      nemesis.churnEveryUs,
-      nemesis.transferEveryUs
-    ]
   }
 
   start(): void {
-    for (let fault = 0; fault < this.#everyUs.length; fault++) this.#scheduleNext(fault)
-    this.#scheduleHealth()
+    const { nemesis, traits } = this.#c.profile
+    this.#repeat(nemesis.crashEveryUs, this.#prng.fork('crash'), (prng) => this.#crashSome(prng))
+    this.#repeat(nemesis.pauseEveryUs, this.#prng.fork('pause'), (prng) => this.#pause(prng.pick(this.#c.nodes), prng))
+    this.#repeat(nemesis.partitionEveryUs, this.#prng.fork('partition'), (prng) => this.#partition(prng))
+    this.#repeat(nemesis.churnEveryUs, this.#prng.fork('churn'), (prng) =>
+      this.#askForChange(this.#chooseTarget(prng), prng, false)
+    )
+    this.#repeat(nemesis.transferEveryUs, this.#prng.fork('transfer'), (prng) => this.#transfer(prng))
+    this.#repeat(traits.healthEveryUs, this.#healths, () => this.#changeHealth())
     this.#overload.start()
-    if (this.#profile.traits.upgrade > 0) for (const node of this.#nodes) this.#announcePeers(node.slot)
+    for (const node of this.#c.nodes) this.opened(node.slot)
   }
 
-  #scheduleHealth(): void {
-    const mean = this.#profile.traits.healthEveryUs
-    if (mean === 0) return
-    this.#world.schedule(1 + this.#healths.exponential(mean), EventKind.nemesis, -1, Fault.health, 0, undefined)
+  /** Injects a fault of one kind again and again. A mean of 0 turns it off. */
+  #repeat(meanUs: number, prng: Prng, inject: (prng: Prng) => void): void {
+    if (meanUs === 0) return
+    this.#after(1 + prng.exponential(meanUs), () => {
+      inject(prng)
+      this.#repeat(meanUs, prng, inject)
+    })
+  }
+
+  #after(delayUs: number, happen: () => void): void {
+    this.#c.world.after(delayUs, () => {
+      if (!this.#stopped) happen()
+    })
   }
 
   /** A node takes part from now on, which may be later than its start. It has not been told about connections that were opened before. */
   opened(slot: number): void {
-    if (this.#profile.traits.upgrade > 0) this.#announcePeers(slot)
-  }
-
-  /** Tells the node about every other running node and its version. */
-  #announcePeers(slot: number): void {
-    for (const peer of this.#nodes) if (peer.slot !== slot && peer.up) this.#hint(slot, peer.slot, true)
+    if (this.#c.profile.traits.upgrade === 0) return
+    // Tells the node about every other running node and its version.
+    for (const peer of this.#c.nodes) if (peer.slot !== slot && peer.up) this.#hint(slot, peer.slot, true)
   }
 
   /** Changes the health of a node, usually that of the leader. */
   #changeHealth(): void {
-    const node = this.#healths.below(2) === 0 ? this.#chooseTarget(this.#healths) : this.#healths.pick(this.#nodes)
+    const node = this.#healths.below(2) === 0 ? this.#chooseTarget(this.#healths) : this.#healths.pick(this.#c.nodes)
     node.setHealth?.(this.#healths.pick(HEALTHS))
-    this.#scheduleHealth()
   }
 
-  #scheduleNext(fault: number): void {
-    const mean = this.#everyUs[fault] as number
-    if (mean === 0) return
-    const delayUs = 1 + (this.#prngs[fault] as Prng).exponential(mean)
-    this.#world.schedule(delayUs, EventKind.nemesis, -1, fault, 0, undefined)
-  }
-
-  /** Injects a fault of one kind. */
-  act(fault: number, slot: number): void {
-    if (this.#stopped) return
-    if (fault === Fault.health) {
-      this.#changeHealth()
-      return
-    }
-    if (fault === Fault.churnAtOnce) {
-      this.#askForChange(this.#nodes[slot] as SimActor, this.#churnAtOnce, this.#churnAtOnce.below(4) > 0)
-      return
-    }
-    const prng = this.#prngs[fault] as Prng
-    if (fault === Fault.crash) this.#crashSome(prng)
-    else if (fault === Fault.pause) this.#pause(prng.pick(this.#nodes), prng)
-    else if (fault === Fault.partition) this.#partition(prng)
-    else if (fault === Fault.churn) this.#askForChange(this.#chooseTarget(prng), prng, false)
-    else this.#transfer(prng)
-    this.#scheduleNext(fault)
+  #churn(slot: number): void {
+    this.#askForChange(this.#c.nodes[slot] as SimActor, this.#churnAtOnce, this.#churnAtOnce.below(4) > 0)
   }
 
   /** A group is most vulnerable during an election, after a change of leader, and until the first commit of a new leader. Injects faults then. */
@@ -167,31 +125,31 @@ export class Nemesis {
       return
     }
     this.#maybeStrike(slot)
-    if (stage !== 'leads' || !this.#churnAtOnce.chance(this.#profile.nemesis.churnAtElection)) return
+    if (stage !== 'leads' || !this.#churnAtOnce.chance(this.#c.profile.nemesis.churnAtElection)) return
     const delayUs = 1 + this.#churnAtOnce.below(1 + this.#churnAtOnce.pick([0, 0, 1]) * this.#hopUs)
-    this.#world.schedule(delayUs, EventKind.nemesis, slot, Fault.churnAtOnce, 0, undefined)
+    this.#after(delayUs, () => this.#churn(slot))
   }
 
   /** Sometimes crashes a voter that was just asked for its vote, and restarts it before the election is over. */
   #maybeCrashVoter(candidate: number): void {
-    if (!this.#strikes.chance(this.#profile.nemesis.strike)) return
-    const voter = this.#strikes.pick(this.#nodes)
+    if (!this.#strikes.chance(this.#c.profile.nemesis.strike)) return
+    const voter = this.#strikes.pick(this.#c.nodes)
     if (voter.slot === candidate) return
     const delayUs = 1 + this.#strikes.below(4 * this.#hopUs)
-    this.#world.schedule(delayUs, EventKind.strike, voter.slot, 1, 0, undefined)
+    this.#after(delayUs, () => this.#strike(voter.slot, true))
   }
 
   /** Often without any delay, so that the messages which the leader has just sent do not arrive. */
   #maybeStrike(slot: number): void {
-    if (!this.#strikes.chance(this.#profile.nemesis.strike)) return
+    if (!this.#strikes.chance(this.#c.profile.nemesis.strike)) return
     const delayUs = 1 + this.#strikes.below(1 + this.#strikes.pick([0, 0, 1, 3]) * this.#hopUs)
-    this.#world.schedule(delayUs, EventKind.strike, slot, 0, 0, undefined)
+    this.#after(delayUs, () => this.#strike(slot, false))
   }
 
   /** @param brief - crashes the node and restarts it at once */
-  strike(slot: number, brief: boolean): void {
-    const node = this.#nodes[slot] as SimActor
-    if (this.#stopped || !node.up) return
+  #strike(slot: number, brief: boolean): void {
+    const node = this.#c.nodes[slot] as SimActor
+    if (!node.up) return
     this.stats.strikes++
     if (brief) {
       this.#crash(node, this.#strikes, this.#hopUs)
@@ -207,82 +165,81 @@ export class Nemesis {
   stop(): void {
     this.#stopped = true
     this.#overload.stop()
-    this.#network.unblockAll()
-    this.#history.note(this.#world.nowUs, TraceCode.heal, -1, 0, 0, 'permanently')
-    for (const node of this.#nodes) {
+    this.#c.network.unblockAll()
+    this.#c.history.note(TraceCode.heal, -1, 0, 0, 'permanently')
+    for (const node of this.#c.nodes) {
       if (!node.up) node.start()
       else if (node.paused) node.resume()
-      for (const peer of this.#nodes) if (peer !== node) this.#hint(peer.slot, node.slot, true)
+      for (const peer of this.#c.nodes) if (peer !== node) this.#hint(peer.slot, node.slot, true)
     }
-    if (this.#profile.traits.healthEveryUs > 0) this.#makeLeaderUnfit()
+    if (this.#c.profile.traits.healthEveryUs > 0) this.#makeLeaderUnfit()
   }
 
   /** Makes the leader unfit and all others healthy, to check that another node takes over. */
   #makeLeaderUnfit(): void {
     const leader = this.#chooseTarget(this.#healths)
-    for (const node of this.#nodes) node.setHealth?.(node === leader ? 'unfit' : 'good')
+    for (const node of this.#c.nodes) node.setHealth?.(node === leader ? 'unfit' : 'good')
   }
 
   // ---- processes
 
   #crashSome(prng: Prng): void {
-    const victims = prng.chance(this.#profile.nemesis.massCrash) ? prng.between(2, this.#nodes.length) : 1
-    const order = prng.shuffle(this.#nodes.slice())
+    const victims = prng.chance(this.#c.profile.nemesis.massCrash) ? prng.between(2, this.#c.nodes.length) : 1
+    const order = prng.shuffle(this.#c.nodes.slice())
     for (const node of order.slice(0, victims)) this.#crash(node, prng)
   }
 
-  #crash(node: SimActor, prng: Prng, meanDownUs = this.#profile.nemesis.downUs): void {
+  #crash(node: SimActor, prng: Prng, meanDownUs = this.#c.profile.nemesis.downUs): void {
     if (!node.up) return
     this.stats.crashes++
     node.crash()
-    for (const peer of this.#nodes) if (peer !== node) this.#hint(peer.slot, node.slot, false)
-    const downUs = 1 + prng.exponential(meanDownUs)
-    this.#world.schedule(downUs, EventKind.restart, node.slot, node.boot, 0, undefined)
+    for (const peer of this.#c.nodes) if (peer !== node) this.#hint(peer.slot, node.slot, false)
+    const { boot } = node
+    this.#after(1 + prng.exponential(meanDownUs), () => {
+      if (!node.up && node.boot === boot) this.#restart(node)
+      this.#c.onRestart?.(node.slot)
+    })
   }
 
   /** A write of the node failed. An operator frees space or replaces the disk, and starts the node again. */
   diskFailed(slot: number): void {
     this.stats.diskFailures++
-    this.#crash(this.#nodes[slot] as SimActor, this.#failures)
+    this.#crash(this.#c.nodes[slot] as SimActor, this.#failures)
   }
 
-  restart(slot: number, boot: number): void {
-    const node = this.#nodes[slot] as SimActor
-    if (this.#stopped || node.up || node.boot !== boot) return
+  #restart(node: SimActor): void {
     node.start()
-    for (const peer of this.#nodes) if (peer !== node) this.#hint(peer.slot, slot, true)
-    if (this.#profile.traits.upgrade > 0) this.#announcePeers(slot)
+    for (const peer of this.#c.nodes) if (peer !== node) this.#hint(peer.slot, node.slot, true)
+    this.opened(node.slot)
   }
 
   #pause(node: SimActor, prng: Prng): void {
     if (!node.up || node.paused) return
     this.stats.pauses++
-    this.#history.note(this.#world.nowUs, TraceCode.pause, node.slot, 0, 0, undefined)
+    this.#c.history.note(TraceCode.pause, node.slot, 0, 0)
     node.pause()
-    const pauseUs = 1 + prng.exponential(this.#profile.nemesis.pauseUs)
-    this.#world.schedule(pauseUs, EventKind.resume, node.slot, node.boot, 0, undefined)
-  }
-
-  resume(slot: number, boot: number): void {
-    const node = this.#nodes[slot] as SimActor
-    if (!node.paused || node.boot !== boot) return
-    this.#history.note(this.#world.nowUs, TraceCode.resume, slot, 0, 0, undefined)
-    node.resume()
+    const { boot } = node
+    this.#c.world.after(1 + prng.exponential(this.#c.profile.nemesis.pauseUs), () => {
+      if (!node.paused || node.boot !== boot) return
+      this.#c.history.note(TraceCode.resume, node.slot, 0, 0)
+      node.resume()
+    })
   }
 
   // ---- network
 
   #hint(slot: number, peer: number, up: boolean): void {
-    if (!this.#profile.network.hints) return
-    const node = this.#nodes[slot] as SimActor
+    if (!this.#c.profile.network.hints) return
+    const node = this.#c.nodes[slot] as SimActor
     if (!node.up) return
-    const delayUs = 1 + this.#hints.exponential(2000)
-    this.#world.schedule(delayUs, EventKind.peerHint, slot, node.boot, up ? 1 : 0, (this.#nodes[peer] as SimActor).id)
+    const { boot } = node
+    const { id } = this.#c.nodes[peer] as SimActor
+    this.#c.world.after(1 + this.#hints.exponential(2000), () => node.peerHint(boot, id, up))
   }
 
   #block(from: number, to: number): void {
-    if (from === to || this.#network.isBlocked(from, to)) return
-    this.#network.block(from, to)
+    if (from === to || this.#c.network.isBlocked(from, to)) return
+    this.#c.network.block(from, to)
     this.#hint(to, from, false)
     this.#hint(from, to, false)
   }
@@ -293,9 +250,9 @@ export class Nemesis {
    */
   #isolate(slot: number, prng: Prng): void {
     const shape = prng.below(4)
-    if (prng.below(2) === 0) this.#network.unblockAll()
+    if (prng.below(2) === 0) this.#c.network.unblockAll()
     this.#cutBegins(slot, shape)
-    const others = prng.shuffle(this.#nodes.map((node) => node.slot).filter((other) => other !== slot))
+    const others = prng.shuffle(this.#c.nodes.map((node) => node.slot).filter((other) => other !== slot))
     let inside: number[] = []
     const company = prng.below(3)
     if (company === 1) inside = others.slice(0, prng.below(others.length))
@@ -313,26 +270,26 @@ export class Nemesis {
 
   /** Clients of an isolated leader may keep writing, and may request a membership change. The leader then has many entries that no other node has. */
   #writeToIsolatedLeader(slot: number): void {
-    const node = this.#nodes[slot] as SimActor
-    if (node.view.role !== 'leader' || !this.#insistence.chance(this.#profile.nemesis.insistence)) return
-    this.#onLeaderCut?.(slot)
+    const node = this.#c.nodes[slot] as SimActor
+    if (node.view.role !== 'leader' || !this.#insistence.chance(this.#c.profile.nemesis.insistence)) return
+    this.#c.onLeaderCut?.(slot)
     const delayUs = 1 + this.#insistence.below(2 * this.#hopUs)
-    this.#world.schedule(delayUs, EventKind.nemesis, slot, Fault.churnAtOnce, 0, undefined)
+    this.#after(delayUs, () => this.#churn(slot))
   }
 
   /** The smallest number of other nodes that form a majority of the known voters together with the node at `slot`. */
   #smallestMajority(slot: number, others: readonly number[]): number[] {
-    const { voters } = (this.#nodes[slot] as SimActor).view.log.config(0, this.#panel.decode)
-    const known = others.filter((other) => voters.includes((this.#nodes[other] as SimActor).id))
+    const { voters } = (this.#c.nodes[slot] as SimActor).view.log.config(0, this.#c.panel.decode)
+    const known = others.filter((other) => voters.includes((this.#c.nodes[other] as SimActor).id))
     return known.slice(0, Math.floor(voters.length / 2))
   }
 
   #partition(prng: Prng): void {
     this.stats.partitions++
-    const order = prng.shuffle(this.#nodes.map((node) => node.slot))
+    const order = prng.shuffle(this.#c.nodes.map((node) => node.slot))
     const shape = prng.below(6)
     // A partition on top of another one creates topologies that a single one cannot.
-    if (prng.below(3) > 0) this.#network.unblockAll()
+    if (prng.below(3) > 0) this.#c.network.unblockAll()
     if (shape === 0) {
       this.#isolate(order[0] as number, prng)
       return
@@ -356,21 +313,21 @@ export class Nemesis {
 
   #cutBegins(slot: number, shape: number): void {
     this.#cut++
-    this.#history.note(this.#world.nowUs, TraceCode.cut, slot, shape, this.#cut, undefined)
+    this.#c.history.note(TraceCode.cut, slot, shape, this.#cut)
   }
 
   #scheduleHeal(prng: Prng): void {
-    const delayUs = 1 + prng.exponential(this.#profile.nemesis.partitionUs)
-    this.#world.schedule(delayUs, EventKind.heal, -1, this.#cut, 0, undefined)
+    const cut = this.#cut
+    this.#after(1 + prng.exponential(this.#c.profile.nemesis.partitionUs), () => this.#heal(cut))
   }
 
-  heal(cut: number): void {
-    if (this.#stopped || cut !== this.#cut) return
-    this.#history.note(this.#world.nowUs, TraceCode.heal, -1, cut, 0, undefined)
-    for (const { slot: from } of this.#nodes) {
-      for (const { slot: to } of this.#nodes) if (this.#network.isBlocked(from, to)) this.#hint(to, from, true)
+  #heal(cut: number): void {
+    if (cut !== this.#cut) return
+    this.#c.history.note(TraceCode.heal, -1, cut, 0)
+    for (const { slot: from } of this.#c.nodes) {
+      for (const { slot: to } of this.#c.nodes) if (this.#c.network.isBlocked(from, to)) this.#hint(to, from, true)
     }
-    this.#network.unblockAll()
+    this.#c.network.unblockAll()
   }
 
   // ---- membership and leadership
@@ -378,7 +335,7 @@ export class Nemesis {
   /** The leader of the latest term, or sometimes a random node: a former leader, a follower, a removed node. */
   #chooseTarget(prng: Prng): SimActor {
     let found: SimActor | undefined
-    for (const node of this.#nodes) {
+    for (const node of this.#c.nodes) {
       const { view } = node
       if (
         view.alive &&
@@ -387,17 +344,17 @@ export class Nemesis {
       )
         found = node
     }
-    return found === undefined || prng.below(8) === 0 ? prng.pick(this.#nodes) : found
+    return found === undefined || prng.below(8) === 0 ? prng.pick(this.#c.nodes) : found
   }
 
   /** @param oneVoter - a change of exactly one voter, which needs no joint configuration */
   #askForChange(node: SimActor, prng: Prng, oneVoter: boolean): void {
     if (!node.up) return
-    const present = node.view.log.config(0, this.#panel.decode)
+    const present = node.view.log.config(0, this.#c.panel.decode)
     const target = this.#drawMembers(present, prng, oneVoter)
     if (this.#tooOld(present, target)) return
     this.stats.changes++
-    this.#history.note(this.#world.nowUs, TraceCode.change, node.slot, 0, 0, JSON.stringify(target))
+    this.#c.history.note(TraceCode.change, node.slot, 0, 0, JSON.stringify(target))
     node.requests.changeMembers(target.voters, target.learners, () => {})
     if (node.view.role === 'leader') this.#maybeStrike(node.slot)
   }
@@ -406,13 +363,13 @@ export class Nemesis {
   #tooOld(present: ClusterConfig, target: { readonly voters: NodeId[]; readonly learners: NodeId[] }): boolean {
     const known = membersOf(present)
     const added = [...target.voters, ...target.learners].filter((id) => !known.includes(id))
-    const newest = Math.max(...this.#nodes.map(({ view }) => view.version))
-    return this.#nodes.some(({ id, view }) => added.includes(id) && view.version < newest)
+    const newest = Math.max(...this.#c.nodes.map(({ view }) => view.version))
+    return this.#c.nodes.some(({ id, view }) => added.includes(id) && view.version < newest)
   }
 
   /** A legal membership. Usually it is one step away from the current one, sometimes it is random. */
   #drawMembers(config: ClusterConfig, prng: Prng, oneVoter: boolean): { voters: NodeId[]; learners: NodeId[] } {
-    const all = this.#nodes.map((node) => node.id)
+    const all = this.#c.nodes.map((node) => node.id)
     const voters = config.voters.slice()
     let learners = config.learners.slice()
     const outside = all.filter((id) => !voters.includes(id) && !learners.includes(id))
@@ -443,8 +400,8 @@ export class Nemesis {
     const node = this.#chooseTarget(prng)
     if (!node.up) return
     this.stats.transfers++
-    const to = prng.below(2) === 0 ? undefined : prng.pick(this.#nodes).id
-    this.#history.note(this.#world.nowUs, TraceCode.transfer, node.slot, 0, 0, to)
+    const to = prng.below(2) === 0 ? undefined : prng.pick(this.#c.nodes).id
+    this.#c.history.note(TraceCode.transfer, node.slot, 0, 0, to)
     node.requests.transfer(to, () => {})
   }
 }

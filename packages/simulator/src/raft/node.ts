@@ -26,14 +26,14 @@ import type { SimActor } from './actor.ts'
 import { knownTo } from './admissions.ts'
 import { SimApplier } from './applier.ts'
 import { loadCore } from './bugs/load-core.ts'
-import { type Disk, type PersistEffect, type SnapshotImage, type StateImage, stateOf } from './disk.ts'
+import { type Disk, type PersistEffect, stateOf } from './disk.ts'
 import { messageDigest, TraceCode } from './history.ts'
 import type { ElectionConduct } from './judges/election-conduct.ts'
 import { REFUSED_MESSAGE_CODES } from './judges/refused-message.ts'
 import type { NodeView } from './judges/view.ts'
 import { drawOptions, upgraded } from './node-traits.ts'
 import { Requests } from './requests.ts'
-import { type Fetch, NodeSnapshots } from './snapshots.ts'
+import { NodeSnapshots } from './snapshots.ts'
 import type { NodeSurroundings, SteppedNode } from './surroundings.ts'
 
 /** The longest time of a write on a slow disk, if no other fault delays it. */
@@ -102,11 +102,11 @@ export class SimNode implements SimActor, SteppedNode {
 
   /** Starts the node from the data on its disk. */
   start(): void {
-    const { world, history, panel, profile, checksum, mutations } = this.#around
+    const { history, panel, profile, checksum, mutations } = this.#around
     const { image } = this.disk
     if (this.boot > 0) this.view.version = upgraded(this.view.version, this.#versions, profile.traits)
     this.boot++
-    history.note(world.nowUs, TraceCode.start, this.slot, image.log.base.index, image.log.lastIndex, undefined)
+    history.note(TraceCode.start, this.slot, image.log.base.index, image.log.lastIndex)
     if (image.state.index < image.log.base.index) this.#recoverState()
     this.applier.started()
     panel.started(this.view, this.nowMs)
@@ -141,8 +141,8 @@ export class SimNode implements SimActor, SteppedNode {
 
   /** Ends the process. The disk keeps what was synced, and the beginning of the write in progress. */
   crash(): void {
-    const { world, history, panel, network } = this.#around
-    history.note(world.nowUs, TraceCode.crash, this.slot, this.boot, 0, undefined)
+    const { history, panel, network } = this.#around
+    history.note(TraceCode.crash, this.slot, this.boot, 0)
     this.core = undefined
     this.boot++
     this.paused = false
@@ -191,6 +191,13 @@ export class SimNode implements SimActor, SteppedNode {
     else happen()
   }
 
+  after(delayUs: number, happen: () => void): void {
+    const { boot } = this
+    this.#around.world.after(delayUs, () => {
+      if (this.boot === boot) happen()
+    })
+  }
+
   // ---- events
 
   tick(boot: number): void {
@@ -214,12 +221,12 @@ export class SimNode implements SimActor, SteppedNode {
   }
 
   deliver(from: number, connection: number, message: Message): void {
-    const { world, network, history, nodes, admissions } = this.#around
+    const { network, history, nodes, admissions } = this.#around
     if (this.core === undefined || !network.arrives(from, this.slot, connection)) {
-      history.note(world.nowUs, TraceCode.lost, this.slot, from, messageDigest(message), message)
+      history.note(TraceCode.lost, this.slot, from, messageDigest(message), message)
       return
     }
-    history.note(world.nowUs, TraceCode.deliver, this.slot, from, messageDigest(message), message)
+    history.note(TraceCode.deliver, this.slot, from, messageDigest(message), message)
     const { id } = nodes[from] as SteppedNode
     if (!admissions.listens(this.id, this.#members, id)) return
     if (this.paused) this.#holdMessage(id, message)
@@ -256,21 +263,6 @@ export class SimNode implements SimActor, SteppedNode {
     if (boot !== this.boot) return
     if (this.paused) this.#held.push(this.#finishApplyLater)
     else this.applier.finishApply()
-  }
-
-  flushDone(boot: number, flushed: StateImage): void {
-    if (boot !== this.boot) return
-    // The flush reaches the disk even if the process is paused, unless a snapshot has replaced the state.
-    if (flushed.index > this.disk.image.state.index) this.disk.image.state = flushed
-    this.whenAwake(() => this.applier.finishFlush(flushed.index))
-  }
-
-  snapshotDone(boot: number, snapshot: SnapshotImage): void {
-    if (boot === this.boot) this.#snapshots.made(snapshot)
-  }
-
-  fetchDone(boot: number, breaks: boolean, fetch: Fetch): void {
-    if (boot === this.boot) this.whenAwake(() => this.#snapshots.fetched(breaks, fetch))
   }
 
   // ---- the core
@@ -322,13 +314,13 @@ export class SimNode implements SimActor, SteppedNode {
   }
 
   #carryOut(effect: Effect): void {
-    const { world, history, panel } = this.#around
+    const { history, panel } = this.#around
     switch (effect.type) {
       case 'send':
         this.#send(effect.to, effect.message)
         return
       case 'persist':
-        history.note(world.nowUs, TraceCode.persist, this.slot, effect.seq, this.view.log.lastIndex, undefined)
+        history.note(TraceCode.persist, this.slot, effect.seq, this.view.log.lastIndex)
         this.disk.enqueue(effect)
         this.#writesMs.push(this.nowMs)
         this.view.oldestWriteMs = this.#writesMs[0]
@@ -340,24 +332,17 @@ export class SimNode implements SimActor, SteppedNode {
           this.#around.onElection(this.slot, 'commits')
         }
         this.applier.enqueue(effect.entries)
-        history.note(world.nowUs, TraceCode.apply, this.slot, this.view.handedToApply, effect.entries.length, undefined)
+        history.note(TraceCode.apply, this.slot, this.view.handedToApply, effect.entries.length)
         return
       }
       case 'role-changed':
-        history.note(world.nowUs, TraceCode.role, this.slot, effect.term, effect.role.length, effect.role)
+        history.note(TraceCode.role, this.slot, effect.term, effect.role.length, effect.role)
         panel.roleChanged(this.view, effect.role, effect.term)
         if (effect.role === 'leader') this.#around.onElection(this.slot, 'leads')
         else if (effect.role === 'candidate') this.#around.onElection(this.slot, 'asks')
         return
       case 'config-changed':
-        history.note(
-          world.nowUs,
-          TraceCode.config,
-          this.slot,
-          effect.index,
-          effect.committed ? 1 : 0,
-          JSON.stringify(effect.config)
-        )
+        history.note(TraceCode.config, this.slot, effect.index, effect.committed ? 1 : 0, JSON.stringify(effect.config))
         this.#configChanged(effect.index, effect.config)
         return
       case 'need-snapshot':
@@ -368,12 +353,12 @@ export class SimNode implements SimActor, SteppedNode {
         this.#snapshots.fetch(effect.from, effect.base)
         return
       case 'compact':
-        history.note(world.nowUs, TraceCode.compact, this.slot, effect.base.index, 0, undefined)
+        history.note(TraceCode.compact, this.slot, effect.base.index, 0)
         this.view.log.compact(effect.base)
         this.disk.enqueue(effect)
         return
       case 'alarm':
-        history.note(world.nowUs, TraceCode.alarm, this.slot, 0, 0, `${effect.code}: ${effect.detail}`)
+        history.note(TraceCode.alarm, this.slot, 0, 0, `${effect.code}: ${effect.detail}`)
         if (REFUSED_MESSAGE_CODES.includes(effect.code)) {
           throw new Violation('refused-message', `n${this.slot} refused a message: ${effect.detail}`)
         }
@@ -401,27 +386,21 @@ export class SimNode implements SimActor, SteppedNode {
 
   /** The process ends, discards its state, and starts again, like the driver and its next start. */
   #rebuildState(): void {
-    const { world, profile } = this.#around
-    const { boot } = this
-    world.schedule(1, EventKind.call, this.slot, 0, 0, () => {
-      if (this.boot !== boot) return
+    const { profile } = this.#around
+    this.after(1, () => {
       this.crash()
       const { image } = this.disk
       image.state = { ...image.state, broken: false }
-      const down = this.boot
-      const downUs = 1 + this.#prng.below(profile.core.electionTimeoutMs * 1000)
-      world.schedule(downUs, EventKind.call, this.slot, 0, 0, () => {
-        if (this.boot === down && !this.up) this.start()
-      })
+      this.after(1 + this.#prng.below(profile.core.electionTimeoutMs * 1000), () => this.start())
     })
   }
 
   #send(to: NodeId, message: Message): void {
-    const { world, history, panel, network } = this.#around
+    const { history, panel, network } = this.#around
     const slot = panel.slotOf.get(to)
     if (slot === undefined || slot === this.slot)
       throw new Violation('send', `n${this.slot} sends ${message.type} to ${to}`)
-    history.note(world.nowUs, TraceCode.send, this.slot, slot, messageDigest(message), message)
+    history.note(TraceCode.send, this.slot, slot, messageDigest(message), message)
     panel.sends(this.view, to, message)
     network.send(this.slot, slot, message)
   }
@@ -439,7 +418,7 @@ export class SimNode implements SimActor, SteppedNode {
   }
 
   #finishWrite(): void {
-    const { world, history, panel, profile } = this.#around
+    const { history, panel, profile } = this.#around
     if (this.#failures.chance(profile.disk.failure)) {
       this.#around.onDiskFailure(this.slot)
       return
@@ -455,11 +434,11 @@ export class SimNode implements SimActor, SteppedNode {
         last = effect
         for (const { to, message } of effect.release) this.#send(to, message)
       }
-      history.note(world.nowUs, TraceCode.durable, this.slot, last?.seq ?? 0, this.disk.image.log.lastIndex, undefined)
+      history.note(TraceCode.durable, this.slot, last?.seq ?? 0, this.disk.image.log.lastIndex)
       if (last !== undefined) this.step({ type: 'persisted', seq: last.seq })
     } else if (write.type === 'install') {
       const { base } = write.snapshot
-      history.note(world.nowUs, TraceCode.install, this.slot, base.index, base.term, undefined)
+      history.note(TraceCode.install, this.slot, base.index, base.term)
       panel.installed(this.view)
       this.applier.restored(stateOf(write.snapshot))
       this.view.installing = false

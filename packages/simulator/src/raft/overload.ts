@@ -8,40 +8,26 @@
 
 import type { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
-import { EventKind, type World } from '../world.ts'
-import type { SimActor } from './actor.ts'
-import type { Panel } from './judges/panel.ts'
-import type { SwarmProfile } from './swarm.ts'
+import type { SimActor, Stage } from './actor.ts'
 
 /** During an overload without other faults, a write must commit at least once in this many election timeouts. */
 const PATIENCE_TIMEOUTS = 40
 
 export class Overload {
-  /** The number of pauses so far. */
-  stalls = 0
-  readonly #world: World
-  readonly #panel: Panel
-  readonly #nodes: readonly SimActor[]
-  readonly #profile: SwarmProfile
+  readonly #c: Stage
   readonly #prng: Prng
   #stopped = false
   #endUs = 0
   #committed = 0
   #committedAtUs = 0
 
-  constructor(
-    { world, panel, nodes, profile }: { world: World; panel: Panel; nodes: readonly SimActor[]; profile: SwarmProfile },
-    prng: Prng
-  ) {
-    this.#world = world
-    this.#panel = panel
-    this.#nodes = nodes
-    this.#profile = profile
+  constructor(stage: Stage, prng: Prng) {
+    this.#c = stage
     this.#prng = prng
   }
 
   start(): void {
-    const { everyUs } = this.#profile.overload
+    const { everyUs } = this.#c.profile.overload
     if (everyUs > 0) this.#after(this.#prng.exponential(everyUs), () => this.#begin())
   }
 
@@ -51,28 +37,27 @@ export class Overload {
   }
 
   #after(delayUs: number, happen: () => void): void {
-    this.#world.schedule(1 + delayUs, EventKind.call, -1, 0, 0, () => {
+    this.#c.world.after(1 + delayUs, () => {
       if (!this.#stopped) happen()
     })
   }
 
   #begin(): void {
-    const { spellUs, everyUs, together } = this.#profile.overload
-    this.#endUs = this.#world.nowUs + spellUs
-    this.#committed = this.#panel.committed.lastIndex
-    this.#committedAtUs = this.#world.nowUs
-    if (together) this.#stall(this.#nodes)
-    else for (const node of this.#nodes) this.#after(this.#prng.below(everyUs), () => this.#stall([node]))
+    const { spellUs, everyUs, together } = this.#c.profile.overload
+    this.#endUs = this.#c.world.nowUs + spellUs
+    this.#committed = this.#c.panel.committed.lastIndex
+    this.#committedAtUs = this.#c.world.nowUs
+    if (together) this.#stall(this.#c.nodes)
+    else for (const node of this.#c.nodes) this.#after(this.#prng.below(everyUs), () => this.#stall([node]))
     this.#after(spellUs + this.#prng.exponential(everyUs), () => this.#begin())
   }
 
   /** Pauses these nodes again and again, with short breaks, until the overload ends. */
   #stall(nodes: readonly SimActor[]): void {
     this.#judge()
-    if (this.#world.nowUs >= this.#endUs) return
-    const { stallUs, awakeUs } = this.#profile.overload
+    if (this.#c.world.nowUs >= this.#endUs) return
+    const { stallUs, awakeUs } = this.#c.profile.overload
     const asleep = nodes.filter((node) => node.up && !node.paused)
-    this.stalls += asleep.length
     for (const node of asleep) node.pause()
     const forUs = Math.floor((stallUs * this.#prng.between(50, 150)) / 100)
     this.#after(forUs, () => {
@@ -82,15 +67,15 @@ export class Overload {
   }
 
   #judge(): void {
-    const { lastIndex } = this.#panel.committed
+    const { lastIndex } = this.#c.panel.committed
     if (lastIndex > this.#committed) {
       this.#committed = lastIndex
-      this.#committedAtUs = this.#world.nowUs
+      this.#committedAtUs = this.#c.world.nowUs
     }
-    const { core, overload } = this.#profile
-    const forMs = (this.#world.nowUs - this.#committedAtUs) / 1000
+    const { core, overload } = this.#c.profile
+    const forMs = (this.#c.world.nowUs - this.#committedAtUs) / 1000
     if (!overload.isAlone || forMs <= PATIENCE_TIMEOUTS * core.electionTimeoutMs) return
-    const who = this.#nodes.filter(({ view }) => view.alive && view.role === 'leader').map(({ id }) => id)
+    const who = this.#c.nodes.filter(({ view }) => view.alive && view.role === 'leader').map(({ id }) => id)
     throw new Violation(
       'liveness',
       `the machines are only slow, but nothing was committed for ${forMs} ms; the leader is ${who.join(', ') || 'unknown'}`

@@ -70,7 +70,7 @@ export class Requests {
 
   /** Passes on the core's answer to a request. */
   answer(effect: Extract<Effect, { ticket: number }>): void {
-    const { world, history, panel } = this.#around
+    const { history, panel } = this.#around
     const request = this.#tickets.get(effect.ticket)
     if (request === undefined) {
       throw new Violation(
@@ -81,7 +81,7 @@ export class Requests {
     this.#tickets.delete(effect.ticket)
     switch (effect.type) {
       case 'proposed':
-        history.note(world.nowUs, TraceCode.proposed, this.#node.slot, effect.first, effect.last, undefined)
+        history.note(TraceCode.proposed, this.#node.slot, effect.first, effect.last)
         // A membership change is exempt from the limit, because the group may need it to recover.
         if (panel.conduct !== undefined && this.#node.core?.entry(effect.last)?.kind === EntryKind.command) {
           intakeBounded(
@@ -94,18 +94,11 @@ export class Requests {
         this.#node.applier.proposed(effect.last, effect.term, request.settle)
         return
       case 'refused':
-        history.note(
-          world.nowUs,
-          TraceCode.refused,
-          this.#node.slot,
-          effect.ticket,
-          effect.reason.length,
-          effect.reason
-        )
+        history.note(TraceCode.refused, this.#node.slot, effect.ticket, effect.reason.length, effect.reason)
         request.settle({ type: 'refused', reason: effect.reason, leader: effect.leader })
         return
       case 'read-ready':
-        history.note(world.nowUs, TraceCode.readReady, this.#node.slot, effect.index, request.knownAtStart, undefined)
+        history.note(TraceCode.readReady, this.#node.slot, effect.index, request.knownAtStart)
         panel.promises.readReady(this.#node.slot, effect.index, request.knownAtStart)
         panel.confirmations?.confirmed(this.#node.view, request.askedAt, this.#node.view.log.config(0, panel.decode))
         this.#node.applier.readable(effect.index, request.settle)

@@ -50,16 +50,12 @@ export function sessionPart(payload: Uint8Array): SessionStamp | 'opens' | undef
 }
 
 /** A write that is not answered yet. */
-export interface SessionWrite {
+interface SessionWrite {
   readonly client: SessionClient
   readonly command: SessionCommand
   readonly serial: number
   readonly call: Operation
   copies: number
-  /** The number of copies without an answer. */
-  open: number
-  /** Whether a copy may be in a log. */
-  uncertain: boolean
   over: boolean
 }
 
@@ -68,8 +64,8 @@ export interface SessionWritersInit {
   readonly prng: Prng
   readonly registers: Linearizability
   readonly whom: (prng: Prng) => SimActor
-  /** Calls `again` with the write after a while. */
-  readonly later: (delayUs: number, write: SessionWrite) => void
+  /** Runs the job after a while, unless the workload has stopped. */
+  readonly later: (delayUs: number, job: () => void) => void
   /** Returns a serial number for a write outside of a session. */
   readonly nextSerial: () => number
   readonly registerOf: (serial: number) => number
@@ -99,7 +95,7 @@ export class SessionWriters {
     if (command === undefined) return
     const serial = nextSerial()
     const call = registers.called(registerOf(serial), serial)
-    this.again({ client, command, serial, call, copies: 0, open: 0, uncertain: false, over: false })
+    this.#again({ client, command, serial, call, copies: 0, over: false })
   }
 
   #open(client: SessionClient): void {
@@ -113,7 +109,7 @@ export class SessionWriters {
   }
 
   /** Sends another copy to a different node, unless the command has been answered. */
-  again(write: SessionWrite): void {
+  #again(write: SessionWrite): void {
     const { prng, whom, later, profile } = this.#init
     if (write.over) return
     if (write.copies === MAX_COPIES) {
@@ -121,16 +117,13 @@ export class SessionWriters {
       return
     }
     write.copies++
-    write.open++
     whom(prng).requests.propose([commandIn(write.serial, write.command.stamp())], (outcome) =>
       this.#heard(write, outcome)
     )
-    later(1 + prng.exponential(profile.meanPatienceUs), write)
+    later(1 + prng.exponential(profile.meanPatienceUs), () => this.#again(write))
   }
 
   #heard(write: SessionWrite, outcome: Outcome): void {
-    write.open--
-    if (outcome.type === 'unknown') write.uncertain = true
     if (write.over) return
     if (outcome.type === 'acknowledged') {
       this.#init.registers.answered(write.call)

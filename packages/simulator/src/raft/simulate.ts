@@ -23,7 +23,6 @@ import { Nemesis } from './nemesis.ts'
 import { SimNode } from './node.ts'
 import {
   configReader,
-  dispatch,
   replayCommand,
   reportOf,
   type SimulationInit,
@@ -53,7 +52,7 @@ export function simulate(init: SimulationInit): SimulationReport {
 class Simulation {
   readonly #init: SimulationInit
   readonly #world = new World()
-  readonly #history = new History()
+  readonly #history = new History(this.#world)
   readonly #nodes: SimNode[] = []
   readonly #parts: SimulationParts
 
@@ -99,18 +98,11 @@ class Simulation {
       panel,
       nodes: this.#nodes,
       profile,
-      onLeaderCut: (slot: number) => workload.writeBurst(slot)
+      onLeaderCut: (slot: number) => workload.writeBurst(slot),
+      onRestart: (slot: number) => workload.nodeStarted(slot)
     }
     const nemesis = new Nemesis(components, prng.fork('nemesis'))
-    const workload = new Workload(
-      this.#world,
-      this.#history,
-      this.#nodes,
-      panel.registers,
-      profile.workload,
-      prng.fork('workload'),
-      profile.workload.sessions
-    )
+    const workload = new Workload(components, prng.fork('workload'), profile.workload.sessions)
     const liveness = new LivenessPhase({ ...components, around, nemesis, workload })
     this.#parts = { ...components, nemesis, workload, liveness }
   }
@@ -135,7 +127,7 @@ class Simulation {
       this.#dispatch(event)
       return true
     })
-    this.#history.note(this.#world.nowUs, TraceCode.phase, -1, 2, 0, 'all faults have ended')
+    this.#history.note(TraceCode.phase, -1, 2, 0, 'all faults have ended')
     liveness.begin()
     this.#world.run(Number.MAX_SAFE_INTEGER, (event) => {
       this.#dispatch(event)
@@ -160,24 +152,8 @@ class Simulation {
       case EventKind.applyDone:
         node.applyDone(a)
         break
-      case EventKind.flushDone:
-        node.flushDone(a, payload as Parameters<SimNode['flushDone']>[1])
-        break
-      case EventKind.snapshotDone:
-        node.snapshotDone(a, payload as Parameters<SimNode['snapshotDone']>[1])
-        break
-      case EventKind.fetchDone:
-        node.fetchDone(a, b === 1, payload as Parameters<SimNode['fetchDone']>[2])
-        break
-      case EventKind.peerHint:
-        node.peerHint(a, payload as string, b === 1)
-        break
-      case EventKind.restart:
-        dispatch(event, this.#parts)
-        this.#parts.workload.nodeStarted(slot)
-        break
       default:
-        dispatch(event, this.#parts)
+        ;(payload as () => void)()
     }
   }
 }

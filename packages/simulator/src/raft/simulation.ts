@@ -1,17 +1,15 @@
 /**
- * What both modes share: the options of a run, how its events reach nodes, nemesis and workload, and the report. Used by `simulate.ts` and
+ * What both modes share: the options of a run, its parts and the report. Used by `simulate.ts` and
  * `full/simulate-full.ts`, which differ in their nodes.
  */
 
 import { decodeConfig } from '../../../raft/src/core/members.ts'
 import { payloadOf } from '../../../raft/src/core/record.ts'
 import type { ClusterConfig, Entry } from '../../../raft/src/core/types.ts'
-import type { Network, NetworkStats } from '../network.ts'
+import type { NetworkStats } from '../network.ts'
 import { Violation } from '../violation.ts'
-import { EventKind, type SimEvent, type World } from '../world.ts'
+import type { Stage } from './actor.ts'
 import type { Mutation } from './bugs/mutations.ts'
-import type { History } from './history.ts'
-import type { Panel } from './judges/panel.ts'
 import type { DecodeConfig } from './judges/view.ts'
 import type { LivenessPhase } from './liveness.ts'
 import type { Nemesis, NemesisStats } from './nemesis.ts'
@@ -106,48 +104,11 @@ export function replayCommand(init: Named, bugs: Iterable<string>, ...modes: rea
   return `npm run test:simulation -- ${words.join(' ')}`
 }
 
-/** The parts of a run, except its nodes. */
-export interface SimulationParts {
-  readonly world: World
-  readonly history: History
-  readonly network: Network<never>
-  readonly panel: Panel
-  readonly profile: SwarmProfile
+/** The parts of a run. */
+export interface SimulationParts extends Stage {
   readonly nemesis: Nemesis
   readonly workload: Workload
   readonly liveness: LivenessPhase
-}
-
-/** Passes an event that does not concern a node to the part that handles it. */
-export function dispatch({ kind, slot, a, payload }: SimEvent, { nemesis, workload, liveness }: SimulationParts): void {
-  switch (kind) {
-    case EventKind.call:
-      ;(payload as () => void)()
-      break
-    case EventKind.restart:
-      nemesis.restart(slot, a)
-      break
-    case EventKind.resume:
-      nemesis.resume(slot, a)
-      break
-    case EventKind.nemesis:
-      nemesis.act(a, slot)
-      break
-    case EventKind.heal:
-      nemesis.heal(a)
-      break
-    case EventKind.strike:
-      nemesis.strike(slot, a === 1)
-      break
-    case EventKind.workload:
-      workload.act(a, payload)
-      break
-    case EventKind.inspect:
-      liveness.inspect()
-      break
-    default:
-      throw new Error(`Events of kind ${kind} have no handler`)
-  }
 }
 
 /** Converts the error that ended a run into a violation. */

@@ -6,12 +6,11 @@
 import type { LogBase, NodeId } from '../../../raft/src/core/types.ts'
 import type { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
-import { EventKind } from '../world.ts'
 import type { SnapshotImage } from './disk.ts'
 import { TraceCode } from './history.ts'
 import type { NodeSurroundings, SteppedNode } from './surroundings.ts'
 
-export interface Fetch {
+interface Fetch {
   readonly from: number
   readonly base: LogBase
 }
@@ -38,7 +37,7 @@ export class NodeSnapshots {
     this.#fetch = undefined
   }
 
-  made(snapshot: SnapshotImage): void {
+  #made(snapshot: SnapshotImage): void {
     this.#node.disk.saveSnapshot(snapshot)
     this.#node.whenAwake(() => {
       this.#making = false
@@ -46,7 +45,7 @@ export class NodeSnapshots {
     })
   }
 
-  fetched(breaks: boolean, fetch: Fetch): void {
+  #fetched(breaks: boolean, fetch: Fetch): void {
     if (this.#fetch !== fetch) return
     this.#fetch = undefined
     const { network, nodes } = this.#around
@@ -67,7 +66,7 @@ export class NodeSnapshots {
   /** Offers the newest snapshot if the log continues from it. Otherwise makes one of the current state. */
   offer(): void {
     if (this.#making || this.#node.core === undefined) return
-    const { world, profile, history } = this.#around
+    const { profile, history } = this.#around
     const newest = this.#node.disk.image.snapshots[this.#node.disk.image.snapshots.length - 1]
     let snapshot: SnapshotImage | undefined = newest
     let delayUs = 1
@@ -81,12 +80,12 @@ export class NodeSnapshots {
     }
     if (snapshot === undefined) return
     this.#making = true
-    history.note(world.nowUs, TraceCode.snapshot, this.#node.slot, snapshot.base.index, snapshot.base.term, undefined)
-    world.schedule(delayUs, EventKind.snapshotDone, this.#node.slot, this.#node.boot, 0, snapshot)
+    history.note(TraceCode.snapshot, this.#node.slot, snapshot.base.index, snapshot.base.term)
+    this.#node.after(delayUs, () => this.#made(snapshot))
   }
 
   fetch(from: NodeId, base: LogBase): void {
-    const { world, profile, panel } = this.#around
+    const { profile, panel } = this.#around
     const slot = panel.slotOf.get(from)
     if (slot === undefined) throw new Violation('send', `n${this.#node.slot} fetches a snapshot from ${from}`)
     const fetch: Fetch = { from: slot, base }
@@ -95,6 +94,6 @@ export class NodeSnapshots {
     // A failed transfer can break off at any time between its first byte and its last.
     const breaks = this.#transfers.chance(profile.node.transferFailure)
     if (breaks) delayUs = 1 + this.#transfers.below(delayUs)
-    world.schedule(delayUs, EventKind.fetchDone, this.#node.slot, this.#node.boot, breaks ? 1 : 0, fetch)
+    this.#node.after(delayUs, () => this.#node.whenAwake(() => this.#fetched(breaks, fetch)))
   }
 }

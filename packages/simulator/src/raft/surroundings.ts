@@ -1,45 +1,43 @@
 /** What all nodes of a run share, and the interfaces between the parts of a node. Used by `node.ts`, `requests.ts` and `applier.ts`. */
 
 import type { Message } from '../../../raft/src/core/messages.ts'
-import type { Checksum, Index, Input, NodeId, RaftCore, Term } from '../../../raft/src/core/types.ts'
+import type { Checksum, Index, Input, RaftCore, Term } from '../../../raft/src/core/types.ts'
 import type { Network } from '../network.ts'
 import type { World } from '../world.ts'
+import type { SimActor } from './actor.ts'
 import type { Admissions } from './admissions.ts'
 import type { Mutation } from './bugs/mutations.ts'
 import type { Disk, StateImage } from './disk.ts'
 import type { History } from './history.ts'
 import type { Panel } from './judges/panel.ts'
-import type { NodeView } from './judges/view.ts'
 import type { Settle } from './outcome.ts'
 import type { SwarmProfile } from './swarm.ts'
 
-/** What all nodes of a run share. */
-export interface NodeSurroundings {
+/** What all nodes of a run share, in both modes. */
+export interface Surroundings {
   readonly world: World
-  readonly network: Network<Message>
   readonly history: History
-  readonly checksum: Checksum
+  readonly panel: Panel
   readonly mutations: ReadonlySet<Mutation>
   /** Changes once, when the liveness phase begins. */
   profile: SwarmProfile
-  readonly panel: Panel
-  readonly admissions: Admissions
-  readonly nodes: readonly SteppedNode[]
   /** A node requested votes, became leader, or committed for the first time as leader. */
   readonly onElection: (slot: number, stage: ElectionStage) => void
+}
+
+export interface NodeSurroundings extends Surroundings {
+  readonly network: Network<Message>
+  readonly checksum: Checksum
+  readonly admissions: Admissions
+  readonly nodes: readonly SteppedNode[]
   /** A write failed, so the process ends, as with the real driver. */
   readonly onDiskFailure: (slot: number) => void
 }
 
 /** A node of the core mode (`node.ts`), as its parts and its peers use it. */
-export interface SteppedNode {
-  readonly slot: number
-  readonly id: NodeId
-  readonly view: NodeView
+export interface SteppedNode extends Pick<SimActor, 'slot' | 'id' | 'view' | 'boot'> {
   readonly disk: Disk
   readonly applier: StateAnswers
-  /** Counts starts and crashes, so that late events of an earlier start can be ignored. */
-  readonly boot: number
   /** The time according to the clock of the node. */
   readonly nowMs: number
   /** Undefined while the node is down. */
@@ -47,6 +45,8 @@ export interface SteppedNode {
   step(input: Input): void
   /** Calls `happen` now, or when the node's pause ends. */
   whenAwake(happen: () => void): void
+  /** Calls `happen` after `delayUs`, unless the node crashes before. */
+  after(delayUs: number, happen: () => void): void
   beginWrite(): void
 }
 

@@ -5,14 +5,14 @@
  */
 
 import type { Prng } from '../prng.ts'
-import { EventKind, type World } from '../world.ts'
-import type { SimActor } from './actor.ts'
+import type { World } from '../world.ts'
+import type { SimActor, Stage } from './actor.ts'
 import { registerOf } from './applier.ts'
 import { type History, TraceCode } from './history.ts'
 import { type Linearizability, type Operation, REGISTERS } from './judges/linearizable.ts'
-import type { Outcome, Settle } from './outcome.ts'
+import type { Outcome } from './outcome.ts'
 import type { SessionProfile } from './session-profile.ts'
-import { type SessionWrite, SessionWriters } from './sessions.ts'
+import { SessionWriters } from './sessions.ts'
 import type { WorkloadProfile } from './swarm.ts'
 
 export interface WorkloadStats {
@@ -24,8 +24,6 @@ export interface WorkloadStats {
   reads: number
   readsServed: number
 }
-
-const Job = { propose: 0, read: 1, session: 2, again: 3, readAtStart: 4 } as const
 
 export class Workload {
   readonly stats: WorkloadStats = {
@@ -54,22 +52,14 @@ export class Workload {
   readonly #sessions: Prng
   readonly #writers: SessionWriters | undefined
 
-  constructor(
-    world: World,
-    history: History,
-    nodes: readonly SimActor[],
-    registers: Linearizability,
-    profile: WorkloadProfile,
-    prng: Prng,
-    sessions?: SessionProfile
-  ) {
+  constructor({ world, history, nodes, panel, profile }: Stage, prng: Prng, sessions?: SessionProfile) {
     this.#world = world
     this.#history = history
     this.#nodes = nodes
-    this.#profile = profile
+    this.#profile = profile.workload
     this.#writes = prng.fork('writes')
     this.#reads = prng.fork('reads')
-    this.#registers = registers
+    this.#registers = panel.registers
     this.#asked = prng.fork('registers')
     this.#atStart = prng.fork('reads at start')
     this.#insisting = prng.fork('insisting')
@@ -78,9 +68,10 @@ export class Workload {
   }
 
   start(): void {
-    this.#scheduleNext(Job.propose, this.#profile.meanProposalUs, this.#writes)
-    this.#scheduleNext(Job.read, this.#profile.meanReadUs, this.#reads)
-    if (this.#writers !== undefined) this.#scheduleNext(Job.session, this.#profile.meanProposalUs, this.#sessions)
+    const { meanProposalUs, meanReadUs } = this.#profile
+    this.#repeat(meanProposalUs, this.#writes, () => this.#proposeTo(this.#whom(this.#writes), this.#writes))
+    this.#repeat(meanReadUs, this.#reads, () => this.#readFrom(this.#whom(this.#reads), this.#asked))
+    if (this.#writers !== undefined) this.#repeat(meanProposalUs, this.#sessions, () => this.#writers?.act())
   }
 
   #writersIn(profile: SessionProfile): SessionWriters {
@@ -89,9 +80,7 @@ export class Workload {
       prng: this.#sessions,
       registers: this.#registers,
       whom: (prng) => this.#whom(prng),
-      later: (delayUs, write) => {
-        this.#world.schedule(delayUs, EventKind.workload, -1, Job.again, 0, write)
-      },
+      later: (delayUs, job) => this.#after(delayUs, job),
       nextSerial: () => ++this.#serial,
       registerOf
     })
@@ -104,26 +93,6 @@ export class Workload {
   /** A node became leader. Most clients learn about it. */
   leaderSeen(slot: number): void {
     this.#believed = slot
-  }
-
-  /** @param subject - the object of the job, if there are several of its kind */
-  act(job: number, subject?: unknown): void {
-    if (this.#stopped) return
-    if (job === Job.propose) {
-      this.#propose()
-      this.#scheduleNext(Job.propose, this.#profile.meanProposalUs, this.#writes)
-    } else if (job === Job.read) {
-      this.#read()
-      this.#scheduleNext(Job.read, this.#profile.meanReadUs, this.#reads)
-    } else if (job === Job.session) {
-      this.#writers?.act()
-      this.#scheduleNext(Job.session, this.#profile.meanProposalUs, this.#sessions)
-    } else if (job === Job.again) {
-      this.#writers?.again(subject as SessionWrite)
-    } else {
-      const node = this.#nodes[subject as number] as SimActor
-      this.#readFrom(node, this.#atStart.below(REGISTERS), (at, settle) => at.requests.read(settle))
-    }
   }
 
   /** Proposes commands with unique serial numbers. `extraBytes` has the size of each beyond its serial number. */
@@ -149,8 +118,19 @@ export class Workload {
     })
   }
 
-  #scheduleNext(job: number, mean: number, prng: Prng): void {
-    if (mean > 0) this.#world.schedule(1 + prng.exponential(mean), EventKind.workload, -1, job, 0, undefined)
+  #repeat(meanUs: number, prng: Prng, job: () => void): void {
+    if (meanUs <= 0) return
+    const again = (): void => {
+      job()
+      this.#after(1 + prng.exponential(meanUs), again)
+    }
+    this.#after(1 + prng.exponential(meanUs), again)
+  }
+
+  #after(delayUs: number, job: () => void): void {
+    this.#world.after(delayUs, () => {
+      if (!this.#stopped) job()
+    })
   }
 
   #whom(prng: Prng): SimActor {
@@ -160,9 +140,10 @@ export class Workload {
   /** Clients that waited for the node read from it at once. */
   nodeStarted(slot: number): void {
     if (this.#stopped || this.#profile.readsAtStart === 0) return
+    const node = this.#nodes[slot] as SimActor
     const count = this.#atStart.below(this.#profile.readsAtStart + 1)
     for (let i = 0; i < count; i++) {
-      this.#world.schedule(1 + this.#atStart.exponential(10_000), EventKind.workload, slot, Job.readAtStart, 0, slot)
+      this.#after(1 + this.#atStart.exponential(10_000), () => this.#readFrom(node, this.#atStart))
     }
   }
 
@@ -171,10 +152,6 @@ export class Workload {
     if (this.#stopped) return
     const count = this.#insisting.pick([5, 20, 80])
     for (let i = 0; i < count; i++) this.#proposeTo(this.#nodes[slot] as SimActor, this.#insisting)
-  }
-
-  #propose(): void {
-    this.#proposeTo(this.#whom(this.#writes), this.#writes)
   }
 
   #proposeTo(node: SimActor, prng: Prng): void {
@@ -195,15 +172,12 @@ export class Workload {
     } else this.stats.unknown++
   }
 
-  #read(): void {
-    this.#readFrom(this.#whom(this.#reads), this.#asked.below(REGISTERS), (node, settle) => node.requests.read(settle))
-  }
-
-  #readFrom(node: SimActor, register: number, read: (node: SimActor, settle: Settle) => void): void {
+  #readFrom(node: SimActor, prng: Prng): void {
+    const register = prng.below(REGISTERS)
     this.stats.reads++
-    this.#history.note(this.#world.nowUs, TraceCode.read, node.slot, 0, 0, undefined)
+    this.#history.note(TraceCode.read, node.slot, 0, 0)
     const call = this.#registers.called(register, undefined)
-    read(node, (outcome) => {
+    node.requests.read((outcome) => {
       if (outcome.type !== 'read') return
       this.stats.readsServed++
       this.#registers.answered(call, outcome.registers[register])

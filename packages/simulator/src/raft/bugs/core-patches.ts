@@ -14,6 +14,8 @@ export interface Patch {
 }
 
 const patch = (file: string, text: string, replacement: string): Patch => ({ file, text, replacement })
+const before = (file: string, text: string, inserted: string): Patch => patch(file, text, inserted + text)
+const after = (file: string, text: string, inserted: string): Patch => patch(file, text, text + inserted)
 
 /** The patches of each bug, by name. The comments describe the wrong behaviour. */
 export const CORE_PATCHES = {
@@ -45,7 +47,7 @@ export const CORE_PATCHES = {
   ],
   /** Forgets the vote of the term when the node steps down within that term. */
   'vote-erased-on-step-down': [
-    patch('roles.ts', 'if (term > s.term) ', 'if (term <= s.term) s.votedFor = undefined\n  if (term > s.term) ')
+    before('roles.ts', 'if (term > s.term) ', 'if (term <= s.term) s.votedFor = undefined\n  ')
   ],
   /** A follower acknowledges entries before they are durable. */
   'ack-before-durable': [
@@ -90,10 +92,10 @@ export const CORE_PATCHES = {
   ],
   /** Does not check a heartbeat against the log. */
   'heartbeat-unchecked': [
-    patch(
+    before(
       'following.ts',
       'return s.log.termAt(prevIndex) === prevTerm',
-      'if (message.entries.length === 0) return prevIndex <= s.log.lastIndex\n  return s.log.termAt(prevIndex) === prevTerm'
+      'if (message.entries.length === 0) return prevIndex <= s.log.lastIndex\n  '
     )
   ],
   /** A follower commits up to its own last entry, instead of up to the last entry that the leader verified. */
@@ -102,38 +104,34 @@ export const CORE_PATCHES = {
   ],
   /** A late refusal lowers the next entry to send below what is known to match. */
   'next-below-match': [
-    patch(
+    after(
       'leading.ts',
       'if (peer.lostLogRefusals === LOST_LOG_REFUSALS) reportLostLog(s, peer)',
-      'if (peer.lostLogRefusals === LOST_LOG_REFUSALS) reportLostLog(s, peer)\n    peer.nextIndex = Math.min(message.index, agreeIndex + 1)'
+      '\n    peer.nextIndex = Math.min(message.index, agreeIndex + 1)'
     )
   ],
   /** A write in progress also confirms the entries that replaced the written ones. */
   'write-vouches-for-successors': [patch('state.ts', '    this.#lowerPending(from - 1)\n', '')],
   /** Every overlapping append truncates the log, even without a conflict. */
   'truncate-on-overlap': [
-    patch(
+    before(
       'following.ts',
       'for (const entry of message.entries) takeEntry(s, entry)',
-      'if (message.prevIndex < s.log.lastIndex && message.prevIndex >= s.log.commitIndex) s.truncateLog(message.prevIndex + 1)\n  for (const entry of message.entries) takeEntry(s, entry)'
+      'if (message.prevIndex < s.log.lastIndex && message.prevIndex >= s.log.commitIndex) s.truncateLog(message.prevIndex + 1)\n  '
     )
   ],
   /** Checks only the index of the entry before an append. */
   'previous-checked-by-index': [
-    patch(
-      'following.ts',
-      'return s.log.termAt(prevIndex) === prevTerm',
-      'return prevIndex <= s.log.lastIndex\n  return s.log.termAt(prevIndex) === prevTerm'
-    )
+    before('following.ts', 'return s.log.termAt(prevIndex) === prevTerm', 'return prevIndex <= s.log.lastIndex\n  ')
   ],
   /** Truncations are not written to disk. */
   'truncation-not-written': [patch('state.ts', 'truncateFrom: this.#truncateFrom', 'truncateFrom: undefined')],
   /** Uses the leader's commit index even beyond the end of the own log. */
   'commit-beyond-log': [
-    patch(
+    before(
       'following.ts',
       's.log.commitIndex = Math.max(s.log.commitIndex, Math.min(',
-      's.log.commitIndex = Math.max(s.log.commitIndex, leaderCommit)\n  s.log.commitIndex = Math.max(s.log.commitIndex, Math.min('
+      's.log.commitIndex = Math.max(s.log.commitIndex, leaderCommit)\n  '
     )
   ],
   /** Campaigns without a pre-vote. */
@@ -146,28 +144,18 @@ export const CORE_PATCHES = {
   ],
   /** Granting a pre-vote restarts the election timer. */
   'pre-vote-restarts-timer': [
-    patch(
-      'election.ts',
-      "s.send(from, { type: 'pre-vote-response',",
-      "if (granted) s.resetElectionDeadline()\n  s.send(from, { type: 'pre-vote-response',"
-    )
+    before('election.ts', "s.send(from, { type: 'pre-vote-response',", 'if (granted) s.resetElectionDeadline()\n  ')
   ],
   /** A refused pre-vote does not contain the current term. */
   'pre-vote-hides-term': [patch('election.ts', 'term: granted ? message.term : s.term', 'term: message.term')],
   /** A leader whose disk hangs stays leader. */
-  'stalled-disk-leads': [
-    patch(
-      'leading.ts',
-      'if (diskBehind === undefined || s.nowMs',
-      'return undefined\n  if (diskBehind === undefined || s.nowMs'
-    )
-  ],
+  'stalled-disk-leads': [before('leading.ts', 'if (diskBehind === undefined || s.nowMs', 'return undefined\n  ')],
   /** A leader whose disk hangs steps down even if the other disks hang too. */
   'slow-disk-uncompared': [
-    patch(
+    before(
       'leading.ts',
       'if (diskBehind === undefined || s.nowMs',
-      "if (s.diskStalled) return 'a write takes too long'\n  if (diskBehind === undefined || s.nowMs"
+      "if (s.diskStalled) return 'a write takes too long'\n  "
     )
   ],
   /** An unfit leader does not hand over. */
@@ -187,11 +175,7 @@ export const CORE_PATCHES = {
   ],
   /** A leader never transfers leadership to a voter of higher priority. */
   'priority-ignored': [
-    patch(
-      'fitness.ts',
-      'if (unfit) return bestSuccessor(s, leading, ready)',
-      'if (unfit) return bestSuccessor(s, leading, ready)\n  return undefined'
-    )
+    after('fitness.ts', 'if (unfit) return bestSuccessor(s, leading, ready)', '\n  return undefined')
   ],
   /** A node whose disk hangs campaigns. */
   'stalled-disk-campaigns': [patch('election.ts', 'if (s.diskStalled && !s.isOnlyVoter) return false\n', '')],
@@ -241,10 +225,10 @@ export const CORE_PATCHES = {
   ],
   /** After the installation of a snapshot, configurations of the old log stay active. */
   'config-kept-by-snapshot': [
-    patch(
+    before(
       'log.ts',
       '    invariant(\n      base.index >= this.commitIndex,',
-      '    const later = this.#configs.filter((placed) => placed.index > base.index)\n    invariant(\n      base.index >= this.commitIndex,'
+      '    const later = this.#configs.filter((placed) => placed.index > base.index)\n'
     ),
     patch('log.ts', '    this.#bytes = 0\n', '    this.#configs.push(...later)\n    this.#bytes = 0\n')
   ],
@@ -254,11 +238,7 @@ export const CORE_PATCHES = {
   ],
   /** A voter that only an uncommitted entry removes does not campaign. */
   'removed-voter-never-campaigns': [
-    patch(
-      'election.ts',
-      'let placed = log.config',
-      'return isVoter(log.config.config, s.id)\n  let placed = log.config'
-    )
+    before('election.ts', 'let placed = log.config', 'return isVoter(log.config.config, s.id)\n  ')
   ],
   /** In a joint configuration, a majority of the new voters alone commits. */
   'commit-ignores-outgoing': [
@@ -274,10 +254,10 @@ export const CORE_PATCHES = {
   'stale-snapshot-taken': [patch('snapshots.ts', '  if (base.index <= log.commitIndex) {', '  if (false) {')],
   /** Compacts the log to an index that is below its base, because the report of the state came late. */
   'late-compaction-obeyed': [
-    patch(
+    before(
       'snapshots.ts',
       'if (target <= log.base.index ||',
-      "if (index < log.base.index) {\n    s.out.push({ type: 'compact', base: log.compact(target) })\n    return\n  }\n  if (target <= log.base.index ||"
+      "if (index < log.base.index) {\n    s.out.push({ type: 'compact', base: log.compact(target) })\n    return\n  }\n  "
     )
   ],
   /** Entries of the old log stay above an installed snapshot. */
@@ -305,9 +285,7 @@ export const CORE_PATCHES = {
     )
   ],
   /** A leader does not compare the states of the members. */
-  'digests-not-compared': [
-    patch('digests.ts', 'function judge(s: CoreState): void {\n', 'function judge(s: CoreState): void {\n  return\n')
-  ],
+  'digests-not-compared': [after('digests.ts', 'function judge(s: CoreState): void {\n', '  return\n')],
   /** A new leader answers reads from the commit index that it had as a follower. */
   'read-before-own-commit': [
     patch(
@@ -326,11 +304,7 @@ export const CORE_PATCHES = {
   'question-numbers-reused': [patch('state.ts', '(init.seed >>> 1) * QUESTIONS_PER_START', '0')],
   /** A leader answers reads without asking a quorum whether it still leads. */
   'read-unconfirmed': [
-    patch(
-      'reads.ts',
-      '  return quorumReached(s.log.config.config, (id) =>',
-      '  return leading.readPosition\n  return quorumReached(s.log.config.config, (id) =>'
-    )
+    before('reads.ts', '  return quorumReached(s.log.config.config, (id) =>', '  return leading.readPosition\n')
   ],
   /** Raises the feature level without asking the other members. */
   'level-raised-unasked': [

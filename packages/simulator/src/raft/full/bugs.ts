@@ -55,54 +55,48 @@ type Bugs = ReadonlySet<DriverBug>
 const isFull = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'ENOSPC'
 const isFailed = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'EIO'
 
+/** Returns an object with the methods of `changed`, which passes all other calls on to `target`. */
+export function overriding<T extends object>(target: T, changed: NoInfer<Partial<T>>): T {
+  return new Proxy(target, {
+    get(_, key) {
+      const value: unknown = Reflect.get(changed, key) ?? Reflect.get(target, key)
+      return typeof value === 'function' ? value.bind(target) : value
+    }
+  })
+}
+
 /** Adds the planted bugs that concern files to a file system. */
 export function withFileBugs(files: FileSystem, bugs: Bugs): FileSystem {
   const skipsFolderSync = (path: string): boolean =>
     bugs.has('never-synced') ||
     bugs.has('names-not-synced') ||
     (bugs.has('snapshot-not-synced') && path.includes('/snapshots'))
-  return {
-    makeFolder: (path) => files.makeFolder(path),
-    list: (path) => files.list(path),
-    readFile: (path) => files.readFile(path),
-    readAt: (path, position, bytes) => files.readAt(path, position, bytes),
-    size: (path) => files.size(path),
-    rename: (from, to) => files.rename(from, to),
-    remove: (path) => files.remove(path),
-    removeFolder: (path) => files.removeFolder(path),
+  return overriding(files, {
     syncFolder: async (path) => {
       if (!skipsFolderSync(path)) await files.syncFolder(path)
     },
     async open(path, mode, durable) {
       const synced = !bugs.has('never-synced') && !(bugs.has('snapshot-not-synced') && path.includes('/snapshots/'))
       let file = await files.open(path, mode, durable && synced)
-      if (!synced) file = { ...methodsOf(file), sync: async () => {} }
+      if (!synced) file = overriding(file, { sync: async () => {} })
       if (bugs.has('page-cache-trusted') && mode === 'update' && !durable && path.endsWith('.seg')) {
-        file = { ...methodsOf(file), write: async () => {}, sync: async () => {} }
+        file = overriding(file, { write: async () => {}, sync: async () => {} })
       }
       if (bugs.has('vote-in-one-slot') && path.endsWith('/hard-state')) file = withoutCopy(file)
       if (bugs.has('failed-sync-retried')) file = retrying(file)
       if (bugs.has('full-disk-ignored')) file = ignoringFull(file)
       return file
     }
-  }
+  })
 }
-
-const methodsOf = (file: WritableFile): WritableFile => ({
-  write: (buffers, position) => file.write(buffers, position),
-  truncate: (bytes) => file.truncate(bytes),
-  sync: () => file.sync(),
-  close: () => file.close()
-})
 
 /** Writes only the first of the two slots. */
 function withoutCopy(file: WritableFile): WritableFile {
-  return {
-    ...methodsOf(file),
+  return overriding(file, {
     write: async (buffers, position) => {
       if (position === 0) await file.write(buffers, position)
     }
-  }
+  })
 }
 
 function retrying(file: WritableFile): WritableFile {
@@ -110,21 +104,19 @@ function retrying(file: WritableFile): WritableFile {
     if (!isFailed(error)) throw error
     await file.sync()
   }
-  return {
-    ...methodsOf(file),
+  return overriding(file, {
     write: (buffers, position) => file.write(buffers, position).catch(again),
     sync: () => file.sync().catch(again)
-  }
+  })
 }
 
 function ignoringFull(file: WritableFile): WritableFile {
-  return {
-    ...methodsOf(file),
+  return overriding(file, {
     write: (buffers, position) =>
       file.write(buffers, position).catch((error: unknown) => {
         if (!isFull(error)) throw error
       })
-  }
+  })
 }
 
 /** The truncated entries that the bug `ghost-tail` restores. Stored outside of the simulated disk, for as long as the machine exists. */
@@ -257,16 +249,10 @@ export function withSnapshotBugs(
   bugs: Bugs
 ): SnapshotStore {
   if (!bugs.has('newest-snapshot-pruned')) return store
-  return {
-    latest: () => store.latest(),
-    create: (base) => store.create(base),
-    receive: (manifest) => store.receive(manifest),
-    open: (id) => store.open(id),
-    readChunk: (manifest, chunk) => store.readChunk(manifest, chunk),
-    discard: async (manifest) => store.discard?.(manifest),
+  return overriding(store, {
     prune: async () => {
       const newest = await store.latest()
       if (newest !== undefined) await remove(newest.id)
     }
-  }
+  })
 }

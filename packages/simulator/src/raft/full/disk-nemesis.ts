@@ -10,7 +10,7 @@
 import { readU64 } from '../../../../raft/src/storage/bytes.ts'
 import type { Prng } from '../../prng.ts'
 import { Violation } from '../../violation.ts'
-import { EventKind, type World } from '../../world.ts'
+import type { World } from '../../world.ts'
 import { type History, TraceCode } from '../history.ts'
 import type { DriverBug } from './bugs.ts'
 import { FileNode, FolderNode, findNode } from './disk-content.ts'
@@ -73,7 +73,7 @@ export class DiskNemesis {
 
   #repeat(prng: Prng, everyUs: number, act: () => void): void {
     const { world } = this.#c
-    world.schedule(1 + prng.exponential(everyUs), EventKind.call, -1, 0, 0, () => {
+    world.after(1 + prng.exponential(everyUs), () => {
       if (this.#stopped) return
       act()
       this.#repeat(prng, everyUs, act)
@@ -91,7 +91,7 @@ export class DiskNemesis {
     const { disk } = this.#fullDisks.pick(nodes)
     this.stats.fullDisks++
     disk.full = true
-    world.schedule(1 + this.#fullDisks.exponential(profile.fullDiskUs), EventKind.call, -1, 0, 0, () => {
+    world.after(1 + this.#fullDisks.exponential(profile.fullDiskUs), () => {
       disk.full = false
     })
   }
@@ -103,8 +103,8 @@ export class DiskNemesis {
     const done = this.#cause(node, disaster)
     if (!done) return
     this.stats[disaster]++
-    const { history, world } = this.#c
-    history.note(world.nowUs, TraceCode.alarm, node.slot, disaster.length, 0, disaster)
+    const { history } = this.#c
+    history.note(TraceCode.alarm, node.slot, disaster.length, 0, disaster)
   }
 
   /** @returns whether there was data to damage */

@@ -25,24 +25,19 @@ import { openSegmentLog } from '../../../../raft/src/storage/segment-log.ts'
 import { openSnapshotStore } from '../../../../raft/src/storage/snapshot-files.ts'
 import { largestMessageBytes } from '../../../../raft/src/transport/codec.ts'
 import type { Prng } from '../../prng.ts'
-import type { World } from '../../world.ts'
 import type { SimActor } from '../actor.ts'
 import { loadCore } from '../bugs/load-core.ts'
-import type { Mutation } from '../bugs/mutations.ts'
 import type { DiskImage } from '../disk.ts'
-import { type History, messageDigest, TraceCode } from '../history.ts'
-import type { Panel } from '../judges/panel.ts'
+import { messageDigest, TraceCode } from '../history.ts'
 import { NodeView } from '../judges/view.ts'
 import { LogImage } from '../log-image.ts'
 import { drawOptions, upgraded } from '../node-traits.ts'
-import type { Settle } from '../outcome.ts'
-import type { ElectionStage } from '../surroundings.ts'
-import type { SwarmProfile } from '../swarm.ts'
+import type { Surroundings } from '../surroundings.ts'
 import { type DriverBug, type TruncatedEntries, withFileBugs, withLogBugs, withSnapshotBugs } from './bugs.ts'
 import { FolderNode } from './disk-content.ts'
 import { DiskReader, holdsSnapshot } from './disk-reader.ts'
 import type { FullProfile } from './full-profile.ts'
-import { FullRequests } from './full-requests.ts'
+import { FullRequests, type RunningNode } from './full-requests.ts'
 import { type DiskExtent, diskExtentOf, judgeLoaded } from './loaded.ts'
 import { SimulatedProcess } from './process.ts'
 import { RegisterMachine } from './register-machine.ts'
@@ -53,21 +48,14 @@ import { watchCore } from './watched-core.ts'
 const FOLDER = '/raft'
 
 /** What all machines of a run share. */
-export interface FullSurroundings {
-  readonly world: World
+export interface FullSurroundings extends Surroundings {
   readonly board: Switchboard
-  readonly history: History
-  readonly panel: Panel
-  readonly mutations: ReadonlySet<Mutation>
   readonly bugs: ReadonlySet<DriverBug>
   readonly consequencesOnly: boolean
   readonly full: FullProfile
-  /** Changes once, when the liveness phase begins. */
-  profile: SwarmProfile
   /** The first configuration. */
   readonly first: ClusterConfig
   readonly judge: (task: () => void) => void
-  readonly onElection: (slot: number, stage: ElectionStage) => void
   /** The node takes part from now on. */
   readonly onOpened: (slot: number) => void
   /** The node halted. @param faulted - whether the simulator had made an operation of its disk fail */
@@ -77,11 +65,7 @@ export interface FullSurroundings {
 }
 
 /** One process, from its start to its end. */
-interface ProcessRun {
-  readonly process: SimulatedProcess
-  readonly waiting: Set<Settle>
-  raft: Raft<number> | undefined
-  machine: RegisterMachine | undefined
+interface ProcessRun extends RunningNode {
   /** The simulator made an operation of the disk fail. */
   faulted: boolean
   /** The log was damaged, so some of its entries may have come from peers. */
@@ -160,7 +144,7 @@ export class FullNode implements SimActor {
 
   /** The machine gets an empty disk, a new name, and the newest version in use, and starts again. */
   rename(): void {
-    const { board, world, history, panel } = this.#around
+    const { board, history, panel } = this.#around
     const version = Math.max(...panel.views.map((view) => view.version))
     board.slotOf.delete(this.id)
     this.id = `n${this.slot}#${++this.#names}`
@@ -170,7 +154,7 @@ export class FullNode implements SimActor {
     view.version = version
     this.view = view
     this.reader = reader
-    history.note(world.nowUs, TraceCode.change, this.slot, this.#names, 0, `has the new name ${this.id}`)
+    history.note(TraceCode.change, this.slot, this.#names, 0, `has the new name ${this.id}`)
   }
 
   // ---- processes
@@ -180,7 +164,7 @@ export class FullNode implements SimActor {
     if (this.boot > 0) this.view.version = upgraded(this.view.version, this.#versions, profile.traits)
     this.boot++
     const run: ProcessRun = {
-      process: new SimulatedProcess(world, this.slot),
+      process: new SimulatedProcess(world),
       waiting: new Set(),
       raft: undefined,
       machine: undefined,
@@ -189,7 +173,7 @@ export class FullNode implements SimActor {
       before: diskExtentOf(this.view.disk)
     }
     this.#run = run
-    history.note(world.nowUs, TraceCode.start, this.slot, this.boot, 0, this.id)
+    history.note(TraceCode.start, this.slot, this.boot, 0, this.id)
     this.#open(run).catch((error: unknown) => this.#notStarted(run, error))
   }
 
@@ -267,7 +251,7 @@ export class FullNode implements SimActor {
   }
 
   #filesOf(run: ProcessRun, prng: Prng): SimulatedFileSystem {
-    const { history, world } = this.#around
+    const { history } = this.#around
     return new SimulatedFileSystem({
       disk: this.disk,
       process: run.process,
@@ -277,13 +261,13 @@ export class FullNode implements SimActor {
       onDurable: () => this.#diskChanged(),
       onFault: (code) => {
         run.faulted = true
-        history.note(world.nowUs, TraceCode.alarm, this.slot, code.length, 0, code)
+        history.note(TraceCode.alarm, this.slot, code.length, 0, code)
       }
     })
   }
 
   #transportOf(run: ProcessRun, prng: Prng): SimulatedTransport {
-    const { board, bugs, panel, history, world, judge } = this.#around
+    const { board, bugs, panel, history, judge } = this.#around
     const { id, slot, view } = this
     return new SimulatedTransport({
       id,
@@ -296,7 +280,7 @@ export class FullNode implements SimActor {
       maxMessageBytes: this.#maxMessageBytes(),
       limitUnchecked: bugs.has('frame-limit-unchecked'),
       onSend: (to, message) => {
-        history.note(world.nowUs, TraceCode.send, slot, board.slotOf.get(to) ?? -1, messageDigest(message), message)
+        history.note(TraceCode.send, slot, board.slotOf.get(to) ?? -1, messageDigest(message), message)
         judge(() => panel.sends(view, to, message))
       }
     })
@@ -318,8 +302,8 @@ export class FullNode implements SimActor {
   }
 
   #loggerOf(run: ProcessRun) {
-    const { history, world } = this.#around
-    const note = (message: string): void => history.note(world.nowUs, TraceCode.alarm, this.slot, 0, 0, message)
+    const { history } = this.#around
+    const note = (message: string): void => history.note(TraceCode.alarm, this.slot, 0, 0, message)
     return {
       debug: note,
       info: note,
@@ -338,10 +322,10 @@ export class FullNode implements SimActor {
   }
 
   #notStarted(run: ProcessRun, error: unknown): void {
-    const { history, world } = this.#around
+    const { history } = this.#around
     if (run !== this.#run) return
     const reason = asError(error)
-    history.note(world.nowUs, TraceCode.alarm, this.slot, 0, 0, `does not start: ${reason.message}`)
+    history.note(TraceCode.alarm, this.slot, 0, 0, `does not start: ${reason.message}`)
     run.process.after(1, () => this.#around.onNotStarted(this.slot, reason, run.faulted))
   }
 
@@ -368,9 +352,9 @@ export class FullNode implements SimActor {
   }
 
   #stateStands(run: ProcessRun, state: RegisterMachine['state']): void {
-    const { panel, history, world, judge } = this.#around
+    const { panel, history, judge } = this.#around
     if (!run.process.alive) return
-    history.note(world.nowUs, TraceCode.applied, this.slot, state.index, state.digest, undefined)
+    history.note(TraceCode.applied, this.slot, state.index, state.digest)
     judge(() => panel.stateStands(this.view, state))
   }
 
@@ -405,11 +389,11 @@ export class FullNode implements SimActor {
 
   /** Simulates a power cut, or kills only the process. */
   crash(): void {
-    const { world, history, panel, board, full, judge } = this.#around
+    const { history, panel, board, full, judge } = this.#around
     const run = this.#run
     if (run === undefined) return
     const kill = this.#prng.chance(full.kill)
-    history.note(world.nowUs, TraceCode.crash, this.slot, this.boot, kill ? 1 : 0, undefined)
+    history.note(TraceCode.crash, this.slot, this.boot, kill ? 1 : 0)
     this.#run = undefined
     this.paused = false
     run.process.die()
@@ -441,14 +425,14 @@ export class FullNode implements SimActor {
   // ---- events
 
   deliver(from: number, connection: number, packet: Packet): void {
-    const { world, history, board, profile } = this.#around
+    const { history, board, profile } = this.#around
     const station = board.stations.get(packet.to)
     const { message } = packet
     if (station?.slot !== this.slot || !board.network.arrives(from, this.slot, connection)) {
-      history.note(world.nowUs, TraceCode.lost, this.slot, from, messageDigest(message), message)
+      history.note(TraceCode.lost, this.slot, from, messageDigest(message), message)
       return
     }
-    history.note(world.nowUs, TraceCode.deliver, this.slot, from, messageDigest(message), message)
+    history.note(TraceCode.deliver, this.slot, from, messageDigest(message), message)
     station.process.happens(() => {
       const read = unpack(packet, largestMessageBytes(profile.core), this.#prng)
       if (read !== undefined && station.listens(packet.from)) station.handler.onMessage(packet.from, read)

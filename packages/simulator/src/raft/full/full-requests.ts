@@ -6,13 +6,11 @@
 import type { Raft } from '../../../../raft/src/api.ts'
 import type { NodeId } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { World } from '../../world.ts'
 import type { SimActor } from '../actor.ts'
-import type { History } from '../history.ts'
 import { TraceCode } from '../history.ts'
-import type { Panel } from '../judges/panel.ts'
 import type { Outcome, Settle } from '../outcome.ts'
 import { serialOf } from '../sessions.ts'
+import type { Surroundings } from '../surroundings.ts'
 import { outcomeOf } from './outcome.ts'
 import type { SimulatedProcess } from './process.ts'
 import type { RegisterMachine } from './register-machine.ts'
@@ -22,15 +20,12 @@ export interface RunningNode {
   readonly process: SimulatedProcess
   /** The requests that are not answered yet. */
   readonly waiting: Set<Settle>
-  readonly raft: Raft<number> | undefined
-  readonly machine: RegisterMachine | undefined
+  raft: Raft<number> | undefined
+  machine: RegisterMachine | undefined
 }
 
 /** The part of `FullSurroundings` that requests need. */
-interface RequestSurroundings {
-  readonly world: World
-  readonly history: History
-  readonly panel: Panel
+interface RequestSurroundings extends Surroundings {
   readonly judge: (task: () => void) => void
 }
 
@@ -51,12 +46,12 @@ export class FullRequests {
   }
 
   propose(payloads: readonly Uint8Array[], settle: Settle): void {
-    const { panel, judge, history, world } = this.#around
+    const { panel, judge, history } = this.#around
     this.#request(settle, async (raft) => {
       const committed = await raft.proposeMany(payloads)
       const last = committed[committed.length - 1]
       if (last === undefined) return { type: 'unknown' }
-      history.note(world.nowUs, TraceCode.acknowledged, this.#node.slot, last.index, last.term, undefined)
+      history.note(TraceCode.acknowledged, this.#node.slot, last.index, last.term)
       judge(() => {
         if (committed.some(({ result }, n) => result !== serialOf(payloads[n] as Uint8Array))) {
           throw new Violation('client-promises', `n${this.#node.slot} answers a write with the result of another`)

@@ -3,18 +3,16 @@
  * paused. After its death no promise is settled and no timer fires. Created by `full-node.ts`.
  */
 
-import { EventKind, type World } from '../../world.ts'
+import type { World } from '../../world.ts'
 
 export class SimulatedProcess {
   alive = true
   #paused = false
   #held: (() => void)[] = []
   readonly #world: World
-  readonly #slot: number
 
-  constructor(world: World, slot: number) {
+  constructor(world: World) {
     this.#world = world
-    this.#slot = slot
   }
 
   /**
@@ -26,7 +24,7 @@ export class SimulatedProcess {
     const run = (): void => {
       if (!cancelled) happen()
     }
-    this.#world.schedule(delayUs, EventKind.call, this.#slot, 0, 0, () => this.happens(run))
+    this.#world.after(delayUs, () => this.happens(run))
     return () => {
       cancelled = true
     }
@@ -59,7 +57,7 @@ export class SimulatedProcess {
     const held = this.#held
     this.#held = []
     held.forEach((happen, n) => {
-      this.#world.schedule(n, EventKind.call, this.#slot, 0, 0, () => this.happens(happen))
+      this.#world.after(n, () => this.happens(happen))
     })
   }
 }

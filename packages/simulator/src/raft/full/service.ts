@@ -6,7 +6,7 @@
  */
 
 import type { NodeId } from '../../../../raft/src/core/types.ts'
-import { EventKind, type World } from '../../world.ts'
+import type { World } from '../../world.ts'
 import type { FullNode } from './full-node.ts'
 
 /** A learner that is this close to the leader's commit index counts as caught up. */
@@ -31,7 +31,7 @@ export class Service {
   }
 
   start(): void {
-    this.#world.schedule(this.#everyUs, EventKind.call, -1, 0, 0, () => {
+    this.#world.after(this.#everyUs, () => {
       this.#look()
       this.start()
     })

@@ -18,7 +18,6 @@ import { LivenessPhase } from '../liveness.ts'
 import { Nemesis } from '../nemesis.ts'
 import {
   configReader,
-  dispatch,
   replayCommand,
   reportOf,
   type SimulationInit,
@@ -73,7 +72,7 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 class FullSimulation {
   readonly #init: FullSimulationInit
   readonly #world = new World()
-  readonly #history = new History()
+  readonly #history = new History(this.#world)
   readonly #nodes: FullNode[] = []
   readonly #parts: SimulationParts
   readonly #full: FullProfile
@@ -143,14 +142,7 @@ class FullSimulation {
       },
       prng.fork('disks')
     )
-    const workload = new Workload(
-      this.#world,
-      this.#history,
-      this.#nodes,
-      panel.registers,
-      profile.workload,
-      prng.fork('workload')
-    )
+    const workload = new Workload(components, prng.fork('workload'))
     const liveness = new LivenessPhase({
       ...components,
       around,
@@ -177,7 +169,7 @@ class FullSimulation {
     const node = this.#nodes[slot] as FullNode
     if (this.#calm) {
       node.crash()
-      this.#world.schedule(1000, EventKind.call, slot, 0, 0, () => {
+      this.#world.after(1000, () => {
         if (!node.up) node.start()
       })
       return
@@ -206,7 +198,7 @@ class FullSimulation {
     this.#disks.start()
     this.#service.start()
     await this.#run((this.#init.faultsMs ?? DEFAULT_FULL_FAULTS_MS) * 1000, () => true)
-    this.#history.note(this.#world.nowUs, TraceCode.phase, -1, 2, 0, 'all faults have ended')
+    this.#history.note(TraceCode.phase, -1, 2, 0, 'all faults have ended')
     this.#calm = true
     this.#disks.stop()
     liveness.begin()
@@ -226,18 +218,8 @@ class FullSimulation {
     if (this.#objection !== undefined) throw this.#objection
   }
 
-  #dispatch(event: SimEvent): void {
-    const { slot, a, b, payload } = event
-    const node = this.#nodes[slot] as FullNode
-    switch (event.kind) {
-      case EventKind.deliver:
-        node.deliver(a, b, payload as Packet)
-        break
-      case EventKind.peerHint:
-        node.peerHint(a, payload as string, b === 1)
-        break
-      default:
-        dispatch(event, this.#parts)
-    }
+  #dispatch({ kind, slot, a, b, payload }: SimEvent): void {
+    if (kind === EventKind.deliver) this.#nodes[slot]?.deliver(a, b, payload as Packet)
+    else (payload as () => void)()
   }
 }

@@ -11,28 +11,23 @@ import type {
   Term
 } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { World } from '../../world.ts'
-import { type History, TraceCode } from '../history.ts'
-import type { Panel } from '../judges/panel.ts'
+import { TraceCode } from '../history.ts'
 import { REFUSED_MESSAGE_CODES } from '../judges/refused-message.ts'
 import type { NodeView } from '../judges/view.ts'
-import type { ElectionStage } from '../surroundings.ts'
+import type { Surroundings } from '../surroundings.ts'
+import { overriding } from './bugs.ts'
 
 /** The judges compare the status of a node once in this many steps. */
 const REPORT_EVERY_STEPS = 64
 
-export interface WatchInit {
+export interface WatchInit extends Pick<Surroundings, 'world' | 'history' | 'panel' | 'onElection'> {
   readonly slot: number
   readonly view: NodeView
-  readonly panel: Panel
-  readonly history: History
-  readonly world: World
   /** Runs a judge, and keeps its error. */
   readonly judge: (task: () => void) => void
   readonly alive: () => boolean
   /** Whether a snapshot at this base is on the node's disk. */
   readonly stored: (base: LogBase) => boolean
-  readonly onElection: (slot: number, stage: ElectionStage) => void
   readonly onConfig: (index: Index, config: ClusterConfig) => void
   /** The node refused a message that no correct node sends. */
   readonly onRefusedMessage: (detail: string) => void
@@ -40,13 +35,7 @@ export interface WatchInit {
 
 export function watchCore(core: RaftCore, init: WatchInit): RaftCore {
   const watch = new Watch(core, init)
-  return new Proxy(core, {
-    get(target, key) {
-      if (key === 'step') return (input: Input, nowMs: number, out: Effect[]) => watch.step(input, nowMs, out)
-      const value: unknown = Reflect.get(target, key, target)
-      return typeof value === 'function' ? value.bind(target) : value
-    }
-  })
+  return overriding(core, { step: (input, nowMs, out) => watch.step(input, nowMs, out) })
 }
 
 class Watch {
@@ -98,10 +87,9 @@ class Watch {
 
   #tell(effect: Effect): void {
     const { panel, view, slot, history, world, onElection } = this.#init
-    const now = world.nowUs
     switch (effect.type) {
       case 'persist':
-        history.note(now, TraceCode.persist, slot, effect.seq, view.log.lastIndex, undefined)
+        history.note(TraceCode.persist, slot, effect.seq, view.log.lastIndex)
         break
       case 'apply':
         panel.handsToApply(view, effect.entries)
@@ -109,10 +97,10 @@ class Watch {
           this.#committedInTerm = view.hardState.term
           onElection(slot, 'commits')
         }
-        history.note(now, TraceCode.apply, slot, view.handedToApply, effect.entries.length, undefined)
+        history.note(TraceCode.apply, slot, view.handedToApply, effect.entries.length)
         break
       case 'role-changed':
-        history.note(now, TraceCode.role, slot, effect.term, effect.role.length, effect.role)
+        history.note(TraceCode.role, slot, effect.term, effect.role.length, effect.role)
         // The leader may announce what it learned as a follower, because the driver sends messages at the end of its turn.
         if (effect.role === 'leader') panel.committed.observed(view, this.#core.status(world.nowUs / 1000).commitIndex)
         panel.roleChanged(view, effect.role, effect.term)
@@ -120,19 +108,19 @@ class Watch {
         else if (effect.role === 'candidate') onElection(slot, 'asks')
         break
       case 'config-changed':
-        history.note(now, TraceCode.config, slot, effect.index, effect.committed ? 1 : 0, JSON.stringify(effect.config))
+        history.note(TraceCode.config, slot, effect.index, effect.committed ? 1 : 0, JSON.stringify(effect.config))
         this.#init.onConfig(effect.index, effect.config)
         break
       case 'install-snapshot':
         view.installing = true
-        history.note(now, TraceCode.snapshot, slot, effect.base.index, effect.base.term, 'is fetched')
+        history.note(TraceCode.snapshot, slot, effect.base.index, effect.base.term, 'is fetched')
         break
       case 'compact':
         view.log.compact(effect.base)
-        history.note(now, TraceCode.compact, slot, effect.base.index, 0, undefined)
+        history.note(TraceCode.compact, slot, effect.base.index, 0)
         break
       case 'alarm':
-        history.note(now, TraceCode.alarm, slot, 0, 0, `${effect.code}: ${effect.detail}`)
+        history.note(TraceCode.alarm, slot, 0, 0, `${effect.code}: ${effect.detail}`)
         if (REFUSED_MESSAGE_CODES.includes(effect.code)) this.#init.onRefusedMessage(effect.detail)
         break
       default:
