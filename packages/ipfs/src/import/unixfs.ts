@@ -29,14 +29,7 @@ const MAX_CHILDREN_2025 = 1024
 /** As in Kubo 0.40, a directory is sharded if its names and CIDs are longer than this. In `unixfs-v1-2025`, its whole block counts. */
 const SHARDING_THRESHOLD_BYTES = 256 * 1024
 
-export interface UnixfsOptions {
-  readonly layout: 'balanced' | 'trickle'
-  readonly chunker: string
-  readonly hash: string
-  readonly cidVersion: 0 | 1
-  readonly rawLeaves: boolean
-  readonly profile?: ImportOptions['profile']
-}
+export type UnixfsOptions = Pick<ImportOptions, 'layout' | 'chunker' | 'hash' | 'cidVersion' | 'rawLeaves' | 'profile'>
 
 export interface DagNode {
   readonly cid: CID

@@ -319,7 +319,7 @@ class Driver<Result> implements Raft<Result> {
         this.#parts.requests.onTransferred(effect.ticket)
         break
       case 'compact':
-        this.#parts.meter.onCompaction()
+        this.#parts.meter.compactions++
         // A failure ends the node through `onFailed`.
         this.#parts.writer.exclusive(() => this.#components.storage.compact(effect.base)).catch(() => {})
         break
@@ -390,7 +390,7 @@ class Driver<Result> implements Raft<Result> {
         if (this.#stopped !== undefined) return
         const bytes = this.#parts.inbox.receive(from, message)
         if (bytes === undefined) {
-          this.#parts.meter.onDropped()
+          this.#parts.meter.inboxDropped++
           return
         }
         this.#parts.meter.onReceived(message.type, bytes)

@@ -113,8 +113,13 @@ const sizes = (): Histogram => new Histogram(1, 16)
 const MAX_ALARM_CODES = 64
 
 export class Meter {
-  readonly #sent: Record<MessageKind, { count: number; bytes: number }>
-  readonly #received: Record<MessageKind, { count: number; bytes: number }>
+  // The parts of the node add to these counters themselves.
+  readonly snapshots = { offered: 0, installed: 0, failed: 0, sentBytes: 0, receivedBytes: 0 }
+  compactions = 0
+  inboxDropped = 0
+
+  readonly #sent = countersOfKinds()
+  readonly #received = countersOfKinds()
   readonly #refused: Partial<Record<RefusalReason, number>> = {}
   readonly #alarms: Record<string, number> = {}
   readonly #commitLatency = times()
@@ -133,20 +138,11 @@ export class Meter {
   #persistBytes = 0
   /** When the current write began. Undefined if there is none. */
   #persistingSinceMs: number | undefined
-  #snapshotsOffered = 0
-  #snapshotsInstalled = 0
-  #snapshotsFailed = 0
-  #snapshotSentBytes = 0
-  #snapshotReceivedBytes = 0
-  #compactions = 0
   #reads = 0
-  #inboxDropped = 0
   #lastTickMs: number | undefined
 
   /** @param nowMs - counts as the time when the existing entries of the log were appended */
   constructor(nowMs: number, lastIndex: Index) {
-    this.#sent = countersOfKinds()
-    this.#received = countersOfKinds()
     this.#ages = new EntryAges(nowMs, lastIndex)
   }
 
@@ -161,10 +157,6 @@ export class Meter {
     const counter = this.#received[kind]
     counter.count++
     counter.bytes += bytes
-  }
-
-  onDropped(): void {
-    this.#inboxDropped++
   }
 
   onTurn(inputs: number): void {
@@ -204,27 +196,6 @@ export class Meter {
 
   onReadConfirmed(latencyMs: number): void {
     this.#readLatency.add(latencyMs)
-  }
-
-  onSnapshotOffered(): void {
-    this.#snapshotsOffered++
-  }
-
-  onSnapshotSent(bytes: number): void {
-    this.#snapshotSentBytes += bytes
-  }
-
-  onSnapshotInstalled(bytes: number): void {
-    this.#snapshotsInstalled++
-    this.#snapshotReceivedBytes += bytes
-  }
-
-  onSnapshotFailed(): void {
-    this.#snapshotsFailed++
-  }
-
-  onCompaction(): void {
-    this.#compactions++
   }
 
   onAlarm(code: string): void {
@@ -283,14 +254,8 @@ export class Meter {
       persistAgeMs: this.#persistingSinceMs === undefined ? 0 : nowMs - this.#persistingSinceMs,
       applyLatency: this.#applyLatency.snapshot(),
       applyBacklog: status.commitIndex - status.appliedIndex,
-      snapshots: {
-        offered: this.#snapshotsOffered,
-        installed: this.#snapshotsInstalled,
-        failed: this.#snapshotsFailed,
-        sentBytes: this.#snapshotSentBytes,
-        receivedBytes: this.#snapshotReceivedBytes
-      },
-      compactions: this.#compactions,
+      snapshots: { ...this.snapshots },
+      compactions: this.compactions,
       logEntries: status.lastIndex - status.baseIndex,
       logBytes: status.logBytes,
       oldestEntryAgeMs: status.lastIndex === status.baseIndex ? 0 : nowMs - this.#ages.timeOf(status.baseIndex + 1),
@@ -304,7 +269,7 @@ export class Meter {
       })),
       alarms: { ...this.#alarms },
       inboxDepth: this.#inboxDepth.snapshot(),
-      inboxDropped: this.#inboxDropped,
+      inboxDropped: this.inboxDropped,
       tickDelay: this.#tickDelay.snapshot()
     }
   }

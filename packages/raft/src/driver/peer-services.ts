@@ -34,7 +34,7 @@ export function peerServices({ core, snapshotter, meter, status }: PeerServicesI
     onFetchManifest: (_from, base) => snapshotter.serveManifest(base),
     async onFetchChunk(_from, snapshotId, chunk): Promise<Uint8Array> {
       const bytes = await snapshotter.serveChunk(snapshotId, chunk)
-      meter.onSnapshotSent(bytes.length)
+      meter.snapshots.sentBytes += bytes.length
       return bytes
     },
     async onFetchLogReport(): Promise<LogReport> {

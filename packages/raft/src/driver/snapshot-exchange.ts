@@ -18,7 +18,7 @@ export interface SnapshotExchangeInit {
   readonly snapshotter: Pick<Snapshotter, 'offer' | 'fetch'>
   readonly applier: Pick<Applier<unknown>, 'exclusive'>
   readonly writer: Pick<LogWriter, 'exclusive'>
-  readonly meter: Pick<Meter, 'onSnapshotOffered' | 'onSnapshotInstalled' | 'onSnapshotFailed'>
+  readonly meter: Pick<Meter, 'snapshots'>
   readonly input: (input: Input) => void
   /** A snapshot at `base` replaced the state. */
   readonly onRestored: (base: LogBase) => void
@@ -41,7 +41,7 @@ export class SnapshotExchange {
     const { snapshotter, meter, input, alarm, isStopped } = this.#init
     try {
       const base = await snapshotter.offer()
-      meter.onSnapshotOffered()
+      meter.snapshots.offered++
       input({ type: 'snapshot-ready', base })
     } catch (error) {
       // The core gives up on this transfer after a while, and asks again.
@@ -75,12 +75,13 @@ export class SnapshotExchange {
             throw error
           })
       })
-      meter.onSnapshotInstalled(manifest.totalBytes)
+      meter.snapshots.installed++
+      meter.snapshots.receivedBytes += manifest.totalBytes
       onRestored(manifest.base)
       await snapshots.prune()
     } catch (error) {
       if (isStopped()) return
-      meter.onSnapshotFailed()
+      meter.snapshots.failed++
       alarm('snapshot-not-fetched', errorMessage(error))
       input({ type: 'snapshot-failed', index: base.index })
     }

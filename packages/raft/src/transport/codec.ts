@@ -61,105 +61,63 @@ export function largestMessageBytes(limits: MessageLimits): number {
  * @returns the parts that make it up; the records among them share memory with the entries
  */
 export function encodeMessage(message: Message): readonly Uint8Array[] {
+  const head = writeFields(message).finish()
+  if (message.type !== 'append-entries-request' || message.entries.length === 0) return [head]
+  return [head, ...message.entries.map((entry) => entry.record)]
+}
+
+/** Every message begins with its kind and its term. */
+const begin = (bytes: number, kind: number, term: number): ByteWriter => new ByteWriter(bytes).u8(kind).u48(term)
+
+function writeFields(message: Message): ByteWriter {
+  const { term } = message
   switch (message.type) {
     case 'pre-vote-request':
-      return [
-        new ByteWriter(19)
-          .u8(Kind.preVoteRequest)
-          .u48(message.term)
-          .u48(message.lastIndex)
-          .u48(message.lastTerm)
-          .finish()
-      ]
+      return begin(19, Kind.preVoteRequest, term).u48(message.lastIndex).u48(message.lastTerm)
     case 'pre-vote-response':
-      return [new ByteWriter(8).u8(Kind.preVoteResponse).u48(message.term).u8(flag(message.granted)).finish()]
+      return begin(8, Kind.preVoteResponse, term).u8(flag(message.granted))
     case 'vote-request':
-      return [
-        new ByteWriter(20)
-          .u8(Kind.voteRequest)
-          .u48(message.term)
-          .u48(message.lastIndex)
-          .u48(message.lastTerm)
-          .u8(flag(message.transfer))
-          .finish()
-      ]
+      return begin(20, Kind.voteRequest, term).u48(message.lastIndex).u48(message.lastTerm).u8(flag(message.transfer))
     case 'vote-response':
-      return [new ByteWriter(8).u8(Kind.voteResponse).u48(message.term).u8(flag(message.granted)).finish()]
-    case 'append-entries-request': {
-      const head = new ByteWriter(APPEND_OVERHEAD_BYTES)
-        .u8(Kind.appendEntriesRequest)
-        .u48(message.term)
+      return begin(8, Kind.voteResponse, term).u8(flag(message.granted))
+    case 'append-entries-request':
+      return begin(APPEND_OVERHEAD_BYTES, Kind.appendEntriesRequest, term)
         .u48(message.prevIndex)
         .u48(message.prevTerm)
         .u32(message.prevChain)
         .u48(message.commitIndex)
         .u48(message.readPosition)
-        .finish()
-      return message.entries.length === 0 ? [head] : [head, ...message.entries.map((entry) => entry.record)]
-    }
     case 'append-entries-response':
-      return [
-        new ByteWriter(32)
-          .u8(Kind.appendEntriesResponse)
-          .u48(message.term)
-          .u8(encodeStanding(message))
-          .u48(message.index)
-          .u48(message.hintIndex)
-          .u48(message.hintTerm)
-          .u48(message.readPosition)
-          .finish()
-      ]
+      return begin(32, Kind.appendEntriesResponse, term)
+        .u8(encodeStanding(message))
+        .u48(message.index)
+        .u48(message.hintIndex)
+        .u48(message.hintTerm)
+        .u48(message.readPosition)
     case 'install-snapshot-request': {
       const base = encodeBase(message.base)
-      return [
-        new ByteWriter(13 + base.length)
-          .u8(Kind.installSnapshotRequest)
-          .u48(message.term)
-          .u48(message.readPosition)
-          .raw(base)
-          .finish()
-      ]
+      return begin(13 + base.length, Kind.installSnapshotRequest, term)
+        .u48(message.readPosition)
+        .raw(base)
     }
     case 'install-snapshot-response':
-      return [
-        new ByteWriter(20)
-          .u8(Kind.installSnapshotResponse)
-          .u48(message.term)
-          .u48(message.index)
-          .u8(outcomes.indexOf(message.outcome))
-          .u48(message.readPosition)
-          .finish()
-      ]
+      return begin(20, Kind.installSnapshotResponse, term)
+        .u48(message.index)
+        .u8(outcomes.indexOf(message.outcome))
+        .u48(message.readPosition)
     case 'timeout-now':
-      return [new ByteWriter(7).u8(Kind.timeoutNow).u48(message.term).finish()]
+      return begin(7, Kind.timeoutNow, term)
     case 'read-index-request':
-      return [new ByteWriter(13).u8(Kind.readIndexRequest).u48(message.term).u48(message.id).finish()]
-    case 'read-index-response': {
-      const known = message.index !== undefined
-      return [
-        new ByteWriter(20)
-          .u8(Kind.readIndexResponse)
-          .u48(message.term)
-          .u48(message.id)
-          .u8(flag(known))
-          .u48(message.index ?? 0)
-          .finish()
-      ]
-    }
+      return begin(13, Kind.readIndexRequest, term).u48(message.id)
+    case 'read-index-response':
+      return begin(20, Kind.readIndexResponse, term)
+        .u48(message.id)
+        .u8(flag(message.index !== undefined))
+        .u48(message.index ?? 0)
     case 'digest-report':
-      return [
-        new ByteWriter(17).u8(Kind.digestReport).u48(message.term).u48(message.index).u32(message.digest).finish()
-      ]
+      return begin(17, Kind.digestReport, term).u48(message.index).u32(message.digest)
     case 'digest-verdict':
-      return [
-        new ByteWriter(18)
-          .u8(Kind.digestVerdict)
-          .u48(message.term)
-          .u48(message.index)
-          .u32(message.digest)
-          .u8(flag(message.proven))
-          .finish()
-      ]
+      return begin(18, Kind.digestVerdict, term).u48(message.index).u32(message.digest).u8(flag(message.proven))
   }
 }
 

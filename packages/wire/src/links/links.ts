@@ -10,7 +10,7 @@
  */
 
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
-import { asError } from '@quorate/base'
+import { asError, BoundedMap } from '@quorate/base'
 import { WireProtocolError } from '../errors.ts'
 import type { Libp2pHost, WireLogger } from '../host.ts'
 import { type Frame, FramedStream } from '../streams/framed-stream.ts'
@@ -131,8 +131,8 @@ class Links implements FrameLinks {
   /** Streams whose hello has not been checked yet. */
   readonly #strangers = new Set<FramedStream>()
   /** The last refusals, by peers and of peers. */
-  readonly #lastRefusal = new Map<string, Refusal>()
-  readonly #lastRefused = new Map<string, Refusal>()
+  readonly #lastRefusal = new BoundedMap<string, Refusal>(MAX_REFUSED_PEERS)
+  readonly #lastRefused = new BoundedMap<string, Refusal>(MAX_REFUSED_PEERS)
   readonly #onConnected = (event: CustomEvent<PeerId>) => this.#outgoing.get(event.detail.toString())?.hurry()
 
   constructor(init: LinksInit) {
@@ -332,13 +332,10 @@ interface Refusal {
 }
 
 /** Whether to log a refusal: if it is the first, has a new reason, or was last logged long ago. Remembers it in that case. */
-function isNews(known: Map<string, Refusal>, peer: string, reason: string): boolean {
+function isNews(known: BoundedMap<string, Refusal>, peer: string, reason: string): boolean {
   const last = known.get(peer)
   const atMs = performance.now()
   if (last !== undefined && last.reason === reason && atMs - last.atMs < REFUSED_THROTTLE_MS) return false
-  known.delete(peer)
   known.set(peer, { reason, atMs })
-  const [oldest] = known.keys()
-  if (known.size > MAX_REFUSED_PEERS && oldest !== undefined) known.delete(oldest)
   return true
 }
