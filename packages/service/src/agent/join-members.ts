@@ -12,18 +12,10 @@ import { concludeRemoval, serverRole } from './server/role.ts'
 export async function joinMembers(node: OpenNode, lost: string | undefined): Promise<Role | Outcome> {
   const { endpoints, logger } = node
   const context: BootstrapContext = {
-    config: node.config,
-    options: node.options,
-    network: node.network,
-    peerstore: node.peerstore,
-    peerstorePeers: node.peerstorePeers,
-    pool: node.pool,
-    bootstrapExpect: node.bootstrapExpect,
+    ...node,
     setStep: (step) => endpoints.setStep(step),
     announceWaiting: () => logger('cluster').info({ api: endpoints.apiAddresses }, 'listening, but not ready yet'),
-    logger,
-    lost,
-    stop: node.stop
+    lost
   }
   if (node.role === 'client') return clientRole(node, await bootstrapClient(context))
   const found = await bootstrapServer(context)

@@ -5,6 +5,7 @@ import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { PeerInfo } from '@quorate/client/api'
 import { BootstrapExpect } from '../bootstrap/bootstrap-expect.ts'
+import type { BootstrapContext } from '../bootstrap/context.ts'
 import { wasMember } from '../bootstrap/own-cluster.ts'
 import { firstServerCount, serverCountWarning } from '../bootstrap/server-count.ts'
 import { isClient, startMode } from '../bootstrap/start-mode.ts'
@@ -44,16 +45,10 @@ export interface Daemon {
 
 export interface OpenNode
   extends AsyncDisposable,
-    Pick<Daemon, 'config' | 'options' | 'version' | 'endpoints' | 'logger' | 'disks'> {
+    Omit<BootstrapContext, 'options' | 'setStep' | 'announceWaiting' | 'lost'>,
+    Pick<Daemon, 'options' | 'version' | 'endpoints' | 'disks'> {
   readonly role: 'server' | 'client'
-  readonly network: Network
-  readonly peerstore: PeerstoreFile
-  /** The IDs in `peer_addresses` and in the peerstore. */
-  readonly peerstorePeers: readonly string[]
-  /** The nodes that this one knows by gossip. */
-  readonly pool: Pool
   readonly wideArea: WideAreaLink
-  readonly bootstrapExpect: BootstrapExpect
   readonly agent: LocalAgent
   /** Aborts with the reason when the node gives up joining other nodes. */
   readonly joinFailed: AbortSignal

@@ -9,16 +9,16 @@ import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } f
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ClusterPeer, SeriesParts, TrashApi } from '../ports.ts'
-import { BackupOperations, type BackupOperationsComponents } from './backup/operations.ts'
+import { type BackupOperationsComponents, backupOperations } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { NameContents } from './name-content.ts'
 import { guardNames } from './names.ts'
-import { PeerOperations, type PeerOperationsComponents, type PeerOperationsInit } from './peers.ts'
-import { PinOperations } from './pins.ts'
+import { type PeerOperationsComponents, type PeerOperationsInit, peerOperations } from './peers.ts'
+import { pinOperations } from './pins.ts'
 import { Repositories } from './repositories.ts'
 import { SizeOperations } from './sizes.ts'
-import { guardFollows, VersionOperations } from './versions.ts'
+import { guardFollows, versionOperations } from './versions.ts'
 import type { Workers } from './workers.ts'
 
 export interface ClusterPeerComponents
@@ -45,7 +45,7 @@ export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOpe
 
 /** Also registers the RPC methods that the same operations of other peers call. */
 export function createClusterPeer(components: ClusterPeerComponents, init: ClusterPeerInit): ClusterPeer {
-  const { members, servers, directory, pins, connector, copies, rpc, mover, health, workers } = components
+  const { members, pins, connector, copies, rpc, health, workers } = components
   const status = new ClusterStatus(components, init)
   const sharded = new ShardedUploads(components, init.id)
   const holders = new Holders(components, init)
@@ -62,7 +62,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   }
   const content = new ContentOperations({ pins, connector, copies, sharded, refuseFollower, advised }, init)
   const repositories = new Repositories({ status, holders })
-  const backup = new BackupOperations({ ...components, refuseFollower }, init.id)
+  const backup = backupOperations({ ...components, refuseFollower }, init.id)
   const nameContents = new NameContents({
     members,
     pins,
@@ -88,9 +88,9 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       }
     },
     names: guardNames(components.names, nameContents, refuseFollower),
-    pins: new PinOperations({ pins, status, connector, refuseFollower, advised }),
+    pins: pinOperations({ pins, status, connector, refuseFollower, advised }),
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
-    peers: new PeerOperations({ members, servers, directory, pins, status, holders, rpc, mover, refuseFollower }, init),
+    peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
     content: {
       add: content.add.bind(content),
       cat: content.cat.bind(content),
@@ -98,7 +98,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       repoStat: repositories.repoStat.bind(repositories)
     },
     follows: guardFollows(components.series.follows, refuseFollower),
-    versions: new VersionOperations({
+    versions: versionOperations({
       versions: components.series.versions,
       pins,
       members,

@@ -2,22 +2,11 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { Semaphore, threadTurns } from '@quorate/base'
-import {
-  type CidString,
-  type GlobalPinInfo,
-  type GlobalStatusCount,
-  type Pin,
-  type PinAnswer,
-  type PinClaims,
-  PinNotFoundError,
-  type PinOptions,
-  type PinPage,
-  type PinSearch
-} from '@quorate/client/api'
+import { type CidString, PinNotFoundError, type PinPage, type PinSearch } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'
-import type { ClusterStatus, StatusQuery } from '../pins/status/cluster-status.ts'
-import type { PinLine, Pins, PinsApi, ReadConsistency, RemovalOptions } from '../ports.ts'
+import type { ClusterStatus } from '../pins/status/cluster-status.ts'
+import type { Pins, PinsApi } from '../ports.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
 import { approximateBytes } from '../state/recent-list.ts'
@@ -38,117 +27,85 @@ export interface PinOperationsComponents {
   readonly advised: (error: unknown) => unknown
 }
 
-export class PinOperations implements PinsApi {
-  readonly #parts: PinOperationsComponents
-  readonly #pinBatchSlots = new Semaphore(MAX_BATCHES)
-
-  constructor(components: PinOperationsComponents) {
-    this.#parts = components
-  }
-
-  async pin(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
-    this.#parts.refuseFollower()
-    try {
-      return await this.#parts.pins.pin(cid, options, call)
-    } catch (error) {
-      throw this.#parts.advised(error)
-    }
-  }
-
-  async *pinMany(
-    lines: AsyncIterable<readonly PinLine[]>,
-    call: AbortOptions = {}
-  ): AsyncIterable<readonly PinAnswer[]> {
-    this.#parts.refuseFollower()
-    yield* pinLines(lines, (requests) => this.#parts.pins.pinMany(requests, call), this.#pinBatchSlots)
-  }
-
-  async pinPath(path: string, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
-    return await this.pin(await resolvePath(this.#parts.connector, path, call), options, call)
-  }
-
-  async unpin(cid: CidString, call: RemovalOptions = {}): Promise<Pin> {
-    this.#parts.refuseFollower()
-    return await this.#parts.pins.unpin(cid, call)
-  }
-
-  async unpinPath(path: string, call: RemovalOptions = {}): Promise<Pin> {
-    return await this.unpin(await resolvePath(this.#parts.connector, path, call), call)
-  }
-
-  async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
-    this.#parts.refuseFollower()
-    return await this.#parts.pins.protect(cid, isProtected, call)
-  }
-
-  async allocation(
-    cid: CidString,
-    consistency: ReadConsistency,
-    call: AbortOptions = {}
-  ): Promise<{ pin: Pin; stale: boolean }> {
-    const stale = await this.#parts.pins.refresh(consistency, call)
-    const pin = await this.#parts.pins.get(cid)
-    if (pin === undefined) throw new PinNotFoundError()
-    return { pin, stale }
-  }
-
-  async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
-    await this.#parts.pins.refresh('default', call)
-    return await this.#parts.pins.claims(cid, call)
-  }
-
-  async *allocations(consistency: ReadConsistency, call: AbortOptions = {}): AsyncIterable<Pin> {
-    await this.#parts.pins.refresh(consistency, call)
-    yield* threadTurns.pace(this.#parts.pins.list(call), PINS_PER_TURN)
-  }
-
-  /** Without a status, this reads only the pinset. Otherwise it looks through the copies that have the status. */
-  async searchPins(query: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
-    const { pins } = this.#parts
-    if (query.statuses === undefined) return await pins.search(query, call)
-    const matches = matcherOf(query)
-    const cids: CidString[] = []
-    let bytes = 0
-    const endMs = performance.now() + SEARCH_STATUS_MS
-    const asked = {
-      local: false,
-      filter: query.statuses,
-      ...(query.after && { after: idOfCid(cidToBytes(query.after)) })
-    }
-    let next: CidString | undefined
-    for await (const page of this.statusAll(asked, call)) {
-      for (const { cid, name, metadata } of page) {
-        if (!matches.name(name) || matches.metadata?.(metadata) === false) continue
-        cids.push(cid)
-        bytes += approximateBytes({ name, metadata })
-        if (cids.length < query.limit && bytes < SEARCH_RESULT_BYTES) continue
-        next = cid
-        break
+export function pinOperations(components: PinOperationsComponents): PinsApi {
+  const { pins, status, connector, refuseFollower, advised } = components
+  const batchSlots = new Semaphore(MAX_BATCHES)
+  const api: PinsApi = {
+    async pin(cid, options, call = {}) {
+      refuseFollower()
+      try {
+        return await pins.pin(cid, options, call)
+      } catch (error) {
+        throw advised(error)
       }
-      if (next === undefined && performance.now() > endMs) next = page.at(-1)?.cid
-      if (next !== undefined) break
+    },
+    async *pinMany(lines, call = {}) {
+      refuseFollower()
+      yield* pinLines(lines, (requests) => pins.pinMany(requests, call), batchSlots)
+    },
+    pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
+    async unpin(cid, call = {}) {
+      refuseFollower()
+      return await pins.unpin(cid, call)
+    },
+    unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
+    async protect(cid, isProtected, call = {}) {
+      refuseFollower()
+      return await pins.protect(cid, isProtected, call)
+    },
+    async allocation(cid, consistency, call = {}) {
+      const stale = await pins.refresh(consistency, call)
+      const pin = await pins.get(cid)
+      if (pin === undefined) throw new PinNotFoundError()
+      return { pin, stale }
+    },
+    async claims(cid, call = {}) {
+      await pins.refresh('default', call)
+      return await pins.claims(cid, call)
+    },
+    async *allocations(consistency, call = {}) {
+      await pins.refresh(consistency, call)
+      yield* threadTurns.pace(pins.list(call), PINS_PER_TURN)
+    },
+    searchPins: (query, call = {}) => searchPins(components, query, call),
+    status: status.one.bind(status),
+    statusAll: status.all.bind(status),
+    statusCount: status.count.bind(status),
+    recover: status.recover.bind(status),
+    recoverAll: status.recoverAll.bind(status)
+  }
+  return api
+}
+
+/** Without a status, this reads only the pinset. Otherwise it looks through the copies that have the status. */
+async function searchPins(
+  { pins, status }: PinOperationsComponents,
+  query: PinSearch,
+  call: AbortOptions
+): Promise<PinPage> {
+  if (query.statuses === undefined) return await pins.search(query, call)
+  const matches = matcherOf(query)
+  const cids: CidString[] = []
+  let bytes = 0
+  const endMs = performance.now() + SEARCH_STATUS_MS
+  const asked = {
+    local: false,
+    filter: query.statuses,
+    ...(query.after && { after: idOfCid(cidToBytes(query.after)) })
+  }
+  let next: CidString | undefined
+  for await (const page of status.all(asked, call)) {
+    for (const { cid, name, metadata } of page) {
+      if (!matches.name(name) || matches.metadata?.(metadata) === false) continue
+      cids.push(cid)
+      bytes += approximateBytes({ name, metadata })
+      if (cids.length < query.limit && bytes < SEARCH_RESULT_BYTES) continue
+      next = cid
+      break
     }
-    const found = await Promise.all(cids.map((cid) => pins.get(cid)))
-    return { pins: found.filter((pin) => pin !== undefined), next }
+    if (next === undefined && performance.now() > endMs) next = page.at(-1)?.cid
+    if (next !== undefined) break
   }
-
-  status(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo> {
-    return this.#parts.status.one(cid, options, call)
-  }
-
-  statusAll(options: StatusQuery, call?: AbortOptions): AsyncIterable<readonly GlobalPinInfo[]> {
-    return this.#parts.status.all(options, call)
-  }
-
-  statusCount(options: { local: boolean }, call?: AbortOptions): Promise<GlobalStatusCount> {
-    return this.#parts.status.count(options, call)
-  }
-
-  recover(cid: CidString, options: { local: boolean }, call?: AbortOptions): Promise<GlobalPinInfo> {
-    return this.#parts.status.recover(cid, options, call)
-  }
-
-  recoverAll(options: { local: boolean }, call?: AbortOptions): AsyncIterable<GlobalPinInfo> {
-    return this.#parts.status.recoverAll(options, call)
-  }
+  const found = await Promise.all(cids.map((cid) => pins.get(cid)))
+  return { pins: found.filter((pin) => pin !== undefined), next }
 }

@@ -4,21 +4,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
 import { Backoff } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
-import {
-  type AddedOutput,
-  type AddOptions,
-  ApiError,
-  BadRequestError,
-  type CidString,
-  type NameVersions,
-  NotEnoughAllocationsError,
-  type PublishVersionQuery
-} from '@quorate/client/api'
-import type { AddEntry } from '@quorate/ipfs'
+import { ApiError, BadRequestError, type CidString, NotEnoughAllocationsError } from '@quorate/client/api'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'
 import { type ChainComponents, chainOf } from '../pins/status/shard-chain.ts'
 import { leastCopies } from '../pins/upload/copies.ts'
-import type { ChangeOptions, Follows, Members, Pins, PinsApi, VersionStore, VersionsApi } from '../ports.ts'
+import type { Follows, Members, Pins, PinsApi, VersionStore, VersionsApi } from '../ports.ts'
 import type { ContentOperations } from './content.ts'
 
 const FIRST_PAUSE_MS = 50
@@ -71,75 +61,55 @@ export function guardFollows(follows: Follows, refuseFollower: () => void): Foll
   }
 }
 
-export class VersionOperations implements VersionsApi {
-  readonly #parts: VersionOperationsComponents
-
-  constructor(components: VersionOperationsComponents) {
-    this.#parts = components
-  }
-
-  list(which: string, call?: AbortOptions): Promise<NameVersions> {
-    return this.#parts.versions.list(which, call)
-  }
-
-  async *upload(
-    which: string,
-    entries: AsyncIterable<AddEntry>,
-    add: AddOptions,
-    call: ChangeOptions = {}
-  ): AsyncIterable<AddedOutput> {
-    const { versions, content, refuseFollower } = this.#parts
-    refuseFollower()
-    checkVersionOptions(add)
-    if (add.shard || add.noPin || add.format === 'car')
-      throw new BadRequestError(
-        'shard, no-pin and format=car cannot be used for a version. Add the content, and publish its CID'
-      )
-    // A wrong name is reported before the upload.
-    const { key } = await versions.list(which, call)
-    yield* content.add(entries, add, { ...call, pinRoot: (root, options) => versions.stage(key, root, options, call) })
-  }
-
-  async publish(
-    which: string,
-    cid: CidString,
-    { keep, pin }: PublishVersionQuery,
-    call: ChangeOptions = {}
-  ): Promise<NameVersions> {
-    const { versions, refuseFollower } = this.#parts
-    refuseFollower()
-    await versions.stage(which, cid, pin, call)
-    await this.#awaitCopies(which, cid, call)
-    return await versions.switchTo(which, { cid, keep, isRollback: false }, call)
-  }
-
-  async rollBack(which: string, to: number, call: ChangeOptions = {}): Promise<NameVersions> {
-    this.#parts.refuseFollower()
-    const { name, key, versions } = await this.list(which, call)
-    const version =
-      to === 0
-        ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]
-        : versions.find(({ number }) => number === to)
-    if (version === undefined) {
-      const kept = versions.map(({ number }) => number).join(', ') || 'none'
-      throw new ApiError(
-        'pin-not-found',
-        `${name} has no ${to === 0 ? 'earlier version' : `version ${to}`}. Its versions: ${kept}`
-      )
+export function versionOperations(components: VersionOperationsComponents): VersionsApi {
+  const { versions: store, content, refuseFollower } = components
+  return {
+    list: (which, call) => store.list(which, call),
+    async *upload(which, entries, add, call = {}) {
+      refuseFollower()
+      checkVersionOptions(add)
+      if (add.shard || add.noPin || add.format === 'car')
+        throw new BadRequestError(
+          'shard, no-pin and format=car cannot be used for a version. Add the content, and publish its CID'
+        )
+      // A wrong name is reported before the upload.
+      const { key } = await store.list(which, call)
+      yield* content.add(entries, add, { ...call, pinRoot: (root, options) => store.stage(key, root, options, call) })
+    },
+    async publish(which, cid, { keep, pin }, call = {}) {
+      refuseFollower()
+      await store.stage(which, cid, pin, call)
+      await awaitCopies(components, which, cid, call)
+      return await store.switchTo(which, { cid, keep, isRollback: false }, call)
+    },
+    async rollBack(which, to, call = {}) {
+      refuseFollower()
+      const { name, key, versions } = await store.list(which, call)
+      const version =
+        to === 0
+          ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]
+          : versions.find(({ number }) => number === to)
+      if (version === undefined) {
+        const kept = versions.map(({ number }) => number).join(', ') || 'none'
+        throw new ApiError(
+          'pin-not-found',
+          `${name} has no ${to === 0 ? 'earlier version' : `version ${to}`}. Its versions: ${kept}`
+        )
+      }
+      await awaitCopies(components, name, version.cid, call)
+      return await store.switchTo(key, { cid: version.cid, keep: 0, isRollback: true }, call)
     }
-    await this.#awaitCopies(name, version.cid, call)
-    return await this.#parts.versions.switchTo(key, { cid: version.cid, keep: 0, isRollback: true }, call)
   }
+}
 
-  async #awaitCopies(name: string, cid: CidString, call: AbortOptions): Promise<void> {
-    let hopefulAtMs = performance.now()
-    for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
-      const verdict = await copiesOf(this.#parts, cid, call)
-      if (verdict.type === 'reached') return
-      if (verdict.type === 'waiting') hopefulAtMs = performance.now()
-      else if (performance.now() > hopefulAtMs + FAILURE_MS)
-        throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
-      await delay(backoff.next(), undefined, { signal: call.signal })
-    }
+async function awaitCopies(counters: CopyCounters, name: string, cid: CidString, call: AbortOptions): Promise<void> {
+  let hopefulAtMs = performance.now()
+  for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
+    const verdict = await copiesOf(counters, cid, call)
+    if (verdict.type === 'reached') return
+    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+    else if (performance.now() > hopefulAtMs + FAILURE_MS)
+      throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
+    await delay(backoff.next(), undefined, { signal: call.signal })
   }
 }

@@ -17,7 +17,7 @@ import { isInviteOnlyIn, requireStoringLevel } from '../members/admissions.ts'
 import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
-import type { BackupState, ClusterPeer, Members, OwnNames, PeerMonitor, Servers, Trash } from '../ports.ts'
+import type { BackupState, ClusterPeer, OwnNames, Servers, Trash } from '../ports.ts'
 import { rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
 import type { CallContext, Handler, PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord } from '../state/access-token.ts'
@@ -25,9 +25,9 @@ import { UPLOAD } from '../state/claims.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
-import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
+import type { PinsetState } from '../state/pinset-state.ts'
 import { answerTrash } from './answer-trash.ts'
-import { createFollow } from './follow-stream.ts'
+import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
 import { answerNames } from './remote-names.ts'
 import { StoringJoins } from './storing-joins.ts'
@@ -35,22 +35,17 @@ import { StoringJoins } from './storing-joins.ts'
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
 const CATCH_UP_MS = 3_000
 
-export interface AnswerClientsComponents {
+export interface AnswerClientsComponents extends FollowComponents {
   readonly rpc: PeerRpc
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
   readonly membership: Pick<Membership, 'refuseDuplicateIdentity'>
-  readonly members: Members
   readonly servers: Servers
   readonly pins: LocalPins
   readonly backupState: BackupState
   readonly trash: Trash
-  readonly records: PeerRecords
   readonly pinRecords: PinsetState['records']
-  readonly tokens: PinsetState['tokens']
-  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames'>
   readonly ownNames: OwnNames
-  readonly monitor: PeerMonitor
   /** This server, as the REST API calls it. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission

@@ -2,7 +2,7 @@
 
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
-import type { BackupState, PinsetRecords, StoredToken } from '../ports.ts'
+import type { BackupState, PinsetRecords } from '../ports.ts'
 import { type RpcRequest, rpcMethods, type StreamMethod, type UnaryMethod } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../rpc/schemas.ts'
@@ -17,91 +17,72 @@ const PAGE_PINS = 256
 
 const { backup } = rpcMethods
 
-export class RemoteBackupState implements BackupState {
-  readonly #rpc: PeerRpc
-  readonly #link: ServerLink
-  readonly #terms: Terms
-
-  /** @param writeTimeoutMs - how long a server may take for a write */
-  constructor(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number) {
-    this.#rpc = rpc
-    this.#link = link
-    this.#terms = { timeoutMs: writeTimeoutMs }
-  }
-
-  /** The list fails with its server, because the next one would have another index. */
-  pinset(signal: AbortSignal): Promise<PinsetRecords> {
-    const what = 'read the pinset'
-    const opening = this.#link.ask(what, { signal }, async (server, inUse) => {
-      const stream = this.#rpc.stream(server, backup.pinset, null, { signal: inUse, timeoutMs: PINSET_TIMEOUT_MS })
-      const rows = stream[Symbol.asyncIterator]()
-      const close = async (): Promise<void> => void (await rows.return?.())
-      const { done, value: head } = await rows.next()
-      if (done === true || head instanceof Uint8Array) {
-        await close()
-        throw new Error(`server ${server} has sent a pinset without a head`)
+/** @param writeTimeoutMs - how long a server may take for a write */
+export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number): BackupState {
+  const terms: Terms = { timeoutMs: writeTimeoutMs }
+  const call = <M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
+    link.call(what, method, request, { signal }, terms).catch(explainRefusal(what))
+  const collect = <M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
+    link.collect(what, method, request, { signal }, terms).catch(explainRefusal(what))
+  return {
+    pinset: (signal) => openPinset(rpc, link, signal),
+    async pins(cids, signal) {
+      const found = new Map<CidString, Pin>()
+      for (let from = 0; from < cids.length; from += MAX_CIDS) {
+        const request = { cids: cids.slice(from, from + MAX_CIDS) }
+        const records = await collect('read pins', backup.pins, request, signal)
+        for (const { pin } of records.map(decodePin)) found.set(pin.cid, pin)
       }
-      const { count } = head
-      async function* records(): AsyncGenerator<readonly Uint8Array[]> {
-        let page: Uint8Array[] = []
-        for (let left = count; left > 0; left--) {
-          const { value } = await rows.next()
-          if (!(value instanceof Uint8Array)) throw new Error(`server ${server} has left out ${left} of ${count} pins`)
-          if (page.push(value) < PAGE_PINS && left > 1) continue
-          yield page
-          page = []
-        }
+      return cids.map((cid) => found.get(cid))
+    },
+    async restorePins(pins, signal) {
+      const results: ({ pin: Pin; isNew: boolean } | Error)[] = []
+      for (const some of splitBatch(pins.map(encodePin))) {
+        const rows = await collect('restore pins', backup.restorePins, { pins: some }, signal)
+        for (const row of rows)
+          results.push(typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew })
       }
-      return { ...head, records, [Symbol.asyncDispose]: close }
-    })
-    return opening.catch(explainRefusal(what))
+      return results
+    },
+    async tokens(signal) {
+      return (await collect('read the tokens', backup.tokens, null, signal)).map((record) => decodeTokenRecord(record))
+    },
+    restoreToken: (token, signal) =>
+      call('restore a token', backup.restoreToken, { record: encodeTokenRecord(token) }, signal),
+    async *series(signal) {
+      yield* await collect('read the versions and follows', backup.series, null, signal)
+    },
+    restoreSeries: (json, isPartial, signal) =>
+      call('restore the versions and follows', backup.restoreSeries, { json, isPartial }, signal)
   }
+}
 
-  async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
-    const found = new Map<CidString, Pin>()
-    for (let from = 0; from < cids.length; from += MAX_CIDS) {
-      const request = { cids: cids.slice(from, from + MAX_CIDS) }
-      const records = await this.#collect('read pins', backup.pins, request, signal)
-      for (const { pin } of records.map(decodePin)) found.set(pin.cid, pin)
+/** The list fails with its server, because the next one would have another index. */
+function openPinset(rpc: PeerRpc, link: ServerLink, signal: AbortSignal): Promise<PinsetRecords> {
+  const what = 'read the pinset'
+  const opening = link.ask(what, { signal }, async (server, inUse) => {
+    const stream = rpc.stream(server, backup.pinset, null, { signal: inUse, timeoutMs: PINSET_TIMEOUT_MS })
+    const rows = stream[Symbol.asyncIterator]()
+    const close = async (): Promise<void> => void (await rows.return?.())
+    const { done, value: head } = await rows.next()
+    if (done === true || head instanceof Uint8Array) {
+      await close()
+      throw new Error(`server ${server} has sent a pinset without a head`)
     }
-    return cids.map((cid) => found.get(cid))
-  }
-
-  async restorePins(pins: readonly Pin[], signal: AbortSignal): ReturnType<BackupState['restorePins']> {
-    const results: ({ pin: Pin; isNew: boolean } | Error)[] = []
-    for (const some of splitBatch(pins.map(encodePin))) {
-      const rows = await this.#collect('restore pins', backup.restorePins, { pins: some }, signal)
-      for (const row of rows)
-        results.push(typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew })
+    const { count } = head
+    async function* records(): AsyncGenerator<readonly Uint8Array[]> {
+      let page: Uint8Array[] = []
+      for (let left = count; left > 0; left--) {
+        const { value } = await rows.next()
+        if (!(value instanceof Uint8Array)) throw new Error(`server ${server} has left out ${left} of ${count} pins`)
+        if (page.push(value) < PAGE_PINS && left > 1) continue
+        yield page
+        page = []
+      }
     }
-    return results
-  }
-
-  async tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
-    return (await this.#collect('read the tokens', backup.tokens, null, signal)).map((record) =>
-      decodeTokenRecord(record)
-    )
-  }
-
-  restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {
-    return this.#call('restore a token', backup.restoreToken, { record: encodeTokenRecord(token) }, signal)
-  }
-
-  async *series(signal: AbortSignal): AsyncGenerator<string> {
-    yield* await this.#collect('read the versions and follows', backup.series, null, signal)
-  }
-
-  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
-    return this.#call('restore the versions and follows', backup.restoreSeries, { json, isPartial }, signal)
-  }
-
-  #call<M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) {
-    return this.#link.call(what, method, request, { signal }, this.#terms).catch(explainRefusal(what))
-  }
-
-  #collect<M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) {
-    return this.#link.collect(what, method, request, { signal }, this.#terms).catch(explainRefusal(what))
-  }
+    return { ...head, records, [Symbol.asyncDispose]: close }
+  })
+  return opening.catch(explainRefusal(what))
 }
 
 function explainRefusal(what: string): (error: unknown) => never {

@@ -3,13 +3,12 @@
  * the memory of the client, and is not kept. A call may be repeated at another server, so each is safe to repeat.
  */
 
-import type { AbortOptions } from '@quorate/base'
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
-import type { CreateNameOptions, ListedName, OwnName, OwnNames, PublishOptions, SavedName } from '../ports.ts'
-import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
+import type { OwnName, OwnNames } from '../ports.ts'
+import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { NameReceiver } from './followed-names.ts'
 import type { ServerLink, Terms } from './server-link.ts'
@@ -30,97 +29,62 @@ const refuseKeys = (): Promise<never> =>
     )
   )
 
-export class RemoteNames implements OwnNames {
-  readonly #parts: RemoteNamesComponents
-  readonly #terms: Terms
-
-  constructor(components: RemoteNamesComponents, writeTimeoutMs: number) {
-    this.#parts = components
-    this.#terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
-  }
-
-  list(options: AbortOptions = {}): Promise<readonly ListedName[]> {
-    return this.#parts.link.collect('list the names', methods.list, null, options, this.#terms)
-  }
-
-  get(which: string, options: AbortOptions = {}): Promise<OwnName> {
-    return this.#call('read a name', methods.get, { which }, options)
-  }
-
-  async create(label: string, options: CreateNameOptions = {}): Promise<OwnName> {
-    const { keyType, bits } = options
-    const isFree = await this.get(label, options).then(
-      () => false,
-      (error: unknown) => (errorCode(error) === 'name-not-found' ? true : Promise.reject(error))
-    )
-    const { link, rpc } = this.#parts
-    let attempts = 0
-    const created = await link.ask('create a name', options, async (server, signal) => {
-      const call = { ...this.#terms, signal }
-      const isRepeated = attempts++ > 0
-      try {
-        return await rpc.call(server, methods.create, { label, keyType, bits }, call)
-      } catch (error) {
-        // The earlier attempt has created it.
-        if (!isFree || !isRepeated || errorCode(error) !== 'name-exists') throw error
-        return await rpc.call(server, methods.get, { which: label }, call)
-      }
-    })
-    return await this.#arrived(created)
-  }
-
-  async publish(which: string, value: string, options: PublishOptions = {}): Promise<OwnName> {
-    const { ttlMs, lifetimeMs, ifValue } = options
-    return await this.#arrived(
-      await this.#call('publish a name', methods.publish, { which, value, ttlMs, lifetimeMs, ifValue }, options)
-    )
-  }
-
-  async rename(which: string, label: string, options: AbortOptions = {}): Promise<OwnName> {
-    const { id } = await this.get(which, options)
-    return await this.#arrived(await this.#call('rename a name', methods.rename, { which: id, label }, options))
-  }
-
-  async remove(which: string, options: AbortOptions = {}): Promise<OwnName> {
-    // By its ID, so that a repeated call cannot remove a new name with the same label.
-    const name = await this.get(which, options)
-    await this.#call('remove a name', methods.remove, { which: name.id }, options).catch((error: unknown) => {
-      if (errorCode(error) !== 'name-not-found') throw error
-    })
-    await this.#parts.received.arrival(name.id, undefined)
-    return name
-  }
-
-  async importKey(label: string, key: Uint8Array, options: AbortOptions = {}): Promise<OwnName> {
-    checkKeyFileSize(key)
-    return await this.#arrived(await this.#call('import a key', methods.importKey, { label, key }, options))
-  }
-
-  exportKey(): Promise<Uint8Array> {
-    return refuseKeys()
-  }
-
-  saved(): Promise<readonly SavedName[]> {
-    return refuseKeys()
-  }
-
-  restore(saved: SavedName, options: AbortOptions = {}): Promise<'restored' | 'present'> {
-    return this.#call('restore a name', methods.restore, saved, options)
-  }
-
-  #call<M extends UnaryMethod>(
-    what: string,
-    method: M,
-    request: RpcRequest<M>,
-    options: AbortOptions
-  ): Promise<RpcResponse<M>> {
-    return this.#parts.link.call(what, method, request, options, this.#terms)
-  }
-
+export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writeTimeoutMs: number): OwnNames {
+  const terms: Terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
+  const get: OwnNames['get'] = (which, options = {}) => link.call('read a name', methods.get, { which }, options, terms)
   /** Waits until this client has received the changed name. */
-  async #arrived(name: OwnName): Promise<OwnName> {
-    await this.#parts.received.arrival(name.id, name.revision)
+  const arrived = async (name: OwnName): Promise<OwnName> => {
+    await received.arrival(name.id, name.revision)
     return name
+  }
+  return {
+    list: (options = {}) => link.collect('list the names', methods.list, null, options, terms),
+    get,
+    async create(label, options = {}) {
+      const { keyType, bits } = options
+      const isFree = await get(label, options).then(
+        () => false,
+        (error: unknown) => (errorCode(error) === 'name-not-found' ? true : Promise.reject(error))
+      )
+      let attempts = 0
+      const created = await link.ask('create a name', options, async (server, signal) => {
+        const call = { ...terms, signal }
+        const isRepeated = attempts++ > 0
+        try {
+          return await rpc.call(server, methods.create, { label, keyType, bits }, call)
+        } catch (error) {
+          // The earlier attempt has created it.
+          if (!isFree || !isRepeated || errorCode(error) !== 'name-exists') throw error
+          return await rpc.call(server, methods.get, { which: label }, call)
+        }
+      })
+      return await arrived(created)
+    },
+    async publish(which, value, options = {}) {
+      const { ttlMs, lifetimeMs, ifValue } = options
+      const request = { which, value, ttlMs, lifetimeMs, ifValue }
+      return await arrived(await link.call('publish a name', methods.publish, request, options, terms))
+    },
+    async rename(which, label, options = {}) {
+      const { id } = await get(which, options)
+      return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, terms))
+    },
+    async remove(which, options = {}) {
+      // By its ID, so that a repeated call cannot remove a new name with the same label.
+      const name = await get(which, options)
+      await link.call('remove a name', methods.remove, { which: name.id }, options, terms).catch((error: unknown) => {
+        if (errorCode(error) !== 'name-not-found') throw error
+      })
+      await received.arrival(name.id, undefined)
+      return name
+    },
+    async importKey(label, key, options = {}) {
+      checkKeyFileSize(key)
+      return await arrived(await link.call('import a key', methods.importKey, { label, key }, options, terms))
+    },
+    exportKey: refuseKeys,
+    saved: refuseKeys,
+    restore: (saved, options = {}) => link.call('restore a name', methods.restore, saved, options, terms)
   }
 }
 

@@ -3,24 +3,18 @@
  * datacenter. Created by `agent/node/wide-area-link.ts`.
  */
 
-import type { HttpDatacenters } from './http-datacenters.ts'
+import { forwardTo } from '../forward-to.ts'
+import type { AnswerRequest, DatacenterApi, HttpDatacenters } from './http-datacenters.ts'
 
 export function openOnRequest(closed: HttpDatacenters, open: () => Promise<HttpDatacenters>): HttpDatacenters {
   let current = closed
   let opening: Promise<void> | undefined
-  const answers = new Map<Parameters<HttpDatacenters['answerWith']>[0], Parameters<HttpDatacenters['answerWith']>[1]>()
+  const answers = new Map<DatacenterApi, AnswerRequest>()
   const switchOver = async (): Promise<void> => {
     current = await open()
     for (const [api, answer] of answers) current.answerWith(api, answer)
   }
-  return {
-    local: closed.local,
-    list: (options) => current.list(options),
-    client: (name) => current.client(name),
-    request: (...call) => current.request(...call),
-    members: () => current.members(),
-    reachability: (options) => current.reachability(options),
-    joinErrors: () => current.joinErrors?.() ?? [],
+  return forwardTo<HttpDatacenters>(() => current, {
     async join(addresses, options) {
       opening ??= switchOver().catch((error: unknown) => {
         opening = undefined
@@ -33,5 +27,5 @@ export function openOnRequest(closed: HttpDatacenters, open: () => Promise<HttpD
       answers.set(api, answer)
       current.answerWith(api, answer)
     }
-  }
+  })
 }

@@ -6,7 +6,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
-import type { ClusterHealth, HealthReport, Members } from '../ports.ts'
+import type { ClusterHealth, Members } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
@@ -33,65 +33,51 @@ interface Links {
   readonly ipfs: PeerIdString[]
 }
 
-export class PeerHealth implements ClusterHealth {
-  readonly checks: ClusterHealth['checks']
-  readonly #parts: HealthComponents
+export function createPeerHealth(components: HealthComponents): ClusterHealth {
+  const { rpc, checks, report, bandwidth } = components
+  rpc.handle(rpcMethods.health.links, async (_request, { signal }) => ({
+    ...(await ownLinks(components, { signal })),
+    hasChecks: checks !== undefined
+  }))
+  return { checks, report, bandwidth, graph: (options = {}) => graph(components, options) }
+}
 
-  constructor(components: HealthComponents) {
-    this.#parts = components
-    this.checks = components.checks
-    components.rpc.handle(rpcMethods.health.links, async (_request, { signal }) => ({
-      ...(await this.#ownLinks({ signal })),
-      hasChecks: this.checks !== undefined
-    }))
+async function graph(components: HealthComponents, options: AbortOptions): Promise<ConnectGraph> {
+  const { id, members, rpc } = components
+  const list = members.list()
+  const links = new Map<PeerIdString, Links>()
+  await Promise.all(
+    list.map(async (member) => {
+      const answer =
+        member.id === id
+          ? ownLinks(components, options)
+          : rpc.call(member.id, rpcMethods.health.links, null, { ...options, timeoutMs: LINKS_TIMEOUT_MS })
+      links.set(member.id, await answer.catch(() => ({ cluster: [], ipfs: [] })))
+    })
+  )
+  options.signal?.throwIfAborted()
+  const withIpfs = [...links].flatMap(([peer, { ipfsId, ipfs }]) =>
+    ipfsId === undefined ? [] : [{ peer, ipfsId, ipfs }]
+  )
+  return {
+    clusterId: id,
+    peernames: Object.fromEntries(list.map((member) => [member.id, member.peername])),
+    clusterLinks: Object.fromEntries([...links].map(([peer, { cluster }]) => [peer, cluster])),
+    trustLinks: Object.fromEntries(list.map((member) => [member.id, true])),
+    clusterToIpfs: Object.fromEntries(withIpfs.map(({ peer, ipfsId }) => [peer, ipfsId])),
+    ipfsLinks: Object.fromEntries(withIpfs.map(({ ipfsId, ipfs }) => [ipfsId, ipfs]))
   }
+}
 
-  report(metric: string | undefined, options: AbortOptions = {}): Promise<HealthReport> {
-    return this.#parts.report(metric, options)
-  }
-
-  bandwidth(): BandwidthByProtocol {
-    return this.#parts.bandwidth()
-  }
-
-  async graph(options: AbortOptions = {}): Promise<ConnectGraph> {
-    const { id, members, rpc } = this.#parts
-    const list = members.list()
-    const links = new Map<PeerIdString, Links>()
-    await Promise.all(
-      list.map(async (member) => {
-        const answer =
-          member.id === id
-            ? this.#ownLinks(options)
-            : rpc.call(member.id, rpcMethods.health.links, null, { ...options, timeoutMs: LINKS_TIMEOUT_MS })
-        links.set(member.id, await answer.catch(() => ({ cluster: [], ipfs: [] })))
-      })
-    )
-    options.signal?.throwIfAborted()
-    const withIpfs = [...links].flatMap(([peer, { ipfsId, ipfs }]) =>
-      ipfsId === undefined ? [] : [{ peer, ipfsId, ipfs }]
-    )
-    return {
-      clusterId: id,
-      peernames: Object.fromEntries(list.map((member) => [member.id, member.peername])),
-      clusterLinks: Object.fromEntries([...links].map(([peer, { cluster }]) => [peer, cluster])),
-      trustLinks: Object.fromEntries(list.map((member) => [member.id, true])),
-      clusterToIpfs: Object.fromEntries(withIpfs.map(({ peer, ipfsId }) => [peer, ipfsId])),
-      ipfsLinks: Object.fromEntries(withIpfs.map(({ ipfsId, ipfs }) => [ipfsId, ipfs]))
-    }
-  }
-
-  async #ownLinks(call: AbortOptions): Promise<Links> {
-    const { id, members, connected, connector } = this.#parts
-    using deadline = ipfsDeadline('id and swarm/peers', IPFS_TIMEOUT_MS, call.signal)
-    const options = { signal: deadline.signal }
-    const here = connected()
-    const cluster = members.ids().filter((peer) => peer !== id && here.has(peer))
-    try {
-      const { id: ipfsId } = await connector.id(options)
-      return { cluster, ipfsId, ipfs: [...(await connector.swarmPeers(options).catch(() => []))] }
-    } catch {
-      return { cluster, ipfs: [] }
-    }
+async function ownLinks({ id, members, connected, connector }: HealthComponents, call: AbortOptions): Promise<Links> {
+  using deadline = ipfsDeadline('id and swarm/peers', IPFS_TIMEOUT_MS, call.signal)
+  const options = { signal: deadline.signal }
+  const here = connected()
+  const cluster = members.ids().filter((peer) => peer !== id && here.has(peer))
+  try {
+    const { id: ipfsId } = await connector.id(options)
+    return { cluster, ipfsId, ipfs: [...(await connector.swarmPeers(options).catch(() => []))] }
+  } catch {
+    return { cluster, ipfs: [] }
   }
 }

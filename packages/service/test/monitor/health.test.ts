@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { type HealthComponents, PeerHealth } from '../../src/monitor/health.ts'
+import { createPeerHealth, type HealthComponents } from '../../src/monitor/health.ts'
 import { FakeRpc, hang } from '../consensus/fakes.ts'
 import { staticMembers } from '../members/static-members.ts'
 
 it('shows the connections of a peer whose IPFS node hangs', async (context) => {
   context.mock.timers.enable({ apis: ['setTimeout'] })
   const rpc = new FakeRpc(async () => ({ cluster: ['a'], ipfsId: 'ipfs-b', ipfs: [] }))
-  const health = new PeerHealth({
+  const health = createPeerHealth({
     id: 'a',
     members: staticMembers('a', 'b'),
     connected: () => new Set(['b']),

@@ -2,7 +2,6 @@
  * Creates the parts that only a client has. It has neither consensus nor the pinset, and asks a server instead (`client-role/`).
  */
 
-import type { Logger } from '@quorate/base'
 import { retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
@@ -13,24 +12,24 @@ import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { NameReceiver } from '../../client-role/followed-names.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { Follower } from '../../client-role/follower.ts'
-import { RemoteBackupState } from '../../client-role/remote-backup-state.ts'
-import { RemoteNames } from '../../client-role/remote-names.ts'
+import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
+import { remoteNames } from '../../client-role/remote-names.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
-import { RemoteServers } from '../../client-role/remote-servers.ts'
-import { RemoteTrash } from '../../client-role/remote-trash.ts'
+import { remoteServers } from '../../client-role/remote-servers.ts'
+import { remoteTrash } from '../../client-role/remote-trash.ts'
 import { remoteSeries } from '../../client-role/remote-versions.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { WriteSession } from '../../consensus/write-session.ts'
-import type { Pool, ServerAddresses } from '../../members/pool.ts'
+import type { ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
-import type { Network } from '../../network/network.ts'
 import type { ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { encodeTokenRecord } from '../../state/access-token.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
+import type { OpenNode } from '../open-node.ts'
 import type { RoleParts } from '../role.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { noteMembers } from '../shared/swarm-news.ts'
@@ -42,12 +41,7 @@ const REJOIN_PAUSE_MS = 5_000
 /** A server that has just started answers only once it has the state of the cluster. */
 const JOIN_MS = 120_000
 
-export interface ClientInit extends ClientBootstrap {
-  readonly config: ServiceConfig
-  readonly network: Network
-  /** The nodes that this one knows by gossip. */
-  readonly pool: Pool
-  readonly logger: (component: string) => Logger
+export interface ClientInit extends ClientBootstrap, Pick<OpenNode, 'config' | 'network' | 'pool' | 'logger'> {
   /** Ends the start. */
   readonly signal: AbortSignal
   /** Called when the servers or their addresses have changed. */
@@ -71,7 +65,7 @@ export async function openClientParts(
   const seen = new Seen()
   const changes = new ChangeFeed(0)
   const pins = await openPins(init, { link, seen, changes })
-  const managed = new RemoteServers(link, writeTimeoutMs(config))
+  const managed = remoteServers(link, writeTimeoutMs(config))
   answerMembership(init, members)
 
   const report: ClusterHealth['report'] = (metric, options = {}) =>
@@ -113,10 +107,10 @@ export async function openClientParts(
       servers: managed,
       isRemoved: () => wasRemoved,
       pins,
-      trash: new RemoteTrash({ link, seen }),
+      trash: remoteTrash({ link, seen }),
       ownPins: holdsPins ? pins.own() : noPins,
-      backupState: new RemoteBackupState(rpc, link, writeTimeoutMs(config)),
-      names: new RemoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
+      backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
+      names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),
       series: remoteSeries({ link, seen, received: names }),
       holdsPins,
       monitor: createMetricStore({ members: () => members.ids() }),
@@ -125,7 +119,7 @@ export async function openClientParts(
       leader,
       pausedFor: () => migration?.pausedFor(),
       followPins: createFollowPins(link),
-      mover: (options) => managed.rebalance(options)
+      mover: managed.rebalance
     },
     api: {
       servicesOf: services.valueOf,

@@ -4,19 +4,9 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../../consensus/leadership.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
+import { forwardTo } from '../../forward-to.ts'
 import type { ClusterPeer, PeersApi } from '../../ports.ts'
 import type { StartProgress } from './start-progress.ts'
-
-/** @param own - the members that are not passed on */
-function forwardTo<T extends object>(current: () => T, own: Partial<T> = {}): T {
-  return new Proxy(own as T, {
-    get: (_own, key) => {
-      const target = Object.hasOwn(own, key) ? own : current()
-      const value: unknown = Reflect.get(target, key)
-      return typeof value === 'function' ? value.bind(target) : value
-    }
-  })
-}
 
 /** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
 export function currentParts(progress: StartProgress, { id, version }: { id: PeerIdString; version: string }) {

@@ -9,26 +9,17 @@ import type { AnswerRequest, HttpAgent } from '../../datacenters/http-datacenter
 import { Catalog } from '../../discovery/catalog/catalog.ts'
 import { OtherCatalogs } from '../../discovery/catalog/other-catalogs.ts'
 import type { ServiceRegistry } from '../../discovery/catalog/registry.ts'
-import type { ConsulApiComponents } from '../../discovery/consul/context.ts'
 import type { HttpListener } from '../../http/http-listener.ts'
-import type { Gated } from '../../http/start-gate.ts'
 import { createServicesReader } from '../../monitor/informers/services.ts'
-import type { AccessTokens, Pins } from '../../ports.ts'
+import type { CurrentParts } from './current-parts.ts'
 
-export interface DiscoveryInit extends Gated, Pick<ConsulApiComponents, 'peer' | 'ownRaft'> {
+export interface DiscoveryInit extends CurrentParts {
   readonly config: Pick<ServiceConfig, 'api'>
   /** This node. */
   readonly id: PeerIdString
   readonly version: string
   readonly agent: HttpAgent
   readonly registry: ServiceRegistry
-  /** What another node has published about its services, as `informers/services.ts` writes it. */
-  readonly servicesOf: (peer: PeerIdString) => string | undefined
-  /** See `CatalogComponents`. */
-  readonly refreshServices?: () => Promise<void> | undefined
-  readonly pins: Pick<Pins, 'refresh'>
-  readonly tokens: AccessTokens
-  readonly leader: () => PeerIdString | undefined
   readonly logger: (component: string) => Logger
 }
 

@@ -17,7 +17,6 @@ import {
   peerOf,
   QuarantineNeededError,
   type Raft,
-  type RaftLogger,
   type SeenFile
 } from '@quorate/raft'
 import type { ServiceConfig } from '../../config/schema.ts'
@@ -107,9 +106,9 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       if (listener === undefined) refused.abort(new QuarantineNeededError('history-lost', reason))
       else listener()
     },
-    logger: raftLogger(logger)
+    logger
   })
-  const disk = openDiskReserve({ folder: dataFolder, releasesEarly: false, logger: raftLogger(logger) })
+  const disk = openDiskReserve({ folder: dataFolder, releasesEarly: false, logger })
   const raft = await openRaft<OpResult>(
     {
       storage: openSegmentLog({ folder: dataFolder, seedContext: seedOf(group), reserve: disk }),
@@ -118,7 +117,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       transport,
       stateMachine: state,
       flightRecords: withoutKeys(openFlightRecordFiles({ folder: join(dataFolder, FLIGHT_RECORDS) })),
-      logger: raftLogger(logger)
+      logger
     },
     {
       id: nameIn(group, network.id),
@@ -163,11 +162,3 @@ function logRoles(raft: Raft<OpResult>, logger: (component: string) => Logger): 
     logger('cluster').info({ term }, leads ? 'cluster leadership acquired' : 'cluster leadership lost')
   })
 }
-
-/** The consensus package logs plain sentences. */
-const raftLogger = (logger: Logger): RaftLogger => ({
-  debug: (message) => logger.debug(message),
-  info: (message) => logger.info(message),
-  warn: (message) => logger.warn(message),
-  error: (message) => logger.error(message)
-})

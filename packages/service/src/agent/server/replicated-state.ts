@@ -169,12 +169,10 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
         signal
       ),
     announce: () => records.start(),
-    answerClients: ({ monitor, peer, trash }) =>
+    answerClients: (given) =>
       answerClients(
         {
-          monitor,
-          peer,
-          trash,
+          ...given,
           rpc: network.rpc,
           raft,
           consensus,

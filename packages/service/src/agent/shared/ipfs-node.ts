@@ -6,6 +6,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { tcpAddress } from '../../config/addresses/bind-address.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { folderLayout } from '../../data-folder/paths.ts'
+import { forwardTo } from '../../forward-to.ts'
 import { offeredForIpfs } from '../../network/ipfs-addresses.ts'
 import { SwarmKeeper } from '../../swarm/swarm-keeper.ts'
 import { type IpfsCounts, meterConnector } from '../../telemetry/metrics/metered-connector.ts'
@@ -24,13 +25,12 @@ export async function startIpfsNode(config: ServiceConfig, logger: Logger): Prom
   const { connector: metered, counts } = meterConnector(await createConnector(config, logger))
   const { ipfsConnector: section, advertised = { hosts: [], isExclusive: false } } = config
   const given = section.kind === 'embedded' ? section.announceMultiaddress : []
-  const connector: IpfsConnector = {
-    ...metered,
+  const connector = forwardTo(() => metered, {
     id: async (options) => {
       const id = await metered.id(options)
       return { ...id, addresses: offeredForIpfs(id.addresses, advertised, given) }
     }
-  }
+  })
   const swarm = new SwarmKeeper({ connector, logger }, section.kind === 'embedded' ? 0 : section.connectSwarmsDelayMs)
   return {
     connector,

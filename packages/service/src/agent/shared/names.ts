@@ -3,6 +3,7 @@
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ServiceConfig } from '../../config/schema.ts'
+import { forwardTo } from '../../forward-to.ts'
 import type { NameRouting } from '../../names/resolve/ipns-records.ts'
 import { NameResolver, type OwnRecords } from '../../names/resolve/name-resolver.ts'
 import type { IpfsNode } from './ipfs-node.ts'
@@ -30,12 +31,5 @@ export function resolvingNames(connector: IpfsConnector, names: NameResolver): I
     const target = formatContentPath({ namespace: 'ipfs', root, segments: [...segments, ...below.segments] })
     return await connector.resolve(target, options)
   }
-  if (connector.embedded !== undefined) return { ...connector, resolve }
-  // A copy would lack the methods of a class.
-  return new Proxy(connector, {
-    get(target, key) {
-      const value: unknown = key === 'resolve' ? resolve : Reflect.get(target, key)
-      return typeof value === 'function' ? value.bind(target) : value
-    }
-  })
+  return forwardTo(() => connector, { resolve })
 }

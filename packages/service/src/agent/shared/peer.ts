@@ -14,7 +14,7 @@ import { savedServicesOf } from '../../discovery/catalog/saved-services.ts'
 import { EventHub, type EventHubComponents } from '../../events/event-hub.ts'
 import { PeerDirectory } from '../../members/peer-directory.ts'
 import { MetricsExchange } from '../../monitor/exchange.ts'
-import { PeerHealth } from '../../monitor/health.ts'
+import { createPeerHealth } from '../../monitor/health.ts'
 import { createCollectionInformer } from '../../monitor/informers/collection.ts'
 import { createDiskInformer } from '../../monitor/informers/disk.ts'
 import { createFailedDisksInformer } from '../../monitor/informers/failed-disks.ts'
@@ -293,7 +293,7 @@ function createApi(
   const { lookUp } = sources.trash
   const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
   const checks = createChecks(node, ipfs, sources, tracker)
-  const health = new PeerHealth({
+  const health = createPeerHealth({
     checks: (options, call) => checks.run(options, call),
     id,
     members,

@@ -17,20 +17,15 @@ import {
   machineAddresses
 } from '@quorate/base'
 import { StartError } from '../../errors.ts'
+import type { RunDaemonOptions } from '../daemon-options.ts'
 import type { ServiceConfig } from '../schema.ts'
 import { type HostAndPort, parseHostAndPort } from './join-address.ts'
 
-export interface BindOptions {
-  readonly bind: string | undefined
-  readonly advertise: string | undefined
-  /** Whether to refuse a choice among several private addresses. */
-  readonly needsOneAddress: boolean
+export interface BindOptions extends Pick<RunDaemonOptions, 'bind' | 'advertise' | 'needsOneAddress' | 'names'> {
   /** Replaces the port of the cluster network, unless `bind` has one. */
   readonly clusterPort?: number
   /** Replaces the port of the wide-area pool. -1: none. */
   readonly wideAreaPort?: number
-  /** How the user wrote `bind` and `advertise`. */
-  readonly names?: Readonly<Record<string, string>>
   /** Whether a variable or a further file sets the address of the IPFS node. The wildcard in `service.json` does not count, because `init` writes it. */
   readonly isIpfsAddressSet?: boolean
 }

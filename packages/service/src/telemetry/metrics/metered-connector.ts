@@ -1,6 +1,7 @@
 /** Counts the requests to the IPFS node. Always active, so that the counts are complete when metrics are requested later. */
 
 import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { forwardTo } from '../../forward-to.ts'
 
 /** Counts since the start of the peer. */
 export interface IpfsCounts {
@@ -25,13 +26,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
   }
   return {
     counts: () => ({ ...counts, announced: connector.embedded?.announceStatus() }),
-    connector: {
-      embedded: connector.embedded,
-      kubo: connector.kubo,
-      sizes: connector.sizes,
-      start: (options) => connector.start(options),
-      stop: () => connector.stop(),
-      id: (options) => connector.id(options),
+    connector: forwardTo(() => connector, {
       async pin(cid, options) {
         counts.pins++
         try {
@@ -41,11 +36,6 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
           throw error
         }
       },
-      unpin: (cid, options) => connector.unpin(cid, options),
-      pinLs: (options) => connector.pinLs(options),
-      pinLsCid: (cid, options) => connector.pinLsCid(cid, options),
-      ...(connector.verifyPin && { verifyPin: connector.verifyPin.bind(connector) }),
-      resolve: (path, options) => connector.resolve(path, options),
       async putBlocks(blocks, options) {
         counts.puts++
         try {
@@ -54,16 +44,7 @@ export function meterConnector(connector: IpfsConnector): { connector: IpfsConne
           counts.putErrors++
           throw error
         }
-      },
-      wakePin: (cid) => connector.wakePin?.(cid),
-      getBlock: (cid, options) => connector.getBlock(cid, options),
-      cat: (cid, options) => connector.cat(cid, options),
-      repoGc: (options) => connector.repoGc(options),
-      repoStat: (options) => connector.repoStat(options),
-      ...(connector.getNameRecords && { getNameRecords: connector.getNameRecords.bind(connector) }),
-      ...(connector.putNameRecord && { putNameRecord: connector.putNameRecord.bind(connector) }),
-      swarmPeers: (options) => connector.swarmPeers(options),
-      connectSwarm: (addresses, options) => connector.connectSwarm(addresses, options)
-    }
+      }
+    })
   }
 }
