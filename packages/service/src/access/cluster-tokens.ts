@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import { type AccessToken, type AccessTokenRequest, ApiError, type CreatedAccessToken } from '@quorate/client/api'
+import { ApiError } from '@quorate/client/api'
 import type { AccessTokens, StoredToken } from '../ports.ts'
 import { createToken } from '../state/access-token.ts'
 
@@ -16,38 +16,25 @@ export interface TokenStore {
   readonly revoke: (id: string, options: AbortOptions) => Promise<void>
 }
 
-export class ClusterTokens implements AccessTokens {
-  readonly #store: TokenStore
-
-  constructor(store: TokenStore) {
-    this.#store = store
-  }
-
-  get(id: string): StoredToken | undefined {
-    return this.#records().get(id)
-  }
-
-  list(): readonly AccessToken[] {
-    return [...this.#records().values()].sort((a, b) => a.createdMs - b.createdMs)
-  }
-
-  async create(request: AccessTokenRequest, options: AbortOptions = {}): Promise<CreatedAccessToken> {
-    const { text, record } = createToken(request, Date.now())
-    await this.#store.create(record, options)
-    return { ...record, token: text }
-  }
-
-  async revoke(id: string, options: AbortOptions = {}): Promise<void> {
-    if (this.get(id) === undefined)
-      throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
-    await this.#store.revoke(id, options)
-  }
-
+export function clusterTokens(store: TokenStore): AccessTokens {
   /** A client of this API would take another error for the answer that its token is invalid, and not try again. */
-  #records(): ReadonlyMap<string, StoredToken> {
-    const records = this.#store.records()
-    if (records === undefined)
+  const records = (): ReadonlyMap<string, StoredToken> => {
+    const known = store.records()
+    if (known === undefined)
       throw new ApiError('not-ready', 'this peer does not know the access tokens yet: it has no connection to a server')
-    return records
+    return known
+  }
+  return {
+    get: (id) => records().get(id),
+    list: () => [...records().values()].sort((a, b) => a.createdMs - b.createdMs),
+    async create(request, options = {}) {
+      const { text, record } = createToken(request, Date.now())
+      await store.create(record, options)
+      return { ...record, token: text }
+    },
+    async revoke(id, options = {}) {
+      if (!records().has(id)) throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
+      await store.revoke(id, options)
+    }
   }
 }

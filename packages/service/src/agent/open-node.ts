@@ -1,8 +1,7 @@
 /** Step 1 of a start: opens the cluster network, gossip, the link to other datacenters and the listeners. The node has no cluster yet. */
 
 import type { PrivateKey } from '@libp2p/interface'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerInfo } from '@quorate/client/api'
 import { BootstrapExpect } from '../bootstrap/bootstrap-expect.ts'
 import type { BootstrapContext } from '../bootstrap/context.ts'
@@ -143,12 +142,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const joinFailed = AbortSignal.any([joining.failed, ...(wideAreaFailed === undefined ? [] : [wideAreaFailed])])
   const opened = parts.move()
   return {
-    config,
-    options,
-    version,
-    endpoints,
-    logger,
-    disks: daemon.disks,
+    ...daemon,
     role,
     network,
     peerstore,

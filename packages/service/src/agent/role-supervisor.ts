@@ -1,5 +1,6 @@
 /** Ends a role: when the node is told to stop or to leave, when the role asks for it, or when another process has the same identity. */
 
+import { once } from 'node:events'
 import { errorMessage, type Logger } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../errors.ts'
@@ -7,7 +8,6 @@ import { watchForDuplicateIdentities } from '../members/duplicate-identities.ts'
 import { keepMeeting } from '../members/keep-joined.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { OpenNode } from './open-node.ts'
-import { aborted } from './process/signals.ts'
 import type { Role, RoleControl, RoleEnd } from './role.ts'
 import type { RunningRole } from './start-role.ts'
 
@@ -80,7 +80,7 @@ export class RoleSupervisor implements RoleControl {
   /** Waits until the role is to stop, and then leaves the cluster if `leave_on_shutdown` is set. */
   async untilEnd({ api }: RunningRole): Promise<void> {
     const { config, options, network, role, stop } = this.#node
-    await aborted(this.signal)
+    if (!this.signal.aborted) await once(this.signal, 'abort')
     if (!stop.aborted || this.#end !== undefined || !(options.leave || config.cluster.leaveOnShutdown)) return
     // A client leaves through a server, so it keeps looking for them.
     if (role === 'server') await this.#hooks.disposeAsync()

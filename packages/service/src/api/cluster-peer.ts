@@ -64,11 +64,8 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const repositories = new Repositories({ status, holders })
   const backup = backupOperations({ ...components, refuseFollower }, init.id)
   const nameContents = new NameContents({
-    members,
-    pins,
-    trash: components.trash,
+    ...components,
     versions: components.series.versions,
-    connector,
     blocks: (cids, signal) => backup.blocks(cids, signal),
     survey: (call) => status.survey(call)
   })
@@ -99,10 +96,8 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     },
     follows: guardFollows(components.series.follows, refuseFollower),
     versions: versionOperations({
+      ...components,
       versions: components.series.versions,
-      pins,
-      members,
-      connector,
       content,
       status: status.one.bind(status),
       refuseFollower

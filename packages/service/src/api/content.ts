@@ -1,7 +1,6 @@
 /** The operations of the API on content: upload it and read it. */
 
-import type { AbortOptions } from '@quorate/base'
-import { retry, threadTurns } from '@quorate/base'
+import { type AbortOptions, retry, threadTurns } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,

@@ -6,8 +6,7 @@
  * searched for a short time.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { each, errorMessage } from '@quorate/base'
+import { type AbortOptions, each, errorMessage } from '@quorate/base'
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'

@@ -1,7 +1,6 @@
 /** The operations of the API on the members: list, add, drain and remove them, even out their disks, and transfer leadership. */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorCode, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, retry } from '@quorate/base'
 import { ApiError, type PeerIdString, type RebalanceProgress } from '@quorate/client/api'
 import type { PeerDirectory } from '../members/peer-directory.ts'
 import { nameOfPeer } from '../peer-names.ts'

@@ -1,7 +1,6 @@
 /** The operations of the API on the pinset and on the status of its copies. */
 
-import type { AbortOptions } from '@quorate/base'
-import { Semaphore, threadTurns } from '@quorate/base'
+import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
 import { type CidString, PinNotFoundError, type PinPage, type PinSearch } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'

@@ -5,8 +5,7 @@
  * member, and never competes with the measured ones.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { Deadline, each, errorMessage, threadTurns } from '@quorate/base'
+import { type AbortOptions, Deadline, each, errorMessage, threadTurns } from '@quorate/base'
 import {
   ApiError,
   type LargestPins,

@@ -1,8 +1,7 @@
 /** The operations of the API on the versions of a name, and on follows. A name is switched only after its new content has its copies. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
-import { Backoff } from '@quorate/base'
+import { type AbortOptions, Backoff } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import { ApiError, BadRequestError, type CidString, NotEnoughAllocationsError } from '@quorate/client/api'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'

@@ -234,7 +234,7 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
       (command) => command.option('file', textOption('write to this file, also -f [default: stdout]')),
       async (parsed) => {
         const { runStateExport } = await import('./state-command.ts')
-        exit(await runStateExport({ folder: folderOf(parsed), file: last(parsed.file) }, io))
+        exit(await runStateExport(folderOf(parsed), last(parsed.file), io))
       }
     )
     .command(
@@ -279,7 +279,7 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
     )
     .command('cleanup', 'forget the pins and the members of the cluster, and keep a backup', {}, async (parsed) => {
       const { runStateCleanup } = await import('./state-command.ts')
-      exit(await runStateCleanup({ folder: folderOf(parsed), force: parsed.force === true }, io))
+      exit(await runStateCleanup(folderOf(parsed), parsed.force === true, io))
     })
     .command('version', 'print the version of the format in which pins are stored', {}, async () => {
       const { stateVersion } = await import('./state-command.ts')

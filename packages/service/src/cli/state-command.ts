@@ -15,17 +15,11 @@ import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
 import { loadCommandConfig, withLockedFolder } from './command-config.ts'
 import type { CommandIo } from './io.ts'
 
-export interface ExportArguments {
-  readonly folder: string
-  /** Undefined: stdout. */
-  readonly file: string | undefined
-}
-
 /** Size of each write. */
 const CHUNK_CHARACTERS = 256 * 1024
 
-/** @returns the exit code */
-export async function runStateExport({ folder, file }: ExportArguments, io: CommandIo): Promise<number> {
+/** @param file - undefined: stdout. @returns the exit code */
+export async function runStateExport(folder: string, file: string | undefined, io: CommandIo): Promise<number> {
   const config = await loadCommandConfig(folder, io)
   const lock = await lockUnlessRunning(folder)
   try {
@@ -264,13 +258,8 @@ async function* changed(
   }
 }
 
-export interface CleanupArguments {
-  readonly folder: string
-  readonly force: boolean
-}
-
 /** @returns the exit code: always 0, also if the user declined */
-export async function runStateCleanup({ folder, force }: CleanupArguments, io: CommandIo): Promise<number> {
+export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<number> {
   const { backUpData } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')
   return await withLockedFolder(folder, io, async (config, questions) => {

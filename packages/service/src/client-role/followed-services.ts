@@ -4,8 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Logger, Startable } from '@quorate/base'
-import { errorMessage, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, type Startable, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SERVICES_METRIC } from '../monitor/informers/services.ts'
 import type { ClusterHealth } from '../ports.ts'

@@ -4,8 +4,7 @@
  * `agent/client/parts.ts`; `answer-clients.ts` is the other side.
  */
 
-import type { Logger } from '@quorate/base'
-import { backoffMs, errorCode, errorMessage, pause, Tasks } from '@quorate/base'
+import { backoffMs, errorCode, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { PinsetListener, StoredToken } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'

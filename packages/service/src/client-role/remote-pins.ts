@@ -5,8 +5,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AbortOptions } from '@quorate/base'
-import { errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import {
   type CidString,
   ConsensusUnavailableError,

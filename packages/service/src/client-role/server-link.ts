@@ -3,8 +3,7 @@
  * So every call through this file must be safe to repeat. Used by the `remote-*.ts` files and `follower.ts`.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { Backoff, errorMessage } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
 import {
   ApiError,
   ConsensusUnavailableError,

@@ -11,7 +11,7 @@ import type { Readable } from 'node:stream'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,
@@ -23,12 +23,11 @@ import {
 } from '@quorate/client/api'
 import { type Gossip, type Member, openGossip } from '@quorate/gossip'
 import type { Trust } from '../access/trust.ts'
-import type { ServiceConfig } from '../config/schema.ts'
 import { rememberSender } from '../http/authenticate.ts'
 import { hostAndPort } from '../members/best-address.ts'
 import { JoinErrors } from '../members/join-errors.ts'
 import { keepJoined, keepMeeting } from '../members/keep-joined.ts'
-import { asGroupMembers, joinGroups, type Pool } from '../members/pool.ts'
+import { asGroupMembers, joinGroups, type Pool, type PoolInit } from '../members/pool.ts'
 import { withPeerId } from '../network/address-book.ts'
 import { BandwidthMeter } from '../network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../network/host.ts'
@@ -50,8 +49,7 @@ const REACH_TIMEOUT_MS = 5_000
 /** How long a measured distance is used. */
 const DISTANCE_MS = 60_000
 
-export interface WideAreaInit {
-  readonly config: ServiceConfig
+export interface WideAreaInit extends Pick<PoolInit, 'config' | 'version' | 'logger'> {
   readonly privateKey: PrivateKey
   /** The name of this server in its datacenter. */
   readonly name: string
@@ -59,9 +57,7 @@ export interface WideAreaInit {
   readonly alternativeName?: string
   /** The port of the servers to join whose address has none. @default 9196 */
   readonly joinPort?: number | undefined
-  readonly version: string
   readonly trust: Pick<Trust, 'isInviteOnly'>
-  readonly logger: (component: string) => Logger
 }
 
 export class WideArea implements HttpDatacenters {

@@ -7,8 +7,7 @@
 
 import { appendFileSync, renameSync, statSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import { senderOf } from './authenticate.ts'
 import { clientOf } from './forwarded.ts'
 

@@ -10,8 +10,7 @@ import { connect } from 'node:net'
 import { hostname } from 'node:os'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
-import type { Logger, Startable } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger, type Startable } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,

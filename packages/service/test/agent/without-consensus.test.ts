@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { createClient } from '@quorate/client'
 import { defaultPinOptions, type Pin, type PinOptions } from '@quorate/client/api'
-import { ClusterTokens } from '../../src/access/cluster-tokens.ts'
+import { clusterTokens } from '../../src/access/cluster-tokens.ts'
 import { Endpoints } from '../../src/agent/listeners/endpoints.ts'
 import { type StartRoleComponents, startRole } from '../../src/agent/start-role.ts'
 import { defaultDocument } from '../../src/config/document.ts'
@@ -120,7 +120,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
       },
       api: {
         servicesOf: () => undefined,
-        tokens: new ClusterTokens({
+        tokens: clusterTokens({
           records: () => new Map(),
           create: () => assert.fail('not used'),
           revoke: () => assert.fail('not used')

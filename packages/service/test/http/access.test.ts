@@ -6,14 +6,14 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { describe, it } from 'node:test'
 import { type AccessRole, accessRoles, routes } from '@quorate/client/api'
-import { ClusterTokens } from '../../src/access/cluster-tokens.ts'
+import { clusterTokens } from '../../src/access/cluster-tokens.ts'
 import type { HttpApiSection } from '../../src/config/sections/api.ts'
 import type { ClusterEvents, StoredToken } from '../../src/ports.ts'
 import { ApiServer, cidV0, collect, peerA } from '../endpoints/rest/api-server.ts'
 
-function memoryTokens(): ClusterTokens {
+function memoryTokens(): ReturnType<typeof clusterTokens> {
   const records = new Map<string, StoredToken>()
-  return new ClusterTokens({
+  return clusterTokens({
     records: () => records,
     create: async (record) => void records.set(record.id, record),
     revoke: async (id) => void records.delete(id)
@@ -80,7 +80,7 @@ describe('access to an API', () => {
   it('can be tried again while a peer does not know the tokens yet', async () => {
     const { token } = await memoryTokens().create({ name: '', role: 'read', expireAtMs: undefined })
     const nothing = async (): Promise<void> => undefined
-    const unknown = new ClusterTokens({ records: () => undefined, create: nothing, revoke: nothing })
+    const unknown = clusterTokens({ records: () => undefined, create: nothing, revoke: nothing })
     await using server = await start({ anonymousRole: 'none' }, unknown)
     await assert.rejects(server.client({ token }).id(), { code: 'not-ready', status: 503 })
     await assert.rejects(server.client().id(), { code: 'unauthorized' })

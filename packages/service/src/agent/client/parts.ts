@@ -5,7 +5,7 @@
 import { retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
-import { ClusterTokens } from '../../access/cluster-tokens.ts'
+import { clusterTokens } from '../../access/cluster-tokens.ts'
 import type { ClientBootstrap } from '../../bootstrap/client.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
@@ -25,7 +25,7 @@ import { WriteSession } from '../../consensus/write-session.ts'
 import type { ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
-import type { ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
+import type { AccessTokens, ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import { encodeTokenRecord } from '../../state/access-token.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
@@ -154,13 +154,13 @@ export async function openClientParts(
 const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
 
 /** The access tokens, which the stream of the server brings. */
-function remoteTokens(link: ServerLink): { api: ClusterTokens; receive(list: readonly StoredToken[]): void } {
+function remoteTokens(link: ServerLink): { api: AccessTokens; receive(list: readonly StoredToken[]): void } {
   let tokens: ReadonlyMap<string, StoredToken> | undefined
   return {
     receive(list) {
       tokens = new Map(list.map((token) => [token.id, token]))
     },
-    api: new ClusterTokens({
+    api: clusterTokens({
       records: () => tokens,
       create: async (record, options) => {
         await link.call('create a token', rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, options)

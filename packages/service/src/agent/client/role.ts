@@ -9,10 +9,9 @@ import type { OpenNode } from '../open-node.ts'
 import type { Role } from '../role.ts'
 import { openClientParts } from './parts.ts'
 
-export function clientRole(
-  { config, network, pool, logger }: OpenNode,
-  { clusterId, servers, joined }: ClientBootstrap
-): Role {
+export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
+  const { config, pool, logger } = node
+  const { clusterId } = bootstrap
   const { folder } = config
   const log = logger('cluster')
   let saving = Promise.resolve()
@@ -27,11 +26,7 @@ export function clientRole(
       parts.defer(() => saving)
       const { signal } = control
       const onRemoved = (): void => control.finish({ type: 'removed' })
-      return openClientParts(
-        { config, network, pool, logger, clusterId, servers, joined, signal, onServers, onRemoved },
-        ipfs,
-        parts
-      )
+      return openClientParts({ ...node, ...bootstrap, signal, onServers, onRemoved }, ipfs, parts)
     },
     onError(error, { signal }) {
       if (!signal.aborted) throw error

@@ -1,7 +1,6 @@
 /** Runs the services of this node, and opens DNS and Consul's HTTP API, by which others find them. Called by `endpoints.ts`. */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { ServiceConfig } from '../../config/schema.ts'
 import type { HttpApiSection } from '../../config/sections/api.ts'

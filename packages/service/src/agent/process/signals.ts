@@ -36,9 +36,3 @@ export function hookSignals(stopping: AbortController, signals: readonly NodeJS.
     for (const name of signals) process.off(name, onSignal)
   }
 }
-
-export const aborted = (signal: AbortSignal): Promise<void> =>
-  new Promise((resolve) => {
-    if (signal.aborted) resolve()
-    else signal.addEventListener('abort', () => resolve(), { once: true })
-  })

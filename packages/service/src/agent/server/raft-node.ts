@@ -4,10 +4,8 @@ import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import {
-  type ClusterConfig,
   createLibp2pTransport,
   type Libp2pTransport,
-  type NodeStart,
   openDiskReserve,
   openFlightRecordFiles,
   openRaft,
@@ -19,11 +17,12 @@ import {
   type Raft,
   type SeenFile
 } from '@quorate/raft'
+import type { JoinedServer } from '../../bootstrap/server.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
 import { raftTiming } from '../../config/sections/consensus.ts'
 import { SUPPORTED_LEVEL } from '../../consensus/feature-levels.ts'
 import { Grants } from '../../consensus/grants.ts'
-import { type Group, nameIn, seedOf } from '../../data-folder/group-file.ts'
+import { nameIn, seedOf } from '../../data-folder/group-file.ts'
 import type { Network } from '../../network/network.ts'
 import { blankKeys } from '../../state/blank-keys.ts'
 import type { OpResult } from '../../state/ops.ts'
@@ -44,16 +43,9 @@ const withoutKeys = (files: FlightRecords): FlightRecords => ({
   save: (parts) => files.save(Iterator.from(parts).map(blankKeys))
 })
 
-export interface RaftNodeInit {
+export interface RaftNodeInit extends Pick<JoinedServer, 'group' | 'nodeStart' | 'bootstrap' | 'knownPeers'> {
   readonly config: ServiceConfig
   readonly network: Network
-  readonly group: Group
-  /** This start of the data folder, counted. */
-  readonly nodeStart: NodeStart
-  /** The first configuration, of a cluster that is being formed. */
-  readonly bootstrap: ClusterConfig | undefined
-  /** The peers to connect to until the log lists the members. For a peer that joins, these are the members that accepted it. */
-  readonly knownPeers: readonly PeerIdString[]
   /** The peers whose addresses are on disk. They are asked for data that is damaged here, and not trusted otherwise. */
   readonly peerstorePeers: readonly PeerIdString[]
   /** Ends the start. */

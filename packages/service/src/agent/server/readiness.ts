@@ -4,8 +4,7 @@
  * leader answers from its own state instead, as it would if it had lost the majority while it ran.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { pause, Wakeup } from '@quorate/base'
+import { type AbortOptions, type Logger, pause, Wakeup } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
 import { describeQuorum } from '../../consensus/quorum-report.ts'

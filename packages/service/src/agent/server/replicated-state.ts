@@ -6,7 +6,7 @@
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { ClusterTokens } from '../../access/cluster-tokens.ts'
+import { clusterTokens } from '../../access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../access/trust.ts'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
 import { resetMissingDigest } from '../../consensus/digest-reset.ts'
@@ -151,7 +151,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     backupState,
     ownNames,
     republisher,
-    tokens: new ClusterTokens({
+    tokens: clusterTokens({
       records: () => state.tokens(),
       create: (record, options) => consensus.createToken(record, options),
       revoke: (id, options) => consensus.revokeToken(id, options)

@@ -1,7 +1,6 @@
 /** Connects the checks of copies with the calls between peers: answers them, and makes them at any member. Called by `peer.ts`. */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorCode } from '@quorate/base'
+import { type AbortOptions, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'

@@ -1,7 +1,6 @@
 /** Starts the IPFS node that the configuration names: the embedded one, or the connection to a Kubo daemon. */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { tcpAddress } from '../../config/addresses/bind-address.ts'
 import type { ServiceConfig } from '../../config/schema.ts'

@@ -1,16 +1,11 @@
 /** Serves the metrics of a server or client, as long as it runs. */
 
-import type { Logger } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '../../config/schema.ts'
 import type { MetricsServerComponents } from '../../endpoints/metrics/metrics-server.ts'
+import type { PeerComponents } from './peer.ts'
 
-export interface MetricsInit {
-  readonly config: ServiceConfig
-  readonly network: { readonly id: PeerIdString }
+export interface MetricsInit extends Pick<PeerComponents, 'config' | 'network' | 'logger'> {
   /** `stats`: serves metrics, even if the configuration does not enable them. */
   readonly options: { readonly stats: boolean }
-  readonly logger: (component: string) => Logger
 }
 
 /** @returns undefined if they are not enabled */

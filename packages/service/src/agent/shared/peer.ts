@@ -1,7 +1,6 @@
 /** What a peer does whatever its role is: it holds its copies, measures itself, and answers callers and members. */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
 import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
 import { createClusterPeer } from '../../api/cluster-peer.ts'

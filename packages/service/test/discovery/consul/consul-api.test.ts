@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { ApiError, type GroupMember } from '@quorate/client/api'
 import Consul from 'consul'
-import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
+import { clusterTokens } from '../../../src/access/cluster-tokens.ts'
 import { defaultDocument } from '../../../src/config/document.ts'
 import { readDocument } from '../../../src/config/load.ts'
 import { objectAt } from '../../../src/config/schema.ts'
@@ -218,7 +218,7 @@ describe('a read that waits', () => {
 
   it('tells nothing when the access token was revoked meanwhile', async () => {
     const records = new Map<string, StoredToken>()
-    const tokens = new ClusterTokens({
+    const tokens = clusterTokens({
       records: () => records,
       create: async (record) => void records.set(record.id, record),
       revoke: async (id) => void records.delete(id)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
 import { ApiError, type GroupMember } from '@quorate/client/api'
 import Consul from 'consul'
-import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
+import { clusterTokens } from '../../../src/access/cluster-tokens.ts'
 import { defaultDocument } from '../../../src/config/document.ts'
 import { readDocument } from '../../../src/config/load.ts'
 import type { HttpAgent } from '../../../src/datacenters/http-datacenters.ts'
@@ -35,7 +35,7 @@ async function serve(self = 'a', members: readonly GroupMember[] = [one, stopped
   }
   const log = new LogFollowers()
   const records = new Map<string, StoredToken>()
-  const tokens = new ClusterTokens({
+  const tokens = clusterTokens({
     records: () => records,
     create: async (record) => void records.set(record.id, record),
     revoke: async (id) => void records.delete(id)

@@ -13,7 +13,7 @@ import { blockKey, matchesCid } from '@quorate/ipfs/dag'
 import { importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { ClusterTokens } from '../../../src/access/cluster-tokens.ts'
+import { clusterTokens } from '../../../src/access/cluster-tokens.ts'
 import { defaultDocument } from '../../../src/config/document.ts'
 import { readDocument } from '../../../src/config/load.ts'
 import { objectAt } from '../../../src/config/schema.ts'
@@ -72,9 +72,9 @@ async function serve(
   return Object.assign(call, { url })
 }
 
-function tokensInMemory(): ClusterTokens {
+function tokensInMemory(): ReturnType<typeof clusterTokens> {
   const records = new Map<string, StoredToken>()
-  return new ClusterTokens({
+  return clusterTokens({
     records: () => records,
     create: async (record) => void records.set(record.id, record),
     revoke: async (id) => void records.delete(id)
