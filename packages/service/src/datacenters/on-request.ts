@@ -3,7 +3,7 @@
  * datacenter. Created by `agent/node/wide-area-link.ts`.
  */
 
-import { forwardTo } from '../forward-to.ts'
+import { forwardTo } from '../ports/forward-to.ts'
 import type { AnswerRequest, DatacenterApi, HttpDatacenters } from './http-datacenters.ts'
 
 export function openOnRequest(closed: HttpDatacenters, open: () => Promise<HttpDatacenters>): HttpDatacenters {

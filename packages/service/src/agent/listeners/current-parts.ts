@@ -4,7 +4,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../../consensus/leadership.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
-import { forwardTo } from '../../forward-to.ts'
+import { forwardTo } from '../../ports/forward-to.ts'
 import type { ClusterPeer, PeersApi } from '../../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 

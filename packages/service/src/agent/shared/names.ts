@@ -3,9 +3,9 @@
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ServiceConfig } from '../../config/schema.ts'
-import { forwardTo } from '../../forward-to.ts'
 import type { NameRouting } from '../../names/resolve/ipns-records.ts'
 import { NameResolver, type OwnRecords } from '../../names/resolve/name-resolver.ts'
+import { forwardTo } from '../../ports/forward-to.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
 export type ResolvingIpfsNode = IpfsNode & { readonly names: NameResolver }

@@ -1,7 +1,7 @@
 /** Counts the requests to the IPFS node. Always active, so that the counts are complete when metrics are requested later. */
 
 import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { forwardTo } from '../../forward-to.ts'
+import { forwardTo } from '../../ports/forward-to.ts'
 
 /** Counts since the start of the peer. */
 export interface IpfsCounts {

@@ -1,3 +1,5 @@
+/** Implements a port by another object, for parts that are replaced while they are in use, or that change only a few methods. */
+
 /**
  * Returns an object that passes each call on to the current target. It must not be copied, because a copy has only the members of `own`.
  *
@@ -12,4 +14,3 @@ export function forwardTo<T extends object>(current: () => T, own: Partial<T> = 
     }
   })
 }
-
