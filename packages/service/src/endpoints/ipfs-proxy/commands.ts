@@ -1,20 +1,54 @@
-/** What the commands of the IPFS proxy get and return. */
+/** How the commands of the IPFS proxy are declared, and what they get and return. `read-call.ts` reads a request by its declaration. */
 
 import type { IncomingMessage } from 'node:http'
+import type { AccessRole } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
 import type { ClusterPeer } from '../../ports.ts'
+import type { Options, Values } from './options.ts'
 
-export interface ProxyCall {
+/** A request before its command has read it. */
+export interface RawCall {
   /** The arguments `arg`, in their order. */
   readonly args: readonly string[]
   readonly query: URLSearchParams
   readonly request: IncomingMessage
-  /** Aborts when the client disconnects or the peer stops. */
+  /** Aborts when the client disconnects, the peer stops, or `--timeout` has passed. */
   readonly signal: AbortSignal
   /** Counts what the command reads from DAGs. @default no limit */
   readonly allowance?: Allowance
 }
+
+export type CidWriter = (cid: CID | string) => string
+
+export interface ProxyCall<Given = unknown> extends RawCall {
+  readonly options: Given
+  /** `--offline`: nothing may be fetched from outside of the cluster. */
+  readonly isOffline: boolean
+  /** Writes a CID of the answer as `--cid-base` asks. */
+  readonly cidText: CidWriter
+  /** The same for Kubo's commands of a low level, which leave version 0 as it is. */
+  readonly blockCidText: CidWriter
+}
+
+export interface Declared<Own extends Options = Options, Given = never> {
+  readonly role: AccessRole
+  /** Kubo's names. `?` follows one that may be left out, and `...` the last one if it may be repeated. */
+  readonly args?: readonly string[]
+  /** Whether the last argument may come as the lines of the body. */
+  readonly readsStdin?: boolean
+  /** Kubo's name for the files in the body, if they are required. */
+  readonly file?: string
+  /** All that Kubo has. One with the name of a global option replaces that. */
+  readonly options?: Own
+  /** Whether `--encoding` has no effect. */
+  readonly answersBytes?: boolean
+  readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object>
+}
+
+/** Gives `run` the types of its options. */
+export const command = <Own extends Options>(declared: Declared<Own, Values<Own>>): Declared => declared
 
 export interface CommandParts {
   readonly peer: ClusterPeer
@@ -38,7 +72,7 @@ export type CommandAnswer = Readonly<Record<string, unknown>> | JsonAnswer | Asy
 
 export type Command = (call: ProxyCall) => Promise<CommandAnswer> | AsyncIterable<object>
 /** By their names in `/api/v0`, such as `pin/add`. */
-export type Commands = Readonly<Record<string, Command>>
+export type Commands = Readonly<Record<string, Command | Declared>>
 
 const PART_CHARACTERS = 32 * 1024
 

@@ -8,7 +8,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { Deadline, errorMessage } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -22,13 +22,14 @@ import type { AccessTokens, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
 import { clusterCommands } from './cluster-commands.ts'
-import type { BytesAnswer, CommandAnswer, CommandParts, Commands, JsonAnswer } from './commands.ts'
+import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
 import { nameCommands } from './name-commands.ts'
 import { nodeCommands } from './node-commands.ts'
+import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
 import { type ChooseCommand, sharedNames } from './shared-names.ts'
 
 const PREFIX = '/api/v0/'
@@ -62,7 +63,9 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
     roleFor: ({ raw }: FastifyRequest) =>
-      (parts.hasKubo ? undefined : NAME_ROLES.get(commandOf(raw))) ?? roleOf(commandOf(raw)),
+      declaredRole(findCommand(raw, commands)?.found) ??
+      (parts.hasKubo ? undefined : NAME_ROLES.get(commandOf(raw))) ??
+      roleOf(commandOf(raw)),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) =>
       register(app, context, commands, { forwarder, extracted, choose }, parts)
@@ -81,6 +84,10 @@ const NAME_ROLES = new Map<string, AccessRole>([
   ['key/list', 'read'],
   ['name/publish', 'pin']
 ])
+
+const declaredRole = (found: Commands[string] | undefined) => (typeof found === 'object' ? found.role : undefined)
+const declare = (found: Commands[string]): Declared =>
+  typeof found === 'object' ? found : { role: 'admin', args: ['?...'], answersBytes: true, run: found }
 
 function commandOf(request: IncomingMessage): string {
   const path = pathOf(request)
@@ -159,6 +166,11 @@ function register(
   // The commands read the body themselves, because it can be an upload.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
+  // Go's client sends this header empty, which Fastify refuses.
+  app.addHook('onRequest', (request, _reply, done) => {
+    if (request.raw.headers['content-type'] === '') delete request.raw.headers['content-type']
+    done()
+  })
   // Kubo answers the other commands, whatever this peer waits for.
   holdDuringStart(app, parts, (request) => (findCommand(request, commands) === undefined ? undefined : 'pinset'))
   app.all('/*', async (request, reply) => {
@@ -177,7 +189,7 @@ function register(
         if (extracted !== undefined) reply.headers(await extracted.read())
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
-        await send(reply, await found.run({ ...found, request: request.raw, signal, allowance }), signal)
+        await run(declare(found.found), { ...found, request: request.raw, signal, allowance }, reply)
       } else if (forwarder !== undefined) {
         reply.hijack()
         await forwarder.forward(request.raw, reply.raw, signal)
@@ -198,6 +210,21 @@ function register(
     }
     return reply
   })
+}
+
+/** Timers cannot wait for more than 24 days. */
+const LONGEST_TIMEOUT_MS = 20 * 86_400_000
+
+async function run(declared: Declared, raw: RawCall, reply: FastifyReply): Promise<void> {
+  const limitMs = Math.min(timeoutOf(raw.query), LONGEST_TIMEOUT_MS) || Number.POSITIVE_INFINITY
+  // Programs look for these words of Go.
+  using deadline = new Deadline(limitMs, raw.signal, () => new ApiError('ipfs-timeout', 'context deadline exceeded'))
+  const { signal } = deadline
+  try {
+    await send(reply, await declared.run(await readCall(declared, { ...raw, signal })), signal)
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error
+  }
 }
 
 /** What to use instead of some commands of Kubo, by the beginning of their names. */
@@ -228,27 +255,20 @@ function findCommand(request: IncomingMessage, commands: Commands) {
   if (!path.startsWith(PREFIX)) return undefined
   const { args, query } = argumentsOf(request)
   const name = path.slice(PREFIX.length).replace(/\/$/, '')
-  if (Object.hasOwn(commands, name)) return { run: commands[name]!, args, query }
+  if (Object.hasOwn(commands, name)) return { found: commands[name]!, args, query }
   const cut = name.lastIndexOf('/')
   const shorter = name.slice(0, cut)
-  if (!shorter.startsWith('pin/') || !Object.hasOwn(commands, shorter)) return undefined
-  return { run: commands[shorter]!, args: [name.slice(cut + 1), ...args], query }
+  const found = cut > 0 && Object.hasOwn(commands, shorter) ? commands[shorter] : undefined
+  if (found === undefined || (typeof found === 'object' ? found.args === undefined : !shorter.startsWith('pin/')))
+    return undefined
+  return { found, args: [unescapeName(name.slice(cut + 1)), ...args], query }
 }
 
 async function chosenCommand(request: IncomingMessage, choose: ChooseCommand, signal: AbortSignal) {
   if (request.method !== 'POST') return undefined
   const { args, query } = argumentsOf(request)
-  const run = await choose(commandOf(request), { args, query, request, signal })
-  return run && { run, args, query }
-}
-
-function argumentsOf(request: IncomingMessage): { args: string[]; query: URLSearchParams } {
-  const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
-  // `query` would replace the bytes of a name that are not UTF-8.
-  const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, text = '']) =>
-    unescapeName(text.replaceAll('+', ' '))
-  )
-  return { args, query }
+  const found = await choose(commandOf(request), { args, query, request, signal })
+  return found && { found, args, query }
 }
 
 const isBytes = (answer: CommandAnswer): answer is BytesAnswer => 'bytes' in answer

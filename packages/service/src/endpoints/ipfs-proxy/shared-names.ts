@@ -6,7 +6,7 @@
 import { json } from 'node:stream/consumers'
 import { BadRequestError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '../../ports.ts'
-import type { Command, Commands, ProxyCall } from './commands.ts'
+import type { Command, Commands, RawCall } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'
 import { type KubosKey, keyOf, keyWriter } from './key-commands.ts'
 import { accepted } from './kubo-commands.ts'
@@ -16,11 +16,11 @@ import { splitName } from './name-commands.ts'
 const CLUSTER_TIMEOUT_MS = 3_000
 
 /** @returns undefined if Kubo answers the call */
-export type ChooseCommand = (name: string, call: ProxyCall) => Promise<Command | undefined>
+export type ChooseCommand = (name: string, call: RawCall) => Promise<Commands[string] | undefined>
 
 /** @param commands - those for the names of the cluster */
 export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, commands: Commands): ChooseCommand {
-  async function clusterNames({ signal }: ProxyCall): Promise<readonly OwnName[]> {
+  async function clusterNames({ signal }: RawCall): Promise<readonly OwnName[]> {
     try {
       return await names.list({ signal: AbortSignal.any([signal, AbortSignal.timeout(CLUSTER_TIMEOUT_MS)]) })
     } catch {
@@ -29,7 +29,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     }
   }
 
-  async function forKeys(name: string, keys: readonly string[], call: ProxyCall): Promise<Command | undefined> {
+  async function forKeys(name: string, keys: readonly string[], call: RawCall): Promise<Commands[string] | undefined> {
     if (keys.length === 0 || keys.includes('self')) return undefined
     const own = await clusterNames(call)
     const known = keys.flatMap((key) => {
@@ -50,7 +50,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     )
   }
 
-  async function forList(call: ProxyCall): Promise<Command | undefined> {
+  async function forList(call: RawCall): Promise<Command | undefined> {
     const own = await clusterNames(call)
     if (own.length === 0) return undefined
     let keys: readonly KubosKey[]
@@ -66,7 +66,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     }
   }
 
-  async function forResolve(call: ProxyCall): Promise<Command | undefined> {
+  async function forResolve(call: RawCall): Promise<Commands[string] | undefined> {
     const [key = ''] = splitName(call.args[0] ?? '')
     if (key === '' || key.includes('.')) return undefined
     const own = await clusterNames(call)
