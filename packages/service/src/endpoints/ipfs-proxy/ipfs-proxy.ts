@@ -21,6 +21,7 @@ import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../h
 import type { AccessTokens, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
+import { blockCommands } from './block-commands.ts'
 import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
@@ -55,7 +56,10 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
   const { names, ownNames } = parts
   const ofNames = { ...(names && nameCommands(names)), ...(ownNames && keyCommands(ownNames, parts.connector)) }
-  const ofNode = forwarder === undefined ? { ...nodeCommands(parts), ...ofNames } : kuboCommands(parts.peer, forwarder)
+  const ofNode =
+    forwarder === undefined
+      ? { ...nodeCommands(parts), ...blockCommands(parts), ...ofNames }
+      : kuboCommands(parts.peer, forwarder)
   const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
   const commands = { ...ofNode, ...clusterCommands(parts) }
   const endpoint = {

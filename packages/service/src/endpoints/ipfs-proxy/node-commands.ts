@@ -7,20 +7,15 @@
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { nameOfBytes } from '@quorate/base/byte-names'
-import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
+import { BadRequestError } from '@quorate/client/api'
 import {
   type ContentRange,
   contentOf,
-  DAG_CBOR,
-  DAG_JSON,
   DAG_PB,
-  hashFunctionNamed,
   LinkStack,
-  MAX_BLOCK_BYTES,
   type OpenFile,
   PbNode,
   packedLinksOf,
-  RAW,
   type ReadableBlocks,
   readableBlocks,
   resolvePath,
@@ -29,24 +24,15 @@ import {
 } from '@quorate/ipfs/dag'
 import type { UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import { base58btc } from 'multiformats/bases/base58'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { carFile } from '../gateway/car.ts'
 import { tarFile } from '../gateway/tar.ts'
 import { loadUnixfs } from '../gateway/walk.ts'
-import { readUpload } from '../rest/upload.ts'
 import { ipfsPath, needed } from './cluster-commands.ts'
 import { type CommandParts, type Commands, jsonOfItems, type ProxyCall } from './commands.ts'
-import { importDag } from './dag-import.ts'
 
 /** Numbers that Kubo's clients know for the types of directory entries. */
 const ENTRY_TYPES: Readonly<Record<string, number>> = { directory: 1, file: 2, raw: 2, identity: 2, symlink: 4 }
-const CODECS: Readonly<Record<string, number>> = {
-  raw: RAW,
-  'dag-pb': DAG_PB,
-  'dag-cbor': DAG_CBOR,
-  'dag-json': DAG_JSON
-}
 
 export function nodeCommands({ peer, connector }: CommandParts): Commands {
   const blocksOf = ({ signal, allowance }: ProxyCall): ReadableBlocks =>
@@ -156,30 +142,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
         throw new BadRequestError(`format has more than ${MAX_FORMAT_CHARACTERS} characters`)
       const paths = needed(call.args, 'ipfs-path')
       return refs(await Promise.all(paths.map((path) => resolve(call, path))), call, blocksOf(call))
-    },
-    'block/get': async (call) => ({ bytes: only(await blocksOf(call).read(await resolve(call))) }),
-    'block/stat': async (call) => {
-      const cid = await resolve(call)
-      return { Key: cid.toString(), Size: (await blocksOf(call).read(cid)).length }
-    },
-    'block/put': async function* (call) {
-      for await (const bytes of uploadedBlocks(call)) {
-        const cid = cidOf(bytes, call.query)
-        const stored = await connector.putBlocks(only({ cid, bytes }), call)
-        try {
-          if (call.query.get('pin') === 'true')
-            await peer.pins.pin(cid, { ...defaultAddOptions, mode: 'recursive' }, call)
-        } finally {
-          stored.release()
-        }
-        yield { Key: cid, Size: bytes.length }
-      }
-    },
-    'dag/export': async (call) => {
-      const root = await resolve(call)
-      return { bytes: carFile({ root, above: [], links: 'all', withInlined: true }, blocksOf(call)) }
-    },
-    'dag/import': (call) => importDag(peer, call)
+    }
   }
 }
 
@@ -198,10 +161,6 @@ async function* gzipped(bytes: AsyncIterable<Uint8Array>, signal: AbortSignal): 
 
 async function* joined<T>(parts: readonly AsyncIterable<T>[]): AsyncGenerator<T> {
   for (const part of parts) yield* part
-}
-
-async function* only<T>(value: T): AsyncGenerator<T> {
-  yield value
 }
 
 /** @throws {BadRequestError} unless the parameter is absent or a number that is not negative */
@@ -251,27 +210,4 @@ async function* refs(
     }
     allowance.hold(-heldBytes)
   }
-}
-
-async function* uploadedBlocks({ request, signal }: ProxyCall): AsyncGenerator<Uint8Array> {
-  for await (const { content } of readUpload(request, signal)) {
-    const parts: Uint8Array[] = []
-    let length = 0
-    for await (const part of content) {
-      length += part.length
-      if (length > MAX_BLOCK_BYTES) throw new BadRequestError(`a block has at most ${MAX_BLOCK_BYTES} bytes`)
-      parts.push(part)
-    }
-    yield Buffer.concat(parts)
-  }
-}
-
-function cidOf(bytes: Uint8Array, query: URLSearchParams): string {
-  const codec = query.get('cid-codec') || 'raw'
-  const name = query.get('mhtype') || 'sha2-256'
-  const hash = hashFunctionNamed(name)
-  if (!Object.hasOwn(CODECS, codec))
-    throw new BadRequestError(`cid-codec ${JSON.stringify(codec.slice(0, 40))} is not supported`)
-  if (hash === undefined) throw new BadRequestError(`mhtype ${JSON.stringify(name.slice(0, 40))} is not supported`)
-  return CID.createV1(CODECS[codec]!, Digest.create(hash.code, hash.digest(bytes))).toString()
 }
