@@ -155,6 +155,16 @@ export const ipfsproxyShape = {
     'Origins of the web pages that may use the proxy, such as `https://app.example.org`. Entries with a `*` have no effect. Kubo has its own list, in `API.HTTPHeaders`.',
     { omit: true }
   ),
+  reportedVersion: {
+    ...text(
+      '',
+      'What the command `version` answers, for clients that check it: `ipfshttpclient` 0.7.0 needs `0.7.0`, and others a recent version of Kubo. Empty: the version of Quorate, or of the Kubo daemon.',
+      { omit: true }
+    ),
+    // `ipfs` refuses a server whose version has another form.
+    schema: z.string().regex(/^(?:(?:0|[1-9]\d*)(?:\.(?:0|[1-9]\d*)){2}(?:-[\dA-Za-z-]+(?:\.[\dA-Za-z-]+)*)?)?$/),
+    allowed: 'a version such as 0.40.1'
+  },
   extractHeadersExtra: texts([], 'Additional headers that are copied from the responses of Kubo.', { omit: true }),
   extractHeadersPath: text('/api/v0/version', 'The path at Kubo that returns these headers.', { omit: true }),
   extractHeadersTtlMs: duration('5m0s', 'How long these headers are cached. `0s`: forever.', { zero: true, omit: true })

@@ -29,9 +29,11 @@ import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
 import { nameCommands } from './name-commands.ts'
+import { networkCommands } from './network-commands.ts'
 import { nodeCommands } from './node-commands.ts'
 import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
 import { type ChooseCommand, sharedNames } from './shared-names.ts'
+import { versionCommand } from './version-command.ts'
 
 const PREFIX = '/api/v0/'
 
@@ -58,10 +60,11 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const ofNames = { ...(names && nameCommands(names)), ...(ownNames && keyCommands(ownNames, parts.connector)) }
   const ofNode =
     forwarder === undefined
-      ? { ...nodeCommands(parts), ...blockCommands(parts), ...ofNames }
+      ? { ...nodeCommands(parts), ...blockCommands(parts), ...networkCommands(parts), ...ofNames }
       : kuboCommands(parts.peer, forwarder)
   const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
-  const commands = { ...ofNode, ...clusterCommands(parts) }
+  const version = config.reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
+  const commands = { ...ofNode, ...(version && versionCommand(version)), ...clusterCommands(parts) }
   const endpoint = {
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',

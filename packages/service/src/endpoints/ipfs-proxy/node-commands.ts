@@ -23,9 +23,7 @@ import {
   unpackCid
 } from '@quorate/ipfs/dag'
 import type { UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
-import { base58btc } from 'multiformats/bases/base58'
 import type { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
 import { tarFile } from '../gateway/tar.ts'
 import { loadUnixfs } from '../gateway/walk.ts'
 import { ipfsPath, needed } from './cluster-commands.ts'
@@ -48,21 +46,7 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
     yield* contentOf((await entryOf(call, cid.toString())) as OpenFile, range)
   }
   return {
-    id: async ({ signal }) => {
-      const { id = '', addresses } = await connector.id({ signal })
-      return {
-        ID: id,
-        PublicKey: publicKeyIn(id),
-        Addresses: addresses.map((address) => (address.includes('/p2p/') ? address : `${address}/p2p/${id}`)),
-        AgentVersion: peer.version,
-        Protocols: []
-      }
-    },
-    version: async () => ({ Version: peer.version, Commit: '', Repo: '', System: 'quorate', Golang: '' }),
     'repo/version': async () => ({ Version: peer.version }),
-    'swarm/peers': async ({ signal }) => ({
-      Peers: (await connector.swarmPeers({ signal })).map((id) => ({ Addr: '', Peer: id }))
-    }),
     resolve: async (call) => ({ Path: `/ipfs/${await resolve(call)}` }),
     cat: async (call) => {
       // The offset and the length count for all files together.
@@ -144,12 +128,6 @@ export function nodeCommands({ peer, connector }: CommandParts): Commands {
       return refs(await Promise.all(paths.map((path) => resolve(call, path))), call, blocksOf(call))
     }
   }
-}
-
-/** The key of an Ed25519 peer is its ID. */
-function publicKeyIn(id: string): string {
-  if (!id.startsWith('12D3')) return ''
-  return Buffer.from(Digest.decode(base58btc.baseDecode(id)).digest).toString('base64')
 }
 
 async function* gzipped(bytes: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {

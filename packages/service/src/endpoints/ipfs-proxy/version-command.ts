@@ -1,0 +1,12 @@
+/** `version` of the IPFS proxy. With a Kubo daemon, Kubo answers it unless the configuration has a `reported_version`. */
+
+import { type Commands, command } from './commands.ts'
+import { noEffect } from './options.ts'
+
+export const versionCommand = (version: string): Commands => ({
+  version: command({
+    role: 'read',
+    options: { 'number|n': noEffect, commit: noEffect, repo: noEffect, all: noEffect },
+    run: async () => ({ Version: version, Commit: '', Repo: '', System: 'quorate', Golang: '' })
+  })
+})
