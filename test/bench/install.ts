@@ -17,7 +17,14 @@ import { printMachine } from './support/machine.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The files that `npm ci` and `ensure-installed.mjs` read. */
-const MANIFESTS = ['package.json', 'package-lock.json', '.npmrc', 'packages/*/package.json', 'test/tools/*.mjs']
+const MANIFESTS = [
+  'package.json',
+  'package-lock.json',
+  '.npmrc',
+  'packages/*/package.json',
+  'packages/*/*.mjs',
+  'test/tools/*.mjs'
+]
 
 export interface InstallInit {
   /** The number of starts of a peer. The fastest one counts. The first one fills the compile cache. */
