@@ -88,6 +88,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Names.get': { which: 'blog' },
     'Names.create': { label: 'blog', keyType: 'ed25519' },
     'Names.publish': { which: 'blog', value: cid, ttlMs: 1_000, lifetimeMs: 60_000 },
+    'Names.sign': { which: 'blog', message: Uint8Array.of(1, 2, 3) },
+    'Names.publicKey': { which: 'blog' },
     'Names.rename': { which: 'blog', label: 'site' },
     'Names.remove': { which: 'site' },
     'Names.importKey': { label: 'old', key: Uint8Array.of(8, 1, 18, 64, ...new Uint8Array(64)) },

@@ -54,17 +54,34 @@ it('manages names, and restores them from an encrypted backup', options, async (
     assert.equal(await output(`${proxy} name publish -Q --key=blog --ttl=7m ${cid}`), blog)
     assert.equal(await output(`${proxy} name resolve ${blog}`), `/ipfs/${cid}`)
     assert.equal((await listed())[0]?.published?.ttl, '7m0s')
-    await refuses(`${proxy} name publish ${cid}`, /no key "self"/)
-    await refuses(`${proxy} name publish -k blog --sequence=9 ${cid}`, /--sequence is not supported/)
+    await refuses(`${proxy} name publish -k blog --sequence=9 ${cid}`, /--sequence=9 is not supported/)
     await refuses(`${proxy} name publish -k blog /ipfs/${cid}/none`, /cannot resolve/)
     const old = await output(`${ipfs} key gen --ipns-base=b58mh old`)
     await host.run(`${ipfs} key export -o old.key old`)
     assert.equal(await output(`${proxy} key import --ipns-base=b58mh old old.key`), old)
-    await refuses(`${proxy} key rename -f old blog`, /--force does not delete/)
+    await refuses(`${proxy} key rename old blog`, /refusing to overwrite/)
     await host.run(`${proxy} key rename old shop`)
-    await refuses(`${proxy} key rm shop none`, /no name "none"/)
-    assert.equal(await output(`${proxy} key ls`), 'blog\nshop')
+    await refuses(`${proxy} key rm shop none`, /no key named none was found/)
+    assert.equal(await output(`${proxy} key ls`), 'self\nblog\nshop')
     assert.equal(await output(`${proxy} key rm shop`), 'shop')
+    await host.run('quorate-ctl name rm --yes self')
+  })
+
+  await t.test('with signatures that Kubo shares', async () => {
+    await host.run(`${ipfs} key gen -t rsa rsa && ${ipfs} key export -o rsa.key rsa && ${proxy} key import rsa rsa.key`)
+    await host.run(`${proxy} key import spare old.key`)
+    const signature = async (at: string, key: string) =>
+      JSON.parse(await output(`${at} key sign -k ${key} page`)).Signature
+    const isValid = async (at: string, key: string, text: string, file = 'page') =>
+      JSON.parse(await output(`${at} key verify -k ${key} -s ${text} ${file}`)).SignatureValid
+    const [ours, kubos] = [await signature(proxy, 'spare'), await signature(ipfs, 'rsa')]
+    assert.equal(await isValid(ipfs, 'old', ours), true)
+    assert.equal(await isValid(proxy, 'rsa', kubos), true)
+    assert.equal(await signature(proxy, 'rsa'), kubos)
+    assert.equal(await isValid(proxy, await output(`${ipfs} id -f '<id>'`), await signature(ipfs, 'self')), true)
+    assert.equal(await isValid(proxy, 'spare', ours, 'old.key'), false)
+    assert.equal(await isValid(proxy, 'spare', kubos), false)
+    await host.run(`${proxy} key rename -f spare rsa && ${proxy} key rm rsa`)
   })
 
   await t.test('with quorate-ctl', async () => {
@@ -86,6 +103,21 @@ it('manages names, and restores them from an encrypted backup', options, async (
     for (const path of [...refused, `/names/blog/publish?value=${cid}&ttl=2h`]) assert.equal(await statusOf(path), 403)
     assert.equal(await statusOf('/names/blog', undefined, 'DELETE'), 403)
     assert.equal(await statusOf('/names/blog/export', 'Origin: http://example.org'), 403)
+    const ask = (path: string, ...more: string[]) =>
+      host.http(`http://127.0.0.1:9095/api/v0/${path}`, ['-X', 'POST', ...more])
+    const pinner = ['-H', `Authorization: Bearer ${token}`]
+    assert.doesNotMatch((await ask('key/ls', ...pinner)).body, /self/)
+    for (const path of [`name/publish?arg=${cid}`, 'key/sign?key=blog', 'routing/put', 'swarm/connect'])
+      assert.equal((await ask(path, ...pinner)).status, 403)
+    // Concurrent requests of an admin create one `self`.
+    const answers = await Promise.all([1, 2, 3].map(() => ask(`name/publish?arg=${cid}`)))
+    const { Name } = JSON.parse(answers[0]!.body)
+    for (const { body } of answers) assert.deepEqual(JSON.parse(body), { Name, Value: `/ipfs/${cid}` })
+    assert.equal((await ask(`name/publish?arg=/ipns/${(await listed())[0]?.name}`, ...pinner)).status, 200)
+    assert.match((await ask('name/resolve?recursive=False')).body, /"\/ipns\/k51/)
+    assert.deepEqual(JSON.parse((await ask('name/resolve')).body), { Path: `/ipfs/${cid}` })
+    assert.match((await ask(`key/rm?arg=${Name}`)).body, /cannot remove key with name 'self'/)
+    await host.run('quorate-ctl name rm --yes self')
   })
 
   await t.test('in backups', async () => {

@@ -18,6 +18,8 @@ export function guardNames(
       return withContent ? await contents.describe(listed, call) : listed
     },
     get: (...call) => names.get(...call),
+    publicKey: (...call) => names.publicKey(...call),
+    sign: (...call) => guarded(() => names.sign(...call)),
     create: (...call) => guarded(() => names.create(...call)),
     publish: (...call) => guarded(() => names.publish(...call)),
     rename: (...call) => guarded(() => names.rename(...call)),

@@ -82,6 +82,9 @@ export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writ
       checkKeyFileSize(key)
       return await arrived(await link.call('import a key', methods.importKey, { label, key }, options, terms))
     },
+    sign: (which, message, options = {}) =>
+      link.call('sign a message', methods.sign, { which, message }, options, terms),
+    publicKey: (which, options = {}) => link.call('read a public key', methods.publicKey, { which }, options, terms),
     exportKey: refuseKeys,
     saved: refuseKeys,
     restore: (saved, options = {}) => link.call('restore a name', methods.restore, saved, options, terms)
@@ -101,5 +104,7 @@ export function answerNames(rpc: PeerRpc, names: () => OwnNames): void {
   rpc.handle(methods.rename, ({ which, label }, { signal }) => names().rename(which, label, { signal }))
   rpc.handle(methods.remove, ({ which }, { signal }) => names().remove(which, { signal }))
   rpc.handle(methods.importKey, ({ label, key }, { signal }) => names().importKey(label, key, { signal }))
+  rpc.handle(methods.sign, ({ which, message }, { signal }) => names().sign(which, message, { signal }))
+  rpc.handle(methods.publicKey, ({ which }, { signal }) => names().publicKey(which, { signal }))
   rpc.handle(methods.restore, (saved, { signal }) => names().restore(saved, { signal }))
 }

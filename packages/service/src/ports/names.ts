@@ -1,11 +1,13 @@
 /** IPNS names: those that a peer resolves, and the cluster's own (`names/own/`, decision 0053). */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, NameContent, NameValue, PeerIdString } from '@quorate/client/api'
+import type { CidString, ContentPath, NameContent, NameValue, PeerIdString } from '@quorate/client/api'
 
 export interface ResolveOptions extends AbortOptions {
   /** Looks the name up again, and fails instead of using an old answer. @default false */
   readonly isFresh?: boolean
+  /** Uses only the IPNS records that this peer has. @default false */
+  readonly isLocal?: boolean
 }
 
 /** A name stands for `/ipfs/<root>/<segments>`. */
@@ -35,6 +37,8 @@ export interface NameRecord {
 export interface Names {
   /** Follows a key or a domain, also through other names. */
   resolve(name: string, options?: ResolveOptions): Promise<ResolvedName>
+  /** What a key or a domain points to, which may be another name. */
+  target(name: string, options?: ResolveOptions): Promise<ContentPath>
   /** The newest record of a key. */
   record(key: string, options?: ResolveOptions): Promise<NameRecord>
   /** Verifies a record, and keeps it in memory until it expires. A node that is not private also publishes it. */
@@ -124,6 +128,10 @@ export interface OwnNames {
   /** Recognises the format. If the network has a record of the key, the name keeps its value. The same key with the same label is no error. */
   importKey(label: string, key: Uint8Array, options?: AbortOptions): Promise<OwnName>
   exportKey(which: string, format: KeyFormat, options?: AbortOptions): Promise<Uint8Array>
+  /** Signs a message as `ipfs key sign` does. The signature is not valid for a record. */
+  sign(which: string, message: Uint8Array, options?: AbortOptions): Promise<Uint8Array>
+  /** As a protobuf of libp2p. */
+  publicKey(which: string, options?: AbortOptions): Promise<Uint8Array>
   /** All names with their keys. Needs a quorum. */
   saved(options?: AbortOptions): Promise<readonly SavedName[]>
   /** Creates a name of a backup, with a higher sequence number. `present`: the cluster has the key, and nothing is changed. */

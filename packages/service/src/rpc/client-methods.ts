@@ -3,7 +3,7 @@
 import { backupLimits, maxTrashCids, rebalanceSteps, versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { stream, unary } from './method.ts'
-import { announcement, keyFile, ownName, savedName } from './name-schemas.ts'
+import { announcement, bytes, keyFile, ownName, savedName } from './name-schemas.ts'
 import {
   cid,
   contentState,
@@ -194,6 +194,8 @@ export const clientMethods = {
     rename: unary('Names.rename', 'member', { which, label }, ownName),
     remove: unary('Names.remove', 'member', { which }, ownName),
     importKey: unary('Names.importKey', 'member', { label, key: keyFile }, ownName),
+    sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
+    publicKey: unary('Names.publicKey', 'member', { which }, bytes),
     restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
     /** Leader only: what it has announced of each name. */
     announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))

@@ -7,7 +7,7 @@ const count = z.int().nonnegative()
 const id = z.string().max(128)
 /** CBOR has no difference between a small `bigint` and a number. */
 const sequence = z.union([z.bigint(), count]).transform(BigInt)
-const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
+export const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 const settings = { value: z.string(), ttlMs: z.number(), lifetimeMs: z.number() }
 const publication = z.object({ ...settings, sequence, publishedMs: count, expiresAtMs: count })
 

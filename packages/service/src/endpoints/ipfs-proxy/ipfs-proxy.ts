@@ -40,7 +40,7 @@ const PREFIX = '/api/v0/'
 export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
   /** Without it, `name/resolve` is refused. */
-  readonly names?: Pick<Names, 'resolve'>
+  readonly names?: Names
   /** Without it, the commands for keys are refused, or all go to Kubo. */
   readonly ownNames?: OwnNames
   readonly logger: Logger
@@ -57,7 +57,8 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
   const { names, ownNames } = parts
-  const ofNames = { ...(names && nameCommands(names)), ...(ownNames && keyCommands(ownNames, parts.connector)) }
+  const ofNames =
+    names && ownNames ? { ...nameCommands(names, ownNames, parts.connector), ...keyCommands(ownNames) } : {}
   const ofNode =
     forwarder === undefined
       ? { ...nodeCommands(parts), ...blockCommands(parts), ...networkCommands(parts), ...ofNames }
@@ -69,10 +70,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
-    roleFor: ({ raw }: FastifyRequest) =>
-      declaredRole(findCommand(raw, commands)?.found) ??
-      (parts.hasKubo ? undefined : NAME_ROLES.get(commandOf(raw))) ??
-      roleOf(commandOf(raw)),
+    roleFor: ({ raw }: FastifyRequest) => declaredRole(findCommand(raw, commands)?.found) ?? roleOf(commandOf(raw)),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) =>
       register(app, context, commands, { forwarder, extracted, choose }, parts)
@@ -84,13 +82,6 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
 const READING =
   /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
-
-/** Only without Kubo, because these commands would reach Kubo's own keys too. */
-const NAME_ROLES = new Map<string, AccessRole>([
-  ['key/ls', 'read'],
-  ['key/list', 'read'],
-  ['name/publish', 'pin']
-])
 
 const declaredRole = (found: Commands[string] | undefined) => (typeof found === 'object' ? found.role : undefined)
 const declare = (found: Commands[string]): Declared =>
@@ -239,7 +230,8 @@ const INSTEAD: Readonly<Record<string, string>> = {
   'block/rm': 'repo/gc deletes the blocks that no pin needs',
   'files/': 'There is no mutable file system: add a new version, and pin/update',
   'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
-  'key/': 'It supports key/gen, key/import, key/ls, key/rename and key/rm. "quorate-ctl name export" exports a key',
+  'key/':
+    'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
   'pin/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',

@@ -1,148 +1,162 @@
-/** Kubo's `key` commands and `name publish`, for the names of the cluster. With a Kubo daemon, `shared-names.ts` decides which calls come here. */
+/** Kubo's `key` commands, for the names of the cluster. With a Kubo daemon, `shared-names.ts` decides which calls come here. */
 
-import { errorMessage } from '@quorate/base'
-import {
-  ApiError,
-  BadRequestError,
-  keyFormatQuery,
-  maxKeyFileBytes,
-  namePublishQuery,
-  newKeyQuery
-} from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import { base32 } from 'multiformats/bases/base32'
-import { base36 } from 'multiformats/bases/base36'
-import { base58btc } from 'multiformats/bases/base58'
-import { CID } from 'multiformats/cid'
-import { senderOf } from '../../http/authenticate.ts'
+import { Deadline, orUndefined } from '@quorate/base'
+import { ApiError, BadRequestError, keyFormatQuery, maxKeyFileBytes } from '@quorate/client/api'
+import { base64url } from 'multiformats/bases/base64'
+import { idIn } from '../../names/own/labels.ts'
+import { MAX_MESSAGE_BYTES, publicKeyIn, verifyMessage } from '../../names/own/messages.ts'
 import type { OwnName, OwnNames } from '../../ports.ts'
-import { checkRecordTimes } from '../publish-rights.ts'
-import { readUpload } from '../rest/upload.ts'
-import { ipfsPath, needed } from './cluster-commands.ts'
-import type { Command, Commands, ProxyCall } from './commands.ts'
-import { flagOf, optionOf } from './name-options.ts'
+import { type Commands, command, type ProxyCall } from './commands.ts'
+import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless, uploadedFile } from './key-lookup.ts'
+import { flag, integer, noEffect, quoted, text } from './options.ts'
+import { baseNamed } from './read-call.ts'
 
-/** The embedded node would search for missing content until the caller gives up. */
-const RESOLVE_TIMEOUT_MS = 20_000
+/** How long a list waits for `self` to be created. It must also work without a quorum. */
+const CREATE_TIMEOUT_MS = 5_000
 
-export interface KubosKey {
-  readonly Name: string
-  readonly Id: string
+export const LIST_OPTIONS = { ...IPNS_BASE, l: noEffect }
+const GEN_OPTIONS = { ...IPNS_BASE, 'type|t': text('ed25519'), 'size|s': integer(-1) }
+const IMPORT_OPTIONS = { ...IPNS_BASE, 'format|f': text(''), 'allow-any-key-type': noEffect }
+const RENAME_OPTIONS = { ...IPNS_BASE, 'force|f': flag(false) }
+const VERIFY_OPTIONS = { ...IPNS_BASE, ...KEY, 'signature|s': text('') }
+
+function notSelf(label: string, verb: string): string {
+  if (label === SELF) throw new BadRequestError(`cannot ${verb} key with name 'self'`)
+  return label
 }
 
-/** The key that `name publish` is asked to use. */
-export const keyOf = (query: URLSearchParams): string => optionOf(query, 'key', 'k') || 'self'
-
-/** Obeys `--ipns-base`. Call it before any change. @throws {BadRequestError} */
-export function keyWriter(query: URLSearchParams): (name: OwnName) => KubosKey {
-  const word = optionOf(query, 'ipns-base') || 'base36'
-  if (word === 'b58mh' || word === 'v0') return ({ label, id }) => ({ Name: label, Id: id })
-  const base = [base36, base32, base58btc].find(({ name, prefix }) => word === name || word === prefix)
-  if (base === undefined)
-    throw new BadRequestError(
-      `ipns-base must be base36, base32, base58btc or b58mh, not ${JSON.stringify(word.slice(0, 40))}`
-    )
-  return ({ label, name }) => ({ Name: label, Id: CID.parse(name, base36).toString(base) })
+/** Adds Kubo's words for a label that is in use. */
+const existing = (label: string) => (error: unknown) => {
+  if (!(error instanceof ApiError) || error.code !== 'name-exists' || !error.message.includes('exists')) throw error
+  throw new ApiError('name-exists', `key with name '${label}' already exists`)
 }
 
-/** In Kubo, `self` is the identity of the node. A name that only one peer could sign would be lost with that peer. */
-function notSelf(label: string): string {
-  if (label !== 'self') return label
-  throw new BadRequestError(
-    'the cluster has no key "self". Create a key with "key gen NAME", and publish with --key=NAME'
-  )
-}
-
-export function keyCommands(names: OwnNames, connector: Pick<IpfsConnector, 'resolve' | 'getBlock'>): Commands {
-  const list: Command = async ({ query, signal }) => {
-    const write = keyWriter(query)
-    return { Keys: (await names.list({ signal })).map(write) }
+export function keyCommands(names: OwnNames): Commands {
+  /** A key that is to be renamed or removed. */
+  async function changeable(which: string, verb: string, signal: AbortSignal): Promise<OwnName> {
+    const name = await names.get(notSelf(which, verb), { signal }).catch(unless('name-not-found'))
+    if (name === undefined) throw new ApiError('name-not-found', `no key named ${which.slice(0, 200)} was found`)
+    notSelf(name.label, verb)
+    return name
   }
+
+  async function selfFor(call: ProxyCall): Promise<OwnName | undefined> {
+    if (!isAdmin(call)) return undefined
+    using deadline = new Deadline(CREATE_TIMEOUT_MS, call.signal)
+    return await keyNamed(names, SELF, { ...call, signal: deadline.signal }).catch(() => undefined)
+  }
+
+  const list = command({
+    role: 'read',
+    options: LIST_OPTIONS,
+    async run(call) {
+      const all = await names.list({ signal: call.signal })
+      const self = all.find(({ label }) => label === SELF) ?? (await selfFor(call))
+      const keys = [...(self === undefined ? [] : [self]), ...all.filter((name) => name !== self)]
+      return { Keys: keys.map((name) => kubosKey(name, call.options)) }
+    }
+  })
   return {
     'key/ls': list,
     'key/list': list,
-    'key/gen': async ({ args, query, signal }) => {
-      const write = keyWriter(query)
-      const size = optionOf(query, 'size', 's')
-      const key = newKeyQuery.read(new URLSearchParams({ type: optionOf(query, 'type', 't'), size }))
-      return { ...write(await names.create(notSelf(needed(args, 'name')[0]!), { ...key, signal })) }
-    },
-    'key/import': async (call) => {
-      const write = keyWriter(call.query)
-      const label = notSelf(needed(call.args, 'name')[0]!)
-      // The file itself shows its format.
-      keyFormatQuery.read(new URLSearchParams({ format: optionOf(call.query, 'format', 'f') }))
-      return { ...write(await names.importKey(label, await uploadedKey(call), { signal: call.signal })) }
-    },
-    'key/rm': async ({ args, query, signal }) => {
-      const write = keyWriter(query)
-      // A wrong argument removes nothing.
-      const found = new Map<string, OwnName>()
-      for (const which of needed(args, 'name')) {
-        const name = await names.get(which, { signal })
-        found.set(name.id, name)
+    'key/gen': command({
+      role: 'admin',
+      args: ['name'],
+      options: GEN_OPTIONS,
+      async run({ args, options, signal }) {
+        const label = notSelf(args[0]!, 'create')
+        const { type: keyType, size } = options
+        if (keyType !== 'ed25519' && keyType !== 'rsa')
+          throw new BadRequestError(`unrecognized key type: ${keyType.slice(0, 40)}`)
+        // Clients also send a size for Ed25519, which has only one.
+        const bits = keyType === 'rsa' && size !== -1 ? size : undefined
+        return { ...kubosKey(await names.create(label, { keyType, bits, signal }).catch(existing(label)), options) }
       }
-      for (const id of found.keys()) await names.remove(id, { signal })
-      return { Keys: [...found.values()].map(write) }
-    },
-    'key/rename': async ({ args, query, signal }) => {
-      const write = keyWriter(query)
-      const isForced = flagOf(query, ['force', 'f'], false)
-      const [was, to] = [needed(args, 'name')[0]!, needed(args.slice(1), 'newName')[0]!]
-      const renamed = await names.rename(was, notSelf(to), { signal }).catch((error) => {
-        if (!isForced || !(error instanceof ApiError) || error.code !== 'name-exists') throw error
-        throw new BadRequestError(`--force does not delete a key of the cluster: remove ${JSON.stringify(to)} first`)
-      })
-      return { Was: was, Now: renamed.label, Id: write(renamed).Id, Overwrite: false }
-    },
-    'name/publish': async ({ args, query, request, signal }) => {
-      const write = keyWriter(query)
-      refuseRecordOptions(query)
-      const [ttl, lifetime] = [optionOf(query, 'ttl'), optionOf(query, 'lifetime', 't')]
-      const { value: _value, ...times } = namePublishQuery.read(new URLSearchParams({ ttl, lifetime }))
-      checkRecordTimes(senderOf(request), times)
-      const path = ipfsPath(needed(args, 'ipfs-path')[0]!)
-      const { id } = await names.get(notSelf(keyOf(query)), { signal })
-      if (flagOf(query, ['resolve'], true)) await checkExists(connector, path, signal)
-      const name = await names.publish(id, path, { ...times, signal })
-      return { Name: write(name).Id, Value: name.published?.value }
-    }
+    }),
+    'key/import': command({
+      role: 'admin',
+      args: ['name'],
+      file: 'key',
+      options: IMPORT_OPTIONS,
+      async run(call) {
+        const { args, options, signal } = call
+        const label = notSelf(args[0]!, 'import')
+        // The file itself shows its format.
+        keyFormatQuery.read(new URLSearchParams({ format: options.format }))
+        const file = await uploadedFile(call, 'key', maxKeyFileBytes)
+        return { ...kubosKey(await names.importKey(label, file, { signal }).catch(existing(label)), options) }
+      }
+    }),
+    'key/rm': command({
+      role: 'admin',
+      args: ['name...'],
+      readsStdin: true,
+      options: LIST_OPTIONS,
+      async run({ args, options, signal }) {
+        // A wrong argument removes nothing.
+        const found = new Map<string, OwnName>()
+        for (const which of args) {
+          const name = await changeable(which, 'remove', signal)
+          found.set(name.id, name)
+        }
+        for (const id of found.keys()) await names.remove(id, { signal })
+        return { Keys: [...found.values()].map((name) => kubosKey(name, options)) }
+      }
+    }),
+    'key/rename': command({
+      role: 'admin',
+      args: ['name', 'newName'],
+      options: RENAME_OPTIONS,
+      async run({ args: [was = '', to = ''], options, signal }) {
+        notSelf(was, 'rename')
+        notSelf(to, 'overwrite')
+        const { id } = await changeable(was, 'rename', signal)
+        // The first attempt shows that the cluster takes the change, before a key is deleted for it.
+        const isInUse = (await names.rename(id, to, { signal }).catch(unless('name-exists'))) === undefined
+        if (isInUse) {
+          if (!options.force)
+            throw new ApiError('name-exists', 'key by that name already exists, refusing to overwrite')
+          await names.remove(to, { signal })
+          await names.rename(id, to, { signal })
+        }
+        return { Was: was, Now: to, Id: options['ipns-base'](id), Overwrite: isInUse }
+      }
+    }),
+    'key/sign': command({
+      role: 'admin',
+      file: 'data',
+      options: { ...IPNS_BASE, ...KEY },
+      async run(call) {
+        const message = await uploadedFile(call, 'data', MAX_MESSAGE_BYTES)
+        const name = await keyNamed(names, call.options.key, call)
+        const signature = await names.sign(name.id, message, { signal: call.signal })
+        return { Key: kubosKey(name, call.options), Signature: base64url.encode(signature) }
+      }
+    }),
+    'key/verify': command({
+      role: 'read',
+      file: 'data',
+      options: VERIFY_OPTIONS,
+      async run(call) {
+        const { options, signal } = call
+        const signature = orUndefined(() => baseNamed(options.signature[0] ?? '').decode(options.signature))
+        if (signature === undefined)
+          throw new BadRequestError(`the signature must be in a multibase encoding, not ${quoted(options.signature)}`)
+        const message = await uploadedFile(call, 'data', MAX_MESSAGE_BYTES)
+        const { publicKey, ...key } = await verifierOf(names, options.key, signal)
+        return { Key: kubosKey(key, options), SignatureValid: await verifyMessage(publicKey, message, signature) }
+      }
+    })
   }
 }
 
-function refuseRecordOptions(query: URLSearchParams): void {
-  if (optionOf(query, 'sequence') !== '')
-    throw new BadRequestError('--sequence is not supported: the cluster chooses a number above all earlier ones')
-  if (!flagOf(query, ['v1compat'], true))
-    throw new BadRequestError('--v1compat=false is not supported: each record has both signatures')
-  if (flagOf(query, ['offline'], false))
-    throw new BadRequestError('--offline is not supported: the leader announces every record, unless it is private')
-}
-
-async function checkExists(
-  connector: Pick<IpfsConnector, 'resolve' | 'getBlock'>,
-  path: string,
-  outer: AbortSignal
-): Promise<void> {
-  const timeout = AbortSignal.timeout(RESOLVE_TIMEOUT_MS)
-  const signal = AbortSignal.any([outer, timeout])
-  try {
-    await connector.getBlock(await connector.resolve(path, { signal }), { signal })
-  } catch (cause) {
-    outer.throwIfAborted()
-    const reason = timeout.aborted ? `it was not found in ${RESOLVE_TIMEOUT_MS / 1000} seconds` : errorMessage(cause)
-    throw new BadRequestError(`cannot resolve ${path}: ${reason}. --resolve=false publishes it anyway`, { cause })
-  }
-}
-
-async function uploadedKey({ request, signal }: ProxyCall): Promise<Uint8Array> {
-  for await (const { content } of readUpload(request, signal)) {
-    let bytes = Buffer.alloc(0)
-    for await (const part of content) {
-      bytes = Buffer.concat([bytes, part])
-      if (bytes.length > maxKeyFileBytes) throw new BadRequestError(`a key file has at most ${maxKeyFileBytes} bytes`)
-    }
-    return bytes
-  }
-  throw new BadRequestError('file argument "key" is required')
+/** As in Kubo, a key that is given by its ID has no label. */
+async function verifierOf(names: OwnNames, which: string, signal: AbortSignal) {
+  const given = idIn(which)
+  const id = given ?? (await names.get(which, { signal }).catch(unless('name-not-found')))?.id
+  if (id === undefined)
+    throw new BadRequestError(`'${quoted(which)}' is not a known key, an IPNS Name, or a valid PeerID`)
+  const publicKey = publicKeyIn(id) ?? (await names.publicKey(id, { signal }).catch(unless('name-not-found')))
+  if (publicKey === undefined) throw new BadRequestError(`public key is not embedded in peer ID ${id}`)
+  return { id, label: given === undefined ? which : '', publicKey }
 }

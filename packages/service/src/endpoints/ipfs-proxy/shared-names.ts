@@ -4,13 +4,16 @@
  */
 
 import { json } from 'node:stream/consumers'
+import { orUndefined } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '../../ports.ts'
-import type { Command, Commands, RawCall } from './commands.ts'
+import { type Commands, command, type Declared, type RawCall } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'
-import { type KubosKey, keyOf, keyWriter } from './key-commands.ts'
+import { LIST_OPTIONS } from './key-commands.ts'
+import { KEY, type KubosKey, kubosKey, SELF } from './key-lookup.ts'
 import { accepted } from './kubo-commands.ts'
 import { splitName } from './name-commands.ts'
+import { readOptions } from './options.ts'
 
 /** After this time, Kubo answers alone. */
 const CLUSTER_TIMEOUT_MS = 3_000
@@ -30,7 +33,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
   }
 
   async function forKeys(name: string, keys: readonly string[], call: RawCall): Promise<Commands[string] | undefined> {
-    if (keys.length === 0 || keys.includes('self')) return undefined
+    if (keys.length === 0 || keys.includes(SELF)) return undefined
     const own = await clusterNames(call)
     const known = keys.flatMap((key) => {
       const found = own.find(({ label, name, id }) => [label, name, id].includes(key))
@@ -50,20 +53,19 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     )
   }
 
-  async function forList(call: RawCall): Promise<Command | undefined> {
+  async function forList(call: RawCall): Promise<Declared | undefined> {
     const own = await clusterNames(call)
-    if (own.length === 0) return undefined
-    let keys: readonly KubosKey[]
-    try {
-      keys = own.map(keyWriter(call.query))
-    } catch {
-      // Only Kubo knows this `ipns-base`.
-      return undefined
-    }
-    return async ({ request, signal }) => {
-      const { Keys } = (await json(await accepted(kubo, request, signal))) as { Keys: readonly KubosKey[] }
-      return { Keys: [...Keys, ...keys.filter((key) => !Keys.some(({ Name }) => Name === key.Name))] }
-    }
+    // Kubo may know an `ipns-base` that the cluster does not.
+    if (own.length === 0 || orUndefined(() => readOptions(LIST_OPTIONS, call.query)) === undefined) return undefined
+    return command({
+      role: 'admin',
+      options: LIST_OPTIONS,
+      async run({ options, request, signal }) {
+        const { Keys } = (await json(await accepted(kubo, request, signal))) as { Keys: readonly KubosKey[] }
+        const further = own.filter(({ label }) => !Keys.some(({ Name }) => Name === label))
+        return { Keys: [...Keys, ...further.map((name) => kubosKey(name, options))] }
+      }
+    })
   }
 
   async function forResolve(call: RawCall): Promise<Commands[string] | undefined> {
@@ -78,7 +80,8 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     if (name === 'key/list' || name === 'key/ls') return await forList(call)
     if (name === 'key/rm') return await forKeys(name, call.args, call)
     if (name === 'key/rename') return await forKeys(name, call.args.slice(0, 1), call)
-    if (name === 'name/publish') return await forKeys(name, [keyOf(call.query)], call)
+    if (name === 'name/publish' || name === 'key/sign' || name === 'key/verify')
+      return await forKeys(name, [orUndefined(() => readOptions(KEY, call.query).key) ?? SELF], call)
     return name === 'name/resolve' ? await forResolve(call) : undefined
   }
 }

@@ -27,7 +27,6 @@ export function checkLabel(label: string): void {
   if (label.length > MAX_LABEL_CHARACTERS) refuse(`it has more than ${MAX_LABEL_CHARACTERS} characters`)
   if (!/^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]*$/u.test(label))
     refuse('a label has letters, digits, "_", "." and "-", and does not begin with "." or "-"')
-  if (label === 'self') refuse('in Kubo, that is the key of the node')
   if (idIn(label) !== undefined) refuse('it looks like a name itself')
 }
 
@@ -38,9 +37,13 @@ export function findName(names: StoredNames, which: string): StoredName {
   throw new ApiError('name-not-found', `the cluster has no name ${shown(which)}. See: quorate-ctl name ls`)
 }
 
+/** The ID in base36, as it is written after `/ipns/`. */
+export const nameOfId = (id: PeerIdString): string =>
+  base36.encode(Uint8Array.from([...KEY_CID_HEAD, ...base58btc.baseDecode(id)]))
+
 /** Lists the fields one by one, so that no key gets out. */
 export function describeName({ label, id, keyType, createdMs, revision, published }: StoredName): OwnName {
-  const name = base36.encode(Uint8Array.from([...KEY_CID_HEAD, ...base58btc.baseDecode(id)]))
+  const name = nameOfId(id)
   if (published === undefined) return { label, id, name, keyType, createdMs, revision }
   const { record: _record, ...publication } = published
   return { label, id, name, keyType, createdMs, revision, published: publication }

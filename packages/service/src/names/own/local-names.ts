@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type ErrorCode, type PeerIdString } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
@@ -23,6 +24,7 @@ import type { NameOperation, StoredName } from '../../state/stored-name.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'
 import { generateKey, type NameKey, readKeyFile, writeKeyFile } from './key-files.ts'
 import { checkLabel, describeName, findName } from './labels.ts'
+import { signMessage } from './messages.ts'
 import { networkRecord } from './network-record.ts'
 import { higherOf, signed, valueIn, withValue } from './signing.ts'
 
@@ -123,6 +125,16 @@ export class LocalNames implements OwnNames {
     // Also without a quorum, so that keys can be saved from what is left of a cluster.
     await this.#parts.refresh(options)
     return writeKeyFile(this.#find(which), format)
+  }
+
+  async sign(which: string, message: Uint8Array, options: AbortOptions = {}): Promise<Uint8Array> {
+    await this.#parts.refresh(options)
+    return await signMessage(this.#find(which).key, message)
+  }
+
+  async publicKey(which: string, options: AbortOptions = {}): Promise<Uint8Array> {
+    await this.#parts.refresh(options)
+    return publicKeyToProtobuf(privateKeyFromProtobuf(this.#find(which).key).publicKey)
   }
 
   async saved(options: AbortOptions = {}): Promise<readonly SavedName[]> {

@@ -32,6 +32,11 @@ export class IpnsRecords {
   }
 
   async get(key: PeerIdString, options: ResolveOptions): Promise<Answer<NameRecord>> {
+    if (options.isLocal === true) {
+      const known = this.#newestKnown(key)
+      if (known !== undefined) return answerOf(known)
+      throw new ApiError('content-not-found', `cannot resolve ${key}: this peer has no IPNS record of it`)
+    }
     try {
       return await this.#cache.get(key, options)
     } catch (error) {

@@ -74,6 +74,10 @@ export class NameResolver implements Names, Disposable {
     throw new BadRequestError(`cannot resolve ${name}: it leads in a circle, or through more than ${MAX_NAMES} names`)
   }
 
+  async target(name: string, options: ResolveOptions = {}): Promise<ContentPath> {
+    return (await this.#targetOf(name, options)).value
+  }
+
   async record(key: string, options: ResolveOptions = {}): Promise<NameRecord> {
     const { value } = await this.#recordOf(keyIn(key), options)
     if (value.expiresAtMs > Date.now()) return value

@@ -75,6 +75,7 @@ export async function serveFiles(
           ttlMs: 60_000,
           expiresAtMs: Infinity
         }),
+        target: () => Promise.reject(new Error('the gateway follows names to their end')),
         put: async () => undefined
       },
       logger: silent
