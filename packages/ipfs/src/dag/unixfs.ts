@@ -35,7 +35,9 @@ async function entryAt(
     signal.throwIfAborted()
     if ([IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError].some((kind) => error instanceof kind)) throw error
     const notFound = (error as Error).name === 'NotFoundError'
-    const reason = notFound ? 'there is no such link' : (error as Error).message
+    const [parent, name] = String(path).split('/')
+    // Programs look for these words of Kubo.
+    const reason = notFound ? `no link named ${JSON.stringify(name)} under ${parent}` : (error as Error).message
     throw new IpfsRequestError(`cannot resolve ${path}: ${reason}`, notFound ? 'not-found' : 'failed', { cause: error })
   }
 }
@@ -61,6 +63,15 @@ export async function* readFile(
  * @throws {IpfsRequestError}
  */
 export async function resolvePath(path: string, read: ReadBlock, signal: AbortSignal): Promise<CID> {
+  return (await resolveToBlock(path, read, signal)).cid
+}
+
+/** The same, with the names that lead to a value inside the last block. */
+export async function resolveToBlock(
+  path: string,
+  read: ReadBlock,
+  signal: AbortSignal
+): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
   const parts = path.split('/').filter((part) => part !== '')
   if (parts[0] === 'ipns') {
     throw new IpfsRequestError(`cannot resolve ${path}: the embedded node does not resolve IPNS names`, 'unsupported')
@@ -74,11 +85,12 @@ export async function resolvePath(path: string, read: ReadBlock, signal: AbortSi
     if (hasIpldPaths(cid)) {
       const found = await followIpldPath(cid, rest, (block) => read(block, signal))
       cid = found.cids.at(-1)!
-      rest = hasIpldPaths(cid) ? [] : found.rest
+      rest = found.rest
+      if (hasIpldPaths(cid)) return { cid, rest }
     } else {
       cid = (await entryAt(`${cid}/${rest[0]}`, read, signal)).cid
       rest = rest.slice(1)
     }
   }
-  return cid
+  return { cid, rest: [] }
 }

@@ -1,4 +1,4 @@
-/** Kubo's `dag/import` as an upload to the cluster, which may be a part of a DAG. Used by `node-commands.ts` and `kubo-commands.ts`. */
+/** Kubo's `dag/import` as an upload to the cluster, which may be a part of a DAG. Used by `block-commands.ts` and `kubo-commands.ts`. */
 
 import { defaultAddOptions } from '@quorate/client/api'
 import type { ClusterPeer } from '../../ports.ts'

@@ -1,6 +1,6 @@
 /**
  * The IPFS proxy: the RPC API of Kubo, where commands such as `pin/add` and `add` act on the whole cluster. So `ipfs --api` and `kubo-rpc-client` work with a
- * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones (`node-commands.ts`). Created by
+ * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones. Created by
  * `agent/listeners/endpoints.ts`.
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
@@ -24,14 +24,18 @@ import { answerBytes, answerLines } from '../rest/stream-answer.ts'
 import { blockCommands } from './block-commands.ts'
 import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
+import { contentCommands } from './content-commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
+import { linkCommands } from './link-commands.ts'
 import { nameCommands } from './name-commands.ts'
 import { networkCommands } from './network-commands.ts'
-import { nodeCommands } from './node-commands.ts'
+import { pinCommands } from './pin-commands.ts'
+import { pinListCommands } from './pin-lists.ts'
 import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
+import { repoCommands } from './repo-commands.ts'
 import { type ChooseCommand, sharedNames } from './shared-names.ts'
 import { versionCommand } from './version-command.ts'
 
@@ -61,11 +65,24 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     names && ownNames ? { ...nameCommands(names, ownNames, parts.connector), ...keyCommands(ownNames) } : {}
   const ofNode =
     forwarder === undefined
-      ? { ...nodeCommands(parts), ...blockCommands(parts), ...networkCommands(parts), ...ofNames }
+      ? {
+          ...contentCommands(parts),
+          ...linkCommands(parts),
+          ...blockCommands(parts),
+          ...networkCommands(parts),
+          ...ofNames
+        }
       : kuboCommands(parts.peer, forwarder)
   const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
   const version = config.reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
-  const commands = { ...ofNode, ...(version && versionCommand(version)), ...clusterCommands(parts) }
+  const commands = {
+    ...ofNode,
+    ...(version && versionCommand(version)),
+    ...clusterCommands(parts),
+    ...pinCommands(parts),
+    ...pinListCommands(parts),
+    ...repoCommands(parts, parts.hasKubo)
+  }
   const endpoint = {
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
@@ -234,7 +251,6 @@ const INSTEAD: Readonly<Record<string, string>> = {
     'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
-  'pin/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
   'refs/local': 'pin/ls lists what the cluster holds',
   'repo/ls': 'pin/ls lists what the cluster holds',
   'repo/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',

@@ -2,8 +2,8 @@
 
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import { type ReadableBlocks, readableBlocks, resolvePath } from '@quorate/ipfs/dag'
+import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { loadUnixfs } from '../gateway/walk.ts'
@@ -18,11 +18,50 @@ export function ipfsPath(path: string): string {
   }
 }
 
-export const blocksOf = (connector: IpfsConnector, { signal, allowance }: ProxyCall): ReadableBlocks =>
-  readableBlocks(connector, signal, undefined, allowance)
+/** Kubo's Go client makes an `ipld.ErrNotFound` of these words. */
+export const absentBlock = (cid: CID | string): IpfsRequestError =>
+  new IpfsRequestError(`block was not found locally (offline): ipld: could not find ${cid}`, 'not-found')
 
-export const resolve = (connector: IpfsConnector, call: ProxyCall, path: string): Promise<CID> =>
-  resolvePath(ipfsPath(path), blocksOf(connector, call).read, call.signal)
+/** With `--offline`, it reads only blocks that this node or another member has, and does not wait for others. */
+export function blocksOf(connector: IpfsConnector, { signal, allowance, isOffline }: ProxyCall): ReadableBlocks {
+  if (!isOffline) return readableBlocks(connector, signal, undefined, allowance)
+  const { embedded } = connector
+  const getBlock = async (cid: string): Promise<Uint8Array> => {
+    try {
+      return await connector.getBlock(cid, { signal, isLocal: true })
+    } catch (error) {
+      if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+    }
+    if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
+    return await connector.getBlock(cid, { signal })
+  }
+  return readableBlocks({ embedded, getBlock }, signal, undefined, allowance)
+}
+
+/** @returns the last block of a path below `/ipfs/`, `/ipld/` or `/ipns/`, and the names that lead to a value inside it */
+export async function resolveWithRest(
+  connector: IpfsConnector,
+  call: ProxyCall,
+  path: string
+): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
+  const { signal } = call
+  const [, namespace, root, ...names] = ipfsPath(path).split('/')
+  try {
+    const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
+    return await resolveToBlock([first, ...names].join('/'), blocksOf(connector, call).read, signal)
+  } catch (error) {
+    throw inKubosWords(error)
+  }
+}
+
+/** Kubo's message for a missing link has no preface. */
+export function inKubosWords(cause: unknown): unknown {
+  const [, words] = /^cannot resolve .*?: (no link named ".*)$/.exec(errorMessage(cause)) ?? []
+  return words === undefined ? cause : new IpfsRequestError(words, 'not-found', { cause })
+}
+
+export const resolve = async (connector: IpfsConnector, call: ProxyCall, path: string): Promise<CID> =>
+  (await resolveWithRest(connector, call, path)).cid
 
 export async function entryOf(connector: IpfsConnector, call: ProxyCall, path: string): Promise<UnixFSEntry> {
   const { exporter } = await loadUnixfs()

@@ -200,7 +200,7 @@ describe('the IPFS proxy with the embedded node', () => {
     pins.clear()
     const missing = await call(`pin/rm?arg=${cidV1}`)
     assert.equal(missing.status, 500)
-    assert.deepEqual(missing.lines(), [{ Message: 'pin is not part of the pinset', Code: 0, Type: 'error' }])
+    assert.deepEqual(missing.lines(), [{ Message: 'not pinned or pinned indirectly', Code: 0, Type: 'error' }])
   })
 
   it('adds files, and answers as Kubo does', async () => {
