@@ -124,8 +124,7 @@ export const proxyRoutes: readonly Entry[] = [
   better('pin/ls', 'proxyPins', 'with names, and `direct` for direct pins'),
   ...same('proxyAdd', 'add'),
   ...same('kubo', 'repo/stat', 'repo/gc'),
-  ...same('proxyPut', 'block/put'),
-  sameExcept('dag/put', 'proxyPut', 'that the embedded node refuses it'),
+  ...same('proxyPut', 'block/put', 'dag/put'),
   better('all others', 'proxyRest', 'Kubo answers them, or the embedded node the most common ones')
 ]
 

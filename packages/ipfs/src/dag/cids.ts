@@ -48,7 +48,7 @@ const shortBlake2b: readonly HashFunction[] = Array.from({ length: 44 }, (_, at)
 })
 
 /** By the names of the multihash table. */
-const hashFunctions: readonly HashFunction[] = [
+export const hashFunctions: readonly HashFunction[] = [
   byNode('sha1', 0x11, 'sha1'),
   byNode('sha2-256', SHA2_256, 'sha256'),
   byNode('sha2-512', 0x13, 'sha512'),

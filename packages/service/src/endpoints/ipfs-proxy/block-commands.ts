@@ -1,86 +1,62 @@
 /** The commands for single blocks on the embedded node. */
 
-import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
-import { DAG_CBOR, DAG_JSON, DAG_PB, hashFunctionNamed, MAX_BLOCK_BYTES, RAW } from '@quorate/ipfs/dag'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
-import { carFile } from '../gateway/car.ts'
-import { readUpload } from '../rest/upload.ts'
-import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
-import { importDag } from './dag-import.ts'
-import { blocksOf, resolve } from './reading.ts'
+import { BadRequestError } from '@quorate/client/api'
+import { DAG_PB, MAX_BLOCK_BYTES, SHA2_256 } from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+import { codecNamed, hashNamed } from './codec-names.ts'
+import { type CommandParts, type Commands, command } from './commands.ts'
+import { pathEnd } from './dag-paths.ts'
+import type { Values } from './options.ts'
+import { blocksOf } from './reading.ts'
+import { BLOCK_PUT, BLOCK_TOO_LARGE, cidOf, only, storeBlock, uploadedFiles } from './storing.ts'
 
-const CODECS: Readonly<Record<string, number>> = {
-  raw: RAW,
-  'dag-pb': DAG_PB,
-  'dag-cbor': DAG_CBOR,
-  'dag-json': DAG_JSON
-}
+/** The values of `format` that are not the names of their codecs. */
+const FORMATS = new Map([
+  ['v0', 'dag-pb'],
+  ['protobuf', 'dag-pb'],
+  ['cbor', 'dag-cbor']
+])
 
-export function blockCommands({ peer, connector }: CommandParts): Commands {
+export function blockCommands(parts: CommandParts): Commands {
+  const { connector } = parts
   const reading = { role: 'read', args: ['cid'], readsStdin: true } as const
   return {
     'block/get': command({
       ...reading,
       answersBytes: true,
-      run: async (call) => ({
-        bytes: only(await blocksOf(connector, call).read(await resolve(connector, call, call.args[0]!)))
-      })
+      async run(call) {
+        const { cid } = await pathEnd(connector, call, call.args[0]!)
+        return { bytes: only(await blocksOf(connector, call).read(cid)) }
+      }
     }),
     'block/stat': command({
       ...reading,
       async run(call) {
-        const cid = await resolve(connector, call, call.args[0]!)
+        const { cid } = await pathEnd(connector, call, call.args[0]!)
         return { Key: cid.toString(), Size: (await blocksOf(connector, call).read(cid)).length }
       }
     }),
-    'block/put': async function* (call) {
-      for await (const bytes of uploadedBlocks(call)) {
-        const cid = cidOf(bytes, call.query)
-        const stored = await connector.putBlocks(only({ cid, bytes }), call)
-        try {
-          if (call.query.get('pin') === 'true') await peer.pins.pin(cid, defaultPinOptions, call)
-        } finally {
-          stored.release()
+    'block/put': command({
+      ...BLOCK_PUT,
+      async *run(call) {
+        const cidFor = cidMaker(call.options)
+        for await (const bytes of uploadedFiles(call, { bytes: MAX_BLOCK_BYTES, refusal: BLOCK_TOO_LARGE })) {
+          const cid = cidFor(bytes)
+          await storeBlock(parts, { cid, bytes }, call.options.pin, call.signal)
+          yield { Key: cid.toString(), Size: bytes.length }
         }
-        yield { Key: cid, Size: bytes.length }
       }
-    },
-    'dag/export': command({
-      ...reading,
-      answersBytes: true,
-      async run(call) {
-        const root = await resolve(connector, call, call.args[0]!)
-        return { bytes: carFile({ root, above: [], links: 'all', withInlined: true }, blocksOf(connector, call)) }
-      }
-    }),
-    'dag/import': (call) => importDag(peer, call)
+    })
   }
 }
 
-async function* only<T>(value: T): AsyncGenerator<T> {
-  yield value
-}
-
-async function* uploadedBlocks({ request, signal }: ProxyCall): AsyncGenerator<Uint8Array> {
-  for await (const { content } of readUpload(request, signal)) {
-    const parts: Uint8Array[] = []
-    let length = 0
-    for await (const part of content) {
-      length += part.length
-      if (length > MAX_BLOCK_BYTES) throw new BadRequestError(`a block has at most ${MAX_BLOCK_BYTES} bytes`)
-      parts.push(part)
-    }
-    yield Buffer.concat(parts)
-  }
-}
-
-function cidOf(bytes: Uint8Array, query: URLSearchParams): string {
-  const codec = query.get('cid-codec') || 'raw'
-  const name = query.get('mhtype') || 'sha2-256'
-  const hash = hashFunctionNamed(name)
-  if (!Object.hasOwn(CODECS, codec))
-    throw new BadRequestError(`cid-codec ${JSON.stringify(codec.slice(0, 40))} is not supported`)
-  if (hash === undefined) throw new BadRequestError(`mhtype ${JSON.stringify(name.slice(0, 40))} is not supported`)
-  return CID.createV1(CODECS[codec]!, Digest.create(hash.code, hash.digest(bytes))).toString()
+function cidMaker({ format, mhtype, mhlen, ...options }: Values<typeof BLOCK_PUT.options>): (bytes: Uint8Array) => CID {
+  const hash = hashNamed(mhtype)
+  if (format !== undefined && options['cid-codec'] !== 'raw')
+    throw new BadRequestError('unable to use "format" (deprecated) and a custom "cid-codec" at the same time')
+  const codec = codecNamed(format === undefined ? options['cid-codec'] : (FORMATS.get(format) ?? format))
+  if (format !== 'v0') return (bytes) => cidOf(bytes, codec, hash, mhlen)
+  if (hash.code !== SHA2_256 || (mhlen !== -1 && mhlen !== 32))
+    throw new BadRequestError('only sha2-256 with 32 bytes is allowed with CIDv0')
+  return (bytes) => cidOf(bytes, DAG_PB, hash).toV0()
 }

@@ -1,12 +1,29 @@
-/** Kubo's `dag/import` as an upload to the cluster, which may be a part of a DAG. Used by `block-commands.ts` and `kubo-commands.ts`. */
+/** Kubo's `dag/import` as an upload to the cluster, which may be a part of a DAG. Used by `dag-commands.ts` and `kubo-commands.ts`. */
 
 import { defaultAddOptions } from '@quorate/client/api'
 import type { ClusterPeer } from '../../ports.ts'
 import { readUpload } from '../rest/upload.ts'
 import type { ProxyCall } from './commands.ts'
+import { flag, noEffect, type Values } from './options.ts'
 
-export async function* importDag(peer: ClusterPeer, { query, request, signal }: ProxyCall): AsyncGenerator<object> {
-  const noPin = query.get('pin-roots') === 'false'
+export const DAG_IMPORT = {
+  role: 'pin',
+  file: 'path',
+  options: {
+    'pin-roots': flag(true),
+    stats: flag(false),
+    'allow-big-block': flag(false),
+    silent: noEffect,
+    'fast-provide-root': noEffect,
+    'fast-provide-wait': noEffect
+  }
+} as const
+
+export async function* importDag(
+  peer: ClusterPeer,
+  { options: given, request, signal }: ProxyCall<Values<typeof DAG_IMPORT.options>>
+): AsyncGenerator<object> {
+  const noPin = !given['pin-roots']
   const options = { ...defaultAddOptions, format: 'car' as const, noPin, needsNoRoot: true }
   const stats = { BlockCount: 0, BlockBytesCount: 0 }
   const onBlock = (bytes: number): void => {
@@ -18,5 +35,5 @@ export async function* importDag(peer: ClusterPeer, { query, request, signal }: 
   for await (const { cid } of peer.content.add(readUpload(request, signal), options, { signal, onBlock }))
     roots.add(cid)
   if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
-  if (query.get('stats') === 'true') yield { Stats: stats }
+  if (given.stats) yield { Stats: stats }
 }

@@ -25,6 +25,7 @@ import { blockCommands } from './block-commands.ts'
 import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { contentCommands } from './content-commands.ts'
+import { dagCommands } from './dag-commands.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
@@ -69,6 +70,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
           ...contentCommands(parts),
           ...linkCommands(parts),
           ...blockCommands(parts),
+          ...dagCommands(parts),
           ...networkCommands(parts),
           ...ofNames
         }

@@ -4,44 +4,44 @@ import type { IncomingMessage } from 'node:http'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { ClusterPeer } from '../../ports.ts'
-import type { Command, Commands } from './commands.ts'
-import { importDag } from './dag-import.ts'
+import { type Commands, command, type RawCall } from './commands.ts'
+import { DAG_IMPORT, importDag } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
+import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
 /** A line of an answer of Kubo. Each command names its CIDs in another way. */
 interface StoredLine {
   readonly Key?: CidString
   readonly Cid?: { readonly '/': CidString }
-  readonly Root?: { readonly Cid: { readonly '/': CidString } }
+  readonly Root?: { readonly Cid: { readonly '/': CidString }; readonly PinErrorMsg: string }
 }
 
 export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
-  const storing =
-    (isPinned: (query: URLSearchParams) => boolean): Command =>
-    async ({ query, request, signal }) => {
-      const answer = await accepted(kubo, request, signal)
-      return (async function* () {
-        for await (const lines of splitLines(answer, maxLineBytes)) {
-          for (const text of lines.filter((some) => some.trim() !== '')) {
-            const line = JSON.parse(text) as StoredLine
-            const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
-            if (cid !== undefined && isPinned(query)) await peer.pins.pin(cid, defaultPinOptions, { signal })
-            yield line
-          }
-        }
-        const failure = answer.trailers['x-stream-error']
-        if (failure !== undefined) throw new IpfsRequestError(failure)
-      })()
+  async function* store({ request, signal }: RawCall, isPinned: boolean): AsyncGenerator<object> {
+    const answer = await accepted(kubo, request, signal)
+    for await (const lines of splitLines(answer, maxLineBytes)) {
+      for (const text of lines.filter((some) => some.trim() !== '')) {
+        const line = JSON.parse(text) as StoredLine
+        const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
+        if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg)
+          await peer.pins.pin(cid, defaultPinOptions, { signal })
+        yield line
+      }
     }
-  const importInKubo = storing((query) => query.get('pin-roots') !== 'false')
+    const failure = answer.trailers['x-stream-error']
+    if (failure !== undefined) throw new IpfsRequestError(failure)
+  }
   return {
-    'block/put': storing((query) => query.get('pin') === 'true'),
-    'dag/put': storing((query) => query.get('pin') === 'true'),
-    // Kubo would not keep the parts of a DAG. But only Kubo takes blocks that are too large for the network.
-    'dag/import': (call) =>
-      call.query.get('pin-roots') === 'false' || call.query.get('allow-big-block') === 'true'
-        ? importInKubo(call)
-        : importDag(peer, call)
+    'block/put': command({ ...BLOCK_PUT, run: (call) => store(call, call.options.pin) }),
+    'dag/put': command({ ...DAG_PUT, run: (call) => store(call, call.options.pin) }),
+    'dag/import': command({
+      ...DAG_IMPORT,
+      // Kubo would not keep the parts of a DAG. But only Kubo takes blocks that are too large for the network.
+      run: (call) =>
+        !call.options['pin-roots'] || call.options['allow-big-block']
+          ? store(call, call.options['pin-roots'])
+          : importDag(peer, call)
+    })
   }
 }
 
