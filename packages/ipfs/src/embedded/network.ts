@@ -7,7 +7,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
-import { orUndefined } from '@quorate/base'
+import { errorMessage, orUndefined } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
@@ -239,7 +239,13 @@ export class Network {
       : undefined
     network = new Network(libp2p, components, limits, routing && { routing, addresses, dials, announceMultiaddrs })
     limits.start(libp2p)
-    await libp2p.start()
+    await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
+      // The message of libp2p has stack traces, and advice about its own options.
+      const address = /EADDRINUSE: address already in use (\S+)/.exec(errorMessage(cause))?.[1]
+      if (address === undefined) throw cause
+      const advice = 'If that is Kubo, stop it. Otherwise change listen_multiaddress in ipfs_connector.embedded'
+      throw new Error(`another program listens on ${address}. ${advice}`, { cause })
+    })
     await network.#rpc.start()
     await network.exchange.start()
     if (isPublic) void network.connectSwarm([], new AbortController().signal)

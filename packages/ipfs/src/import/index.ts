@@ -6,5 +6,6 @@
 
 export * from './add-files.ts'
 export * from './block-queue.ts'
+export { importCar } from './car.ts'
 export * from './errors.ts'
 export * from './import-files.ts'

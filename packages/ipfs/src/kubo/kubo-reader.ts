@@ -1,4 +1,4 @@
-/** Reads the pins of a Kubo daemon and their content, for `quorate-service migrate kubo`. No call changes the daemon, or makes it fetch a block. */
+/** Reads the pins of a Kubo daemon and their content, for `quorate-service migrate`. No call changes the daemon, or makes it fetch a block. */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../types.ts'
@@ -31,6 +31,11 @@ export class KuboReader {
     return String((await this.#rpc.object('id', limited(options))).ID)
   }
 
+  /** The first object of the answer. The command must change nothing. */
+  ask(command: string, call: Pick<KuboCall, 'args' | 'params' | 'signal'>): Promise<Readonly<Record<string, unknown>>> {
+    return this.#rpc.object(command, { ...limited(call), args: call.args, params: call.params })
+  }
+
   /** The recursive and the direct pins, except those that protect the uploads of a peer. Kubo has names since version 0.26. */
   async *pins(options: AbortOptions): AsyncGenerator<PinRoot & { readonly name: string }> {
     for (const mode of ['recursive', 'direct'] as const) {
@@ -51,4 +56,4 @@ export class KuboReader {
   }
 }
 
-const limited = ({ signal }: AbortOptions): KuboCall => ({ signal, idleTimeoutMs: IDLE_TIMEOUT_MS })
+const limited = ({ signal }: Pick<KuboCall, 'signal'>): KuboCall => ({ signal, idleTimeoutMs: IDLE_TIMEOUT_MS })

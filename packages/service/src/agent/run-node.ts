@@ -1,5 +1,7 @@
 /** The life cycle of a node, which is the same for a server and a client: four steps to start, and a shutdown in the reverse order. */
 
+import { Tasks } from '@quorate/base'
+import { addKuboNames } from '../move-in/leave-kubo/kubo-names.ts'
 import { becomeReady } from './become-ready.ts'
 import { joinMembers } from './join-members.ts'
 import { type Daemon, type OpenNode, openNode } from './open-node.ts'
@@ -27,7 +29,10 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
       // 4. Become ready.
       await becomeReady(node, running, supervisor.signal)
       if (!supervisor.signal.aborted) onReady?.()
-      await supervisor.untilEnd(running)
+      const tasks = new Tasks()
+      if (node.config.ipfsConnector.kind === 'embedded')
+        tasks.run((signal) => addKuboNames(node.config.folder, running.api.names, node.logger('names'), signal))
+      await supervisor.untilEnd(running).finally(() => tasks.stop())
     } catch (error) {
       const outcome = role.onError(error, supervisor)
       if (outcome !== undefined) return outcome

@@ -1,6 +1,8 @@
 /** Reads the configuration for a command that works on the folder of a stopped peer. */
 
+import { ConfigFolderError } from '../config/errors.ts'
 import { type ServiceConfig, warningsOf } from '../config/schema.ts'
+import type { FolderLock } from '../data-folder/folder-lock.ts'
 import { type CommandIo, Questions } from './io.ts'
 
 /** Warns of variables without an effect, because one of them may have been meant to name the data. The daemon reports the other warnings. */
@@ -10,6 +12,17 @@ export async function loadCommandConfig(folder: string, io: CommandIo): Promise<
   for (const warning of warningsOf(config))
     if (warning.startsWith('the environment variable ')) io.err(`warning: ${warning}\n`)
   return config
+}
+
+/** Returns undefined if a daemon is using the folder. */
+export async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
+  const { lockDataFolder } = await import('../data-folder/markers.ts')
+  try {
+    return await lockDataFolder(folder)
+  } catch (error) {
+    if (error instanceof ConfigFolderError && error.code === 'LOCKED') return undefined
+    throw error
+  }
 }
 
 /** Runs a command that changes the folder of a stopped peer, with its lock. @returns the exit code of the command */

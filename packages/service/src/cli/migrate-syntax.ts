@@ -41,6 +41,34 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
         exit(await (await load()).runMigrate(options, io))
       }
     )
+    .command(
+      'leave-kubo',
+      'replace the Kubo of this peer by the embedded IPFS node, with its content, names and gateway',
+      (command) =>
+        command
+          .option(
+            'kubo-repo',
+            text("the repository of Kubo, for its keys [default: $IPFS_PATH, ~/.ipfs, or Kubo's answer]")
+          )
+          .option('disks', text('comma list of the folders for the content [default: the configuration folder]'))
+          .option('skip-names', flag('leave the keys and names of Kubo behind'))
+          .option('skip-space-check', flag("copy although Kubo's whole repository would not fit"))
+          .option('dry-run', flag('only show the plan'))
+          .option('yes', { ...flag('do not ask'), alias: 'y' })
+          .epilog('Kubo must run. While the peer runs, this only copies: stop the peer and repeat it to switch.'),
+      async (parsed) => {
+        const options = {
+          folder: configFolder(last(parsed.config), io.env),
+          kuboRepo: last(parsed['kubo-repo']),
+          disks: list(parsed.disks),
+          skipNames: parsed['skip-names'],
+          skipSpaceCheck: parsed['skip-space-check'],
+          dryRun: parsed['dry-run'],
+          yes: parsed.yes || parsed.force === true
+        }
+        exit(await (await import('./leave-kubo-command.ts')).runLeaveKubo(options, io))
+      }
+    )
     .command('status', 'list the peers of IPFS Cluster that have not joined yet', {}, async (parsed) => {
       exit(await (await load()).runMigrateStatus(configFolder(last(parsed.config), io.env), io))
     })

@@ -7,12 +7,10 @@ import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
-import { ConfigFolderError } from '../config/errors.ts'
 import type { ServiceConfig } from '../config/schema.ts'
-import type { FolderLock } from '../data-folder/folder-lock.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../data-folder/raft-folder.ts'
-import { loadCommandConfig, withLockedFolder } from './command-config.ts'
+import { loadCommandConfig, lockUnlessRunning, withLockedFolder } from './command-config.ts'
 import type { CommandIo } from './io.ts'
 
 /** Size of each write. */
@@ -33,17 +31,6 @@ export async function runStateExport(folder: string, file: string | undefined, i
 }
 
 type WritePins = (pins: AsyncIterable<Pin>) => Promise<number>
-
-/** Returns undefined if a daemon is using the folder. */
-async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
-  const { lockDataFolder } = await import('../data-folder/markers.ts')
-  try {
-    return await lockDataFolder(folder)
-  } catch (error) {
-    if (error instanceof ConfigFolderError && error.code === 'LOCKED') return undefined
-    throw error
-  }
-}
 
 /** Reads the pinset from the running daemon, including all changes that the cluster has acknowledged. */
 async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {

@@ -19,6 +19,10 @@ export const KUBO_VARIABLE = 'CLUSTER_IPFSHTTP_NODEMULTIADDRESS'
 
 export const kuboAddressFile = (folder: string): string => join(folder, 'kubo-address')
 
+/** A note of `migrate leave-kubo`. It overrides the search for blocks: the embedded node holds the content only if the note is `LEFT_KUBO`. */
+export const leavingKuboFile = (folder: string): string => join(folder, 'ipfs', 'from-kubo')
+export const LEFT_KUBO = 'complete\n'
+
 /** What a folder says about the IPFS node that it has used. */
 export interface UsedNode {
   readonly hasBlocks: boolean
@@ -32,7 +36,9 @@ export const kuboOf = (env: Environment): string | undefined => textOf(env, KUBO
 /** @throws {ConfigFolderError} `FOLDER_UNUSABLE`, because a folder that cannot be read must not count as empty */
 export async function readUsedNode(folder: string, env: Environment): Promise<UsedNode> {
   const kubo = (await unlessMissing(kuboAddressFile(folder), readTextFile))?.trim() || undefined
-  return { kubo, hasBlocks: (kubo ?? kuboOf(env)) !== undefined && (await hasBlocks(join(folder, 'ipfs'))) }
+  if ((kubo ?? kuboOf(env)) === undefined) return { kubo, hasBlocks: false }
+  const note = await unlessMissing(leavingKuboFile(folder), readTextFile)
+  return { kubo, hasBlocks: note === undefined ? await hasBlocks(join(folder, 'ipfs')) : note === LEFT_KUBO }
 }
 
 async function hasBlocks(ipfs: string): Promise<boolean> {
@@ -87,7 +93,7 @@ export function chooseKubo(document: JsonObject, folder: string, env: Environmen
   if (proxy !== undefined) proxy.node_multiaddress = kubo
   const warning =
     given === undefined
-      ? `this peer keeps the Kubo at ${kubo}, which ${KUBO_VARIABLE} chose at an earlier start. To use the embedded IPFS node of service.json, delete ${kuboAddressFile(folder)}`
+      ? `this peer keeps the Kubo at ${kubo}, which ${KUBO_VARIABLE} chose at an earlier start. To use the embedded IPFS node of service.json, run \`quorate-service migrate leave-kubo\`, or for a node without content delete ${kuboAddressFile(folder)}`
       : `this peer uses the Kubo at ${kubo} instead of the embedded IPFS node of service.json, because ${KUBO_VARIABLE} is set`
   return { env: given === undefined ? otherVariables : env, warnings: [warning], kubo }
 }

@@ -1,9 +1,10 @@
 /** Brings a locked folder to the formats of this release. Called by the daemon before it opens any store. */
 
+import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage, type Logger } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
-import { kuboAddressFile, readUsedNode } from '../config/kubo-variable.ts'
+import { kuboAddressFile, LEFT_KUBO, leavingKuboFile, readUsedNode } from '../config/kubo-variable.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { writeMarker } from '../data-folder/markers.ts'
 import { folderLayout } from '../data-folder/paths.ts'
@@ -24,6 +25,9 @@ export async function prepareDataFolder(config: ServiceConfig, logger: Logger, s
     await replaceFile(kuboAddressFile(folder), `${config.replacingKubo}\n`, { mode: 0o600 })
   if (ipfsConnector.kind !== 'embedded') return
   await writeMarker(folder, 'ipfs').catch(warn)
+  // If the operator has switched by hand after an unfinished copy, the node is in use all the same.
+  if ((await readFile(leavingKuboFile(folder), 'utf8').catch(() => LEFT_KUBO)) !== LEFT_KUBO)
+    await rm(leavingKuboFile(folder))
   const { ipfs } = folderLayout(folder)
   const found = await Promise.all(Object.values(OLD_FOLDERS).map((name) => exists(join(ipfs, name))))
   if (!found.includes(true)) return

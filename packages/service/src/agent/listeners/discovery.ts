@@ -73,7 +73,8 @@ export async function serveOptional(
   try {
     await api.start()
   } catch (error) {
-    logger.warn(`${errorMessage(error)}. Change its address in ${section} to serve it`)
+    const ofKubo = section === 'api.gateway' ? '. If Kubo has that port, stop Kubo and restart this peer' : ''
+    logger.warn(`${errorMessage(error)}. Change its address in ${section} to serve it${ofKubo}`)
     return []
   }
   parts.defer(() => api.stop())

@@ -1,0 +1,155 @@
+/**
+ * `quorate-service migrate leave-kubo`: replaces the Kubo of this peer by the embedded IPFS node. `move-in/leave-kubo/` does the work.
+ *
+ * The exit code is 0 if the peer has switched, 2 if the content is copied and the peer must be stopped for the rest, and 1 otherwise.
+ */
+
+import { setMaxListeners } from 'node:events'
+import { mkdir, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { errorMessage } from '@quorate/base'
+import { exists, replaceFile } from '@quorate/base/disk'
+import { authorizationOf, IpfsUnavailableError } from '@quorate/ipfs'
+import { KuboReader } from '@quorate/ipfs/kubo-reader'
+import { editJson } from '../config/files/edit-json.ts'
+import { kuboAddressFile, LEFT_KUBO, leavingKuboFile } from '../config/kubo-variable.ts'
+import { requireConfig } from '../config/load.ts'
+import { saveConfig } from '../data-folder/config-file.ts'
+import { writeMarker } from '../data-folder/markers.ts'
+import { folderLayout, homeFolder } from '../data-folder/paths.ts'
+import { refuseNewerStores } from '../migrations/stored-versions.ts'
+import { copyContent } from '../move-in/leave-kubo/copy-content.ts'
+import { saveKuboNames } from '../move-in/leave-kubo/kubo-names.ts'
+import { portOf } from '../move-in/leave-kubo/new-config.ts'
+import { describePlan, makePlan, type Plan, type PlanInit } from '../move-in/leave-kubo/plan.ts'
+import { createLogging } from '../telemetry/logger.ts'
+import { loadCommandConfig, lockUnlessRunning } from './command-config.ts'
+import { type CommandIo, Questions } from './io.ts'
+
+const PROGRESS_INTERVAL_MS = 2000
+const PRIVATE = { mode: 0o600 }
+
+export interface LeaveKuboArguments {
+  readonly folder: string
+  readonly kuboRepo: string | undefined
+  readonly disks: readonly string[]
+  readonly skipNames: boolean
+  readonly skipSpaceCheck: boolean
+  readonly dryRun: boolean
+  readonly yes: boolean
+}
+
+const oldConfigIn = (folder: string): string => join(folder, 'service.kubo.json')
+
+export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Promise<number> {
+  const { folder, kuboRepo, skipNames } = args
+  await requireConfig(folder)
+  using parts = new DisposableStack()
+  const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
+  const config = await loadCommandConfig(folder, io)
+  await refuseNewerStores(config)
+  const connector = config.ipfsConnector
+  if (connector.kind === 'embedded') {
+    // The last step of an interrupted run.
+    if (!args.dryRun && (await exists(leavingKuboFile(folder)))) await rm(kuboAddressFile(folder), { force: true })
+    io.out('This peer is configured for the embedded IPFS node already.\n')
+    return 0
+  }
+  const address = connector.nodeMultiaddress
+  const setting = 'ipfs_connector.ipfshttp.node_auth_secret'
+  const reader = new KuboReader(address, { authorization: authorizationOf(connector.nodeAuthSecret), setting })
+  const kubo = parts.adopt(reader, () => reader.close())
+  const { signal } = parts.adopt(new AbortController(), (ended) => ended.abort())
+  setMaxListeners(0, signal)
+  const folders = [resolve(kuboRepo ?? (io.env.IPFS_PATH || join(homeFolder(io.env), '.ipfs')))]
+  const disks = args.disks.map((disk) => resolve(disk))
+  const init: PlanInit = { config, address, env: io.env, isRunning, folders, disks, skipNames, signal }
+  const plan = await makePlan(kubo, init).catch((cause: unknown) => {
+    if (!(cause instanceof IpfsUnavailableError)) throw cause
+    throw new Error(`${errorMessage(cause)}. Kubo must run until this peer has switched`, { cause })
+  })
+  io.out(`${describePlan(plan, init)}\n`)
+  if (plan.node.repoBytes > plan.roomBytes && !args.skipSpaceCheck) {
+    throw new Error(
+      'there may be too little room. Free space, or raise CLUSTER_EMBEDDED_STORAGEMAX, or name other disks with --disks. ' +
+        "If much of Kubo's repository is garbage or its own, add --skip-space-check"
+    )
+  }
+  if (args.dryRun) {
+    io.err('This was a dry run. Nothing was changed.\n')
+    return 0
+  }
+  const question = isRunning ? 'The peer is running, so this only copies.' : 'This copies, and then switches.'
+  if (!args.yes && !(await parts.use(new Questions(io)).confirm(question))) {
+    io.err('Nothing was changed.\n')
+    return 1
+  }
+  await copy(kubo, plan, init, io)
+  if (isRunning) {
+    io.out(
+      'The content is copied, and the peer still uses Kubo. Stop the peer, leave Kubo running, and run this again to switch.\n'
+    )
+    return 2
+  }
+  await switchOver(plan, init)
+  io.out(describeNextSteps(plan))
+  return 0
+}
+
+/** @throws {Error} unless the embedded node has every copy that Kubo should have */
+async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, io: CommandIo): Promise<void> {
+  const { config, isRunning, signal } = init
+  const folder = folderLayout(config.folder).ipfs
+  await mkdir(folder, { recursive: true })
+  // Without this note, the first block would end the effect of the variable that has chosen Kubo.
+  if (config.replacingKubo !== undefined) await replaceFile(leavingKuboFile(config.folder), 'copying\n', PRIVATE)
+  await writeMarker(config.folder, 'ipfs')
+  const logger = createLogging({ levels: 'warn', format: 'text' }).logger('ipfs')
+  let [done, failed] = [0, 0]
+  const timer = setInterval(() => io.err(`copying and verifying: ${done} of ${held.size} pins\n`), PROGRESS_INTERVAL_MS)
+  const onPin: Parameters<typeof copyContent>[1]['onPin'] = ({ cid, isPending }, failure) => {
+    done++
+    if (failure === undefined) return
+    if (!isPending) failed++
+    io.out(`${cid}: ${isPending ? 'Kubo had no whole copy of this yet, so the peer keeps trying' : failure}\n`)
+  }
+  try {
+    await copyContent(kubo, { folder, section, held, isFinal: !isRunning, logger, onPin, signal })
+  } catch (cause) {
+    throw new Error(`${errorMessage(cause)}\nNothing is switched. The next run continues the copy.`, { cause })
+  } finally {
+    clearInterval(timer)
+  }
+  if (failed === 0) return
+  throw new Error(
+    `Nothing is switched, because ${failed} of ${held.size} pins cannot be copied whole. While the peer runs with Kubo, add their content again, ` +
+      'or repair it with `ipfs repo verify --heal` and `quorate-ctl recover`, or remove them. Then run this again.'
+  )
+}
+
+/** One write switches the peer: `service.json` if that names Kubo, and the note if a variable has chosen it. That write is the last one that matters. */
+async function switchOver({ text, back, document, node }: Plan, { config }: PlanInit): Promise<void> {
+  const { folder } = config
+  const noteLeft = () => replaceFile(leavingKuboFile(folder), LEFT_KUBO, PRIVATE)
+  // An interrupted run may have written both files.
+  const isSaved = editJson(text, document, '  ') === text && (await exists(oldConfigIn(folder)))
+  if (!isSaved) await replaceFile(oldConfigIn(folder), editJson(text, back, '  '), PRIVATE)
+  await saveKuboNames(folder, node.names)
+  if (config.replacingKubo === undefined) await noteLeft()
+  await saveConfig(folder, document)
+  await noteLeft()
+  await rm(kuboAddressFile(folder), { force: true })
+}
+
+function describeNextSteps({ node, next, section }: Plan): string {
+  const { Swarm, Gateway } = node.config.Addresses
+  const own = [...section.listenMultiaddress, ...(next.api.gateway?.httpListenMultiaddress ?? [])].map(portOf)
+  const ports = [...new Set([...Swarm, ...Gateway].map(portOf))].filter((port) => port && own.includes(port))
+  return [
+    'The content is copied and verified, and the peer uses the embedded IPFS node from its next start.',
+    `1. Stop Kubo, and keep it from starting again${ports.length === 0 ? '' : `: the peer needs its ports (${ports.join(', ')})`}.`,
+    `2. Start the peer${node.names.length === 0 ? '' : ', which then adds the names to the cluster'}.`,
+    '3. Check it with `quorate-ctl doctor`, before you switch the next peer.',
+    `To go back, stop the peer, copy ${oldConfigIn(next.folder)} to service.json, and start Kubo and the peer.\n`
+  ].join('\n')
+}
