@@ -338,6 +338,12 @@ export class Network {
     return this.#client.isNear(cid)
   }
 
+  /** See `EmbeddedFeatures.isOutOfReach`. */
+  async isOutOfReach(cid: CID): Promise<boolean> {
+    const isAlone = (): boolean => this.#public === undefined && this.#swarm.isComplete() && !this.#client.hasOthers()
+    return isAlone() && (await this.#client.isNowhere(cid)) && isAlone()
+  }
+
   /** See `EmbeddedFeatures.readFrom`. */
   readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<RemoteReader['read']> {
     if (!this.#swarm.connectedSources().includes(node)) throw new IpfsRequestError(`node ${node} is not connected`)
