@@ -78,7 +78,10 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       await peer.client.pin(cids[key], { mode: key === 'direct' ? 'direct' : 'recursive' })
     await untilPinned(4)
     await peer.client.unpin(cids.trash)
-    await until('the unpin has ended', async () => (await peer.client.status(cids.trash)).peerMap[peer.id]?.status === 'unpinned')
+    await until(
+      'the unpin has ended',
+      async () => (await peer.client.status(cids.trash)).peerMap[peer.id]?.status === 'unpinned'
+    )
   })
   after(() => Promise.all([peer?.remove(), kubo?.remove()]))
 
@@ -137,7 +140,7 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       assert.deepEqual([refused.code, await configText()], [1, written])
     }
 
-    await writeFile(block, 'content of late')
+    await kubo.ipfs('block', 'put', join(kubo.folder, 'late'))
     const switched = await leave(['--yes'])
     assert.equal(switched.code, 0, switched.stderr)
     assert.match(switched.stdout, new RegExp(`needs its ports \\(${ports.swarm}, ${ports.gateway}\\)`))

@@ -46,7 +46,9 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   await requireConfig(folder)
   using parts = new DisposableStack()
   const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
-  const config = await loadCommandConfig(folder, io)
+  // The variables of the embedded node are meant for the new configuration, and must not be reported as ignored.
+  const others = Object.entries(io.env).filter(([name]) => !name.startsWith('CLUSTER_EMBEDDED_'))
+  const config = await loadCommandConfig(folder, { ...io, env: Object.fromEntries(others) })
   await refuseNewerStores(config)
   const connector = config.ipfsConnector
   if (connector.kind === 'embedded') {

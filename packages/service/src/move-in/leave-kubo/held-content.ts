@@ -14,8 +14,8 @@ import { folderLayout } from '../../data-folder/paths.ts'
 import { idOf, OperationStore } from '../../tracker/operation-store.ts'
 import { placeholderPin } from '../../tracker/reconcile.ts'
 
-/** `ipfs init` pins it. */
-const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+/** `ipfs init` pins it, and publishes it as `self`. */
+export const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
 export interface HeldPin extends PinRoot {
   /** The peer was still fetching or removing it, and Kubo has no pin of it. So no copy is lost if blocks are missing. */

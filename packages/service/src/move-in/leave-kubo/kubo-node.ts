@@ -12,6 +12,7 @@ import * as z from 'zod'
 import { readKeyFile } from '../../names/own/key-files.ts'
 import { shown } from '../../names/own/labels.ts'
 import { verifyRecord } from '../../names/resolve/ipns-record.ts'
+import { EMPTY_FOLDER } from './held-content.ts'
 import type { KuboName } from './kubo-names.ts'
 
 const LOOKUPS_AT_ONCE = 16
@@ -134,7 +135,7 @@ async function readNames(kubo: KuboReader, { folder, config }: Repository, optio
   await each(keys, LOOKUPS_AT_ONCE, async ({ Name: label, Id: name }) => {
     const record = await recordOf(kubo, name, options)
     // Every Kubo has this key, and most never use it as a name.
-    if (label === 'self' && record.published === undefined) return
+    if (label === 'self' && [undefined, `/ipfs/${EMPTY_FOLDER}`].includes(record.published?.value)) return
     try {
       const file =
         label === 'self'
