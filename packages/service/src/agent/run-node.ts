@@ -32,7 +32,8 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
       const tasks = new Tasks()
       if (node.config.ipfsConnector.kind === 'embedded')
         tasks.run((signal) => addKuboNames(node.config.folder, running.api.names, node.logger('names'), signal))
-      await supervisor.untilEnd(running).finally(() => tasks.stop())
+      await using _names = { [Symbol.asyncDispose]: () => tasks.stop() }
+      await supervisor.untilEnd(running)
     } catch (error) {
       const outcome = role.onError(error, supervisor)
       if (outcome !== undefined) return outcome
