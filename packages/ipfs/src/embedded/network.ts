@@ -30,6 +30,7 @@ import { Suppliers } from './exchange/suppliers.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { hostOptions } from './network-config.ts'
+import { NodeDirectory } from './node-directory.ts'
 import { AutoNat } from './reach/autonat.ts'
 import { PublicAddresses } from './reach/public-addresses.ts'
 import { DhtClient } from './routing/dht-client.ts'
@@ -39,6 +40,7 @@ import { peerOf, Swarm } from './swarm.ts'
 import { AddressGuard } from './transport/address-guard.ts'
 import { ConnectionLimits } from './transport/connection-limits.ts'
 import { DialGuard } from './transport/dial-guard.ts'
+import { TrafficMeter } from './transport/traffic-meter.ts'
 
 /** The maximum number of origins of a pin to connect to. */
 const MAX_ORIGINS = 10
@@ -92,6 +94,8 @@ export interface PinSupplyInit {
 
 export class Network {
   readonly exchange: Exchange
+  readonly directory: NodeDirectory
+  readonly traffic = new TrafficMeter()
   readonly #libp2p: Libp2p
   readonly #connected: () => ReadonlySet<string>
   readonly #swarm: Swarm
@@ -126,6 +130,7 @@ export class Network {
     this.#swarm = new Swarm(libp2p, logger)
     const swarm = this.#swarm
     const isSource = (peer: string): boolean => swarm.isSource(peer)
+    this.directory = new NodeDirectory({ libp2p, dials: publicParts?.dials, isSource })
     const mayRead = (peer: string): boolean => swarm.mayRead(peer)
     this.#rpc = createRpc({
       libp2p,
@@ -246,6 +251,7 @@ export class Network {
       const advice = 'If that is Kubo, stop it. Otherwise change listen_multiaddress in ipfs_connector.embedded'
       throw new Error(`another program listens on ${address}. ${advice}`, { cause })
     })
+    network.traffic.start()
     await network.#rpc.start()
     await network.exchange.start()
     if (isPublic) void network.connectSwarm([], new AbortController().signal)
@@ -259,6 +265,7 @@ export class Network {
   async stop(): Promise<void> {
     this.#swarm.stop()
     this.#limits.stop()
+    this.traffic.stop()
     clearInterval(this.#rejoining)
     await this.#own?.stop()
     await this.#public?.routing.stop()
