@@ -10,7 +10,7 @@
 
 import { encode } from '@ipld/dag-pb'
 import { murmur3128 } from '@multiformats/murmur3'
-import { threadTurns } from '@quorate/base'
+import { orUndefined, threadTurns } from '@quorate/base'
 import { bytesOfName } from '@quorate/base/byte-names'
 import {
   exporter as exportEntry,
@@ -194,7 +194,14 @@ async function followLink(
   const askLibrary = async (bytes: Uint8Array) =>
     (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next())
       .value ?? undefined
-  if (node instanceof Uint8Array) return await askLibrary(node)
+  if (node instanceof Uint8Array) {
+    // As in Kubo, the links of a node that is not UnixFS are found by their names too.
+    const plain = orUndefined(() => namedLinks(new PbNode(node)))
+    if (plain === undefined) return await askLibrary(node)
+    const link = plain.links[plain.names.get(name) ?? -1]
+    if (link === undefined) throw missing()
+    return { cid: unpackCid(link), name, rest }
+  }
   // The library takes everything below a small file for the file itself.
   if (node.type === 'file') throw missing()
   const { branches, links, names } = node

@@ -57,7 +57,12 @@ export async function* tarFile(
       open.push({ path, entries: entry.entries({ signal }) })
       allowance.hold(DIRECTORY_BYTES + 2 * path.length)
     } else if (unixfs?.type === 'symlink') {
-      yield* tarHeader({ ...common, type: 'SymbolicLink', target: nameOfBytes(Buffer.from(unixfs.data ?? [])) })
+      yield* tarHeader({
+        ...common,
+        type: 'SymbolicLink',
+        mode: 0o777,
+        target: nameOfBytes(Buffer.from(unixfs.data ?? []))
+      })
     } else {
       const size = Number(entry.size)
       yield* tarHeader({ ...common, type: 'File', size })

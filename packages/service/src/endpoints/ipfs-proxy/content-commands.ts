@@ -74,7 +74,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
         if (path.startsWith('/ipns/') && !call.options.recursive)
           throw new BadRequestError('--recursive=false is not supported: a name is followed to its end')
         const { cid, rest } = await resolveWithRest(connector, call, path)
-        const text = (call.query.has('cid-base') ? undefined : inBaseOf(path, cid)) ?? call.cidText(cid)
+        const text = call.query.has('cid-base') || path.startsWith('/ipns/') ? call.cidText(cid) : inBaseOf(path, cid)
         return { Path: [path.startsWith('/ipld/') ? '/ipld' : '/ipfs', text, ...rest].join('/').toWellFormed() }
       }
     }),
@@ -139,12 +139,10 @@ export function goMode({ type, mode }: UnixFsStat): number {
 }
 
 /** If a path begins with a CID of version 1, Kubo writes the result in the base of that. */
-function inBaseOf(path: string, cid: CID): string | undefined {
-  if (path.startsWith('/ipns/')) return undefined
+function inBaseOf(path: string, cid: CID): string {
   const prefix = path.replace(/^\/\w+\//, '')[0]
-  return Object.values(bases)
-    .find((base) => base.prefix === prefix)
-    ?.encode(cid.toV1().bytes)
+  const base = Object.values(bases).find((each) => each.prefix === prefix)
+  return base?.encode(cid.toV1().bytes) ?? cid.toString()
 }
 
 async function fileAt(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenFile> {

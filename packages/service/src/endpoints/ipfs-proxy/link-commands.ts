@@ -41,7 +41,7 @@ const LS_OPTIONS = {
   'stream|s': flag(false),
   'long|l': noEffect
 }
-const FILES_LS_OPTIONS = { 'long|l': flag(false), U: noEffect, 'flush|f': noEffect }
+const FILES_LS_OPTIONS = { 'long|l': flag(false), U: flag(), 'flush|f': noEffect }
 const REFS_OPTIONS = {
   format: text('<dst>'),
   'edges|e': flag(false),
@@ -95,7 +95,12 @@ export function linkCommands({ connector }: CommandParts): Commands {
           const before = `${at === 0 ? '{"Objects":[' : ','}{"Hash":${JSON.stringify(paths[at])},"Links":[`
           return jsonOfItems(before, asJson(entries(root)), at === roots.length - 1 ? ']}]}' : ']}')
         })
-        return { json: joined(objects) }
+        // Clients split the answer into lines, so only its end has a line feed.
+        async function* oneLine(): AsyncGenerator<string> {
+          for await (const part of joined(objects)) yield part.endsWith('\n') ? part.slice(0, -1) : part
+          yield '\n'
+        }
+        return { json: oneLine() }
       }
     }),
     'files/ls': command({

@@ -105,7 +105,9 @@ export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise
   const cids: CidString[] = []
   try {
     for (const path of call.args.map(ipfsPath)) {
-      const isRead = call.isOffline && path.lastIndexOf('/') > '/ipfs'.length
+      // Kubo's `resolve` would write a CID of version 0 in the version of the root, which is another pin.
+      const isForKubo = connector.kubo !== undefined && !path.startsWith('/ipns/')
+      const isRead = (call.isOffline || isForKubo) && path.lastIndexOf('/') > '/ipfs'.length
       cids.push(
         String(await (isRead ? resolve(connector, call, path) : resolvePath(connector, path, { signal: call.signal })))
       )

@@ -62,7 +62,10 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
             for await (const pin of listed) yield { Cid: call.cidText(pin.cid), ...fields(pin) }
           })()
         async function* keys(): AsyncGenerator<string> {
-          for await (const pin of listed) yield `"${call.cidText(pin.cid)}":${JSON.stringify(fields(pin))}`
+          for await (const pin of listed) {
+            const { Type, Name = '' } = fields(pin)
+            yield `"${call.cidText(pin.cid)}":${JSON.stringify({ Type, Name })}`
+          }
         }
         return { json: jsonOfItems('{"Keys":{', keys(), '}}') }
       }

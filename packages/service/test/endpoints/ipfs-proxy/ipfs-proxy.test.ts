@@ -173,7 +173,7 @@ describe('the IPFS proxy with the embedded node', () => {
   it('lists only pins of a type, and refuses an unknown one', async () => {
     pins.set(cidV0, { ...examplePin, cid: cidV0, name: '', mode: 'direct' })
     assert.deepEqual((await call(`pin/ls?arg=${cidV0}&type=direct`)).lines(), [
-      { Keys: { [cidV0]: { Type: 'direct' } } }
+      { Keys: { [cidV0]: { Type: 'direct', Name: '' } } }
     ])
     assert.match((await call(`pin/ls?arg=${cidV0}&type=recursive`)).text, /is not pinned/)
     assert.deepEqual((await call('pin/ls?type=recursive')).lines(), [{ Keys: {} }])
@@ -195,7 +195,7 @@ describe('the IPFS proxy with the embedded node', () => {
   it('lists many pins in one object', async () => {
     const cids = Array.from({ length: 2_000 }, (_, at) => testCid(at))
     for (const cid of cids) pins.set(cid, { ...examplePin, cid, name: '' })
-    const keys = Object.fromEntries(cids.map((cid) => [cid, { Type: 'recursive' }]))
+    const keys = Object.fromEntries(cids.map((cid) => [cid, { Type: 'recursive', Name: '' }]))
     assert.deepEqual((await call('pin/ls')).lines(), [{ Keys: keys }])
     pins.clear()
     const missing = await call(`pin/rm?arg=${cidV1}`)
