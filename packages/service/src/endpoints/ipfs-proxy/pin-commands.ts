@@ -1,9 +1,8 @@
 /** The commands of the IPFS proxy that change the pinset, as IPFS Cluster has them. Each checks all its arguments before it changes anything. */
 
-import { type CidString, defaultPinOptions, type Pin, PinNotFoundError } from '@quorate/client/api'
+import { type CidString, defaultPinOptions, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import { resolvePath } from '../../api/resolve-path.ts'
 import { nameOfSender } from '../../http/authenticate.ts'
 import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { ClusterPeer } from '../../ports.ts'
@@ -105,12 +104,13 @@ export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise
   const cids: CidString[] = []
   try {
     for (const path of call.args.map(ipfsPath)) {
+      const { namespace, root, segments } = parseContentPath(path)
+      const isName = namespace === 'ipns'
+      if (!isName && segments.length === 0) cids.push(root)
       // Kubo's `resolve` would write a CID of version 0 in the version of the root, which is another pin.
-      const isForKubo = connector.kubo !== undefined && !path.startsWith('/ipns/')
-      const isRead = (call.isOffline || isForKubo) && path.lastIndexOf('/') > '/ipfs'.length
-      cids.push(
-        String(await (isRead ? resolve(connector, call, path) : resolvePath(connector, path, { signal: call.signal })))
-      )
+      else if (call.isOffline || (connector.kubo !== undefined && !isName))
+        cids.push(String(await resolve(connector, call, path)))
+      else cids.push(await connector.resolve(path, { signal: call.signal }))
     }
   } catch (error) {
     throw inKubosWords(error)
