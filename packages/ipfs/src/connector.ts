@@ -254,6 +254,8 @@ export interface EmbeddedFeatures {
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
   /** Those of the roots whose first block this node or one of its sources has. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
+  /** Whether this node is private, lacks the block, and knows that no node to which it is connected can supply it. */
+  isOutOfReach?(cid: CidString, options?: AbortOptions): Promise<boolean>
   /**
    * Identifies the current run of the node, in which no pin disappears unless this connector removes it. A loss of blocks begins a new run.
    * Undefined while the node is not running.

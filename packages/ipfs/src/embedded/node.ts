@@ -407,6 +407,11 @@ export class EmbeddedNode {
     return cids.filter((_cid, at) => near[at])
   }
 
+  async isOutOfReach(text: CidString): Promise<boolean> {
+    const cid = parseCid(text)
+    return (await this.#net.isOutOfReach(cid)) && !this.#blocks.has(cid)
+  }
+
   // --- blocks ---------------------------------------------------------------------------------------------------------------
 
   /** See `Uploads.put`. */

@@ -49,6 +49,7 @@ export const calls = {
   largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
   lacks: ({ node }, pins: readonly PinRoot[]) => node.lacks(pins),
   compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
+  isOutOfReach: ({ node }, cid: CidString) => node.isOutOfReach(cid),
   findNear: async ({ node }, cids: string) => (await node.findNear(cids.split(' '))).join(' '),
   putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, copyTo?: BlockCopies) =>
     node.putBlocks(upload, id, signal, copyTo),

@@ -78,6 +78,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       return Array.from(await thread.ask('pinLsMany', [cids.join(' ')], options), (letter) => modeLetters[letter])
     },
     verifyPin: ({ cid, mode }, options) => thread.call('verifyPin', [{ cid, mode }], { signal: options?.signal }),
+    isOutOfReach: (cid, options) => thread.ask('isOutOfReach', [cid], options),
     async findNear(cids, options) {
       if (cids.length === 0) return []
       const near = await thread.ask('findNear', [cids.join(' ')], options)

@@ -8,6 +8,7 @@ import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { loadUnixfs } from '../gateway/walk.ts'
 import type { ProxyCall } from './commands.ts'
+import { timeoutOf } from './read-call.ts'
 
 /** @throws {BadRequestError} if the argument is neither a CID nor a path */
 export function ipfsPath(path: string): string {
@@ -22,11 +23,17 @@ export function ipfsPath(path: string): string {
 export const absentBlock = (cid: CID | string): IpfsRequestError =>
   new IpfsRequestError(`block was not found locally (offline): ipld: could not find ${cid}`, 'not-found')
 
-/** With `--offline`, it reads only blocks that this node or another member has, and does not wait for others. */
-export function blocksOf(connector: IpfsConnector, { signal, allowance, isOffline }: ProxyCall): ReadableBlocks {
-  if (!isOffline) return readableBlocks(connector, signal, undefined, allowance)
+/** So long a block may be on its way, as from an upload or an origin, before a private node looks whether anybody has it. */
+const PATIENCE_MS = 1_000
+
+/**
+ * With `--offline`, it reads only blocks that this node or another member has. Otherwise it waits for a block until `--timeout`, or without that, as
+ * long as some node may supply it.
+ */
+export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlocks {
+  const { signal, allowance } = call
   const { embedded } = connector
-  const getBlock = async (cid: string): Promise<Uint8Array> => {
+  const getNear = async (cid: string): Promise<Uint8Array> => {
     try {
       return await connector.getBlock(cid, { signal, isLocal: true })
     } catch (error) {
@@ -35,7 +42,25 @@ export function blocksOf(connector: IpfsConnector, { signal, allowance, isOfflin
     if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
     return await connector.getBlock(cid, { signal })
   }
-  return readableBlocks({ embedded, getBlock }, signal, undefined, allowance)
+  const getInReach = async (cid: string): Promise<Uint8Array> => {
+    const ended = new AbortController()
+    const onAbort = (): void => ended.abort(signal.reason)
+    signal.throwIfAborted()
+    // `AbortSignal.any` would take longer than the reading of a block.
+    signal.addEventListener('abort', onAbort)
+    const waiting = { signal: ended.signal }
+    const timer = setInterval(async () => {
+      if (await embedded?.isOutOfReach?.(cid, waiting).catch(() => false)) ended.abort(absentBlock(cid))
+    }, PATIENCE_MS)
+    try {
+      return await connector.getBlock(cid, waiting)
+    } finally {
+      clearInterval(timer)
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+  const getBlock = call.isOffline ? getNear : timeoutOf(call.query) === 0 ? getInReach : undefined
+  return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance)
 }
 
 /** @returns the last block of a path below `/ipfs/`, `/ipld/` or `/ipns/`, and the names that lead to a value inside it */

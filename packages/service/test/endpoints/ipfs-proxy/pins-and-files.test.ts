@@ -10,12 +10,13 @@ import { DAG_PB, RAW, statOf } from '@quorate/ipfs/dag'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
-import type { BytesAnswer, Declared, JsonAnswer } from '../../../src/endpoints/ipfs-proxy/commands.ts'
+import type { BytesAnswer, Declared, JsonAnswer, ProxyCall } from '../../../src/endpoints/ipfs-proxy/commands.ts'
 import { contentCommands } from '../../../src/endpoints/ipfs-proxy/content-commands.ts'
 import { linkCommands } from '../../../src/endpoints/ipfs-proxy/link-commands.ts'
 import { pinCommands } from '../../../src/endpoints/ipfs-proxy/pin-commands.ts'
 import { pinListCommands } from '../../../src/endpoints/ipfs-proxy/pin-lists.ts'
 import { argumentsOf, readCall } from '../../../src/endpoints/ipfs-proxy/read-call.ts'
+import { blocksOf } from '../../../src/endpoints/ipfs-proxy/reading.ts'
 import type { ClusterPeer } from '../../../src/ports.ts'
 import { testCid } from '../../state/fixtures.ts'
 import { examplePin, fakePeer } from '../rest/api-server.ts'
@@ -150,6 +151,16 @@ describe("the proxy's commands for files and links", () => {
     for (const cid of [root, await node([0x09, 1])])
       await assert.rejects(text(`cat?arg=${cid}/x`), { message: `no link named "x" under ${cid}` })
     await assert.rejects(text(`cat?arg=${absent}&offline=true`), new RegExp(`ipld: could not find ${absent}`))
+  })
+
+  it('stops waiting for a block that no node can supply', { timeout: 30_000 }, async () => {
+    const alone = {
+      embedded: { readStored: async () => undefined, isOutOfReach: async () => true },
+      getBlock: (_cid: string, { signal }: { signal: AbortSignal }) =>
+        new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+    } as unknown as IpfsConnector
+    const call = { signal: new AbortController().signal, query: new URLSearchParams() } as ProxyCall
+    await assert.rejects(blocksOf(alone, call).read(absent), /ipld: could not find/)
   })
 
   it('lists references depth first, down to a depth', async () => {
