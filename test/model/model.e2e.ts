@@ -17,6 +17,7 @@ after(() => runner.close())
 const SCRIPTS = [
   'cluster keep-removed; add item=a shard; publish item=a keep=1 by-cid; publish item=a keep=1',
   'cluster keep-removed; add item=a; rm item=a; restart lose=index; restart lose=tracker; restart lose=index; gc',
+  'cluster keep-removed; add item=a; add item=ab; rm item=ab; block-rm item=ab; block-rm item=chunk; restore item=ab',
   'cluster; add item=a; pin-unfetchable; backup; rm-all scheduled; prune keep=last-2',
   'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
   'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names'

@@ -14,29 +14,32 @@ export class Peer {
   /** The folders in `disks`. Without any, the content is in `ipfs/packs/`. */
   readonly disks: readonly string[]
   readonly #gatewayPort: number
+  readonly #proxyPort: number
   missingDisk: string | undefined
   isDrained = false
   /** Whether its disks have belonged to another node. */
   hasGivenDisks = false
 
-  private constructor(daemon: Daemon, disks: readonly string[], gatewayPort: number) {
+  private constructor(daemon: Daemon, disks: readonly string[], gatewayPort: number, proxyPort: number) {
     this.daemon = daemon
     this.disks = disks
     this.#gatewayPort = gatewayPort
+    this.#proxyPort = proxyPort
   }
 
   /** @param disks - the number of new disks, or the folders of used ones */
   static async init(name: string, settings: NodeJS.ProcessEnv, disks: number | readonly string[]): Promise<Peer> {
-    const port = await freePort()
+    const [port, proxyPort] = [await freePort(), await freePort()]
     const env = {
       ...settings,
       CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}`,
       CLUSTER_EMBEDDED_STORAGEMAX: String(CAPACITY_BYTES)
     }
     const newDisk = (): Promise<string> => mkdtemp(join(tmpdir(), 'quorate-disk-'))
     const folders = typeof disks === 'number' ? await Promise.all(Array.from({ length: disks }, newDisk)) : disks
     for (const folder of folders) await writeFile(join(folder, 'quorate-disk'), '')
-    const peer = new Peer(await Daemon.init({ name, env }), folders, port)
+    const peer = new Peer(await Daemon.init({ name, env }), folders, port, proxyPort)
     peer.hasGivenDisks = typeof disks !== 'number' && disks.length > 0
     await peer.listDisks()
     return peer
@@ -76,6 +79,14 @@ export class Peer {
     })
     const bytes = Buffer.from(await response.arrayBuffer())
     return response.ok ? bytes : undefined
+  }
+
+  /** Sends Kubo's `block/rm`. @returns the answer, which may be a refusal */
+  async removeBlocks(blocks: readonly Block[]): Promise<string> {
+    const query = blocks.map(({ cid }) => `arg=${cid}`).join('&')
+    return await (
+      await fetch(`http://127.0.0.1:${this.#proxyPort}/api/v0/block/rm?${query}`, { method: 'POST' })
+    ).text()
   }
 
   /** Where the packs have the last byte of a block. In a pack, a block follows its multihash. */

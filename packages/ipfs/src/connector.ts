@@ -121,6 +121,13 @@ export interface RepoGcOptions extends AbortOptions {
   readonly collectUnknown?: boolean | undefined
 }
 
+/** What has become of a block that was to be removed. A `kept` block is needed by a pin, or is being uploaded or read. */
+export interface BlockRemoval {
+  readonly state: 'removed' | 'absent' | 'kept'
+  /** A pin that needs the block. */
+  readonly via?: CidString | undefined
+}
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
@@ -248,6 +255,14 @@ export interface EmbeddedFeatures {
     cids: readonly CID[],
     options?: AbortOptions
   ): AsyncIterable<{ at: number; bytes: Uint8Array }>
+  /**
+   * Deletes those of the blocks that a collection would delete, and answers for each. It reads all pins, as a collection does.
+   *
+   * @throws {IpfsRequestError} whenever `repoGc` would refuse
+   */
+  removeBlocks?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly BlockRemoval[]>
+  /** All blocks of this node, each with the codec `raw`. */
+  listBlocks?(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
   /** Whether the current run of the node has lost its index. It then lacks pins whose content it finds again. */
   hasLostIndex?(options?: AbortOptions): Promise<boolean>
   /** `pinLsCid` for many roots. */

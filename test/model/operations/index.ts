@@ -45,6 +45,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   protection: { operations: ['protect', 'unprotect'], options: ['protect'] },
   trash: { operations: ['rm', 'rm', 'restore', 'restore'], weight: ({ peers }) => (peers ? 4 : 8) },
   purges: { operations: ['rm', 'restore', 'purge'], options: ['all'] },
+  blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 2 },
   versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'], weight: () => 2 },
   follows: { operations: ['follow', 'unfollow'] },
   parts: { operations: ['add-part', 'add-part', 'add-part'] },

@@ -7,7 +7,7 @@ import { harm, readCopies } from '../copies.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
 import { demand, Undecided } from '../world.ts'
-import { FLAG, type Operations, PEER } from './operation.ts'
+import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
 
 /** A move may be stuck with reason. The user then interrupts the command, and goes on. */
 const MOVE_MS = 8000
@@ -18,6 +18,21 @@ export const peerOperations: Operations = {
     options: { local: FLAG },
     async run({ cluster }, args) {
       await cluster.client(args.at).repoGc({ local: args.local !== undefined })
+      return true
+    }
+  },
+
+  /** Asks a peer to remove all blocks of an item. Like a collection, it changes nothing that is owed. */
+  'block-rm': {
+    args: { item: ITEM, at: PEER },
+    async run(world, args) {
+      const { item } = await world.entry(args.item)
+      const answer = await world.cluster.peer(args.at, world.cluster.running).removeBlocks(item.blocks)
+      demand(
+        answer.includes('"Hash"') || /"Message":.*(?:not collected|pinned|leader|disk|ready)/.test(answer),
+        'error',
+        `block/rm answered ${answer}`
+      )
       return true
     }
   },

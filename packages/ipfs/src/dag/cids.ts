@@ -10,6 +10,7 @@ import { blake3 } from '@noble/hashes/blake3.js'
 import { keccak_224, keccak_256, keccak_384, keccak_512 } from '@noble/hashes/sha3.js'
 import { bases } from 'multiformats/basics'
 import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString } from '../types.ts'
 
@@ -149,6 +150,9 @@ export function blockKey(cid: CID): string {
 export const packCid = (cid: CID): string => Buffer.from(cid.bytes).toString('latin1')
 
 export const unpackCid = (packed: string): CID => CID.decode(Buffer.from(packed, 'latin1'))
+
+/** The CID by which a stored block is listed, because the store does not know its codec. */
+export const rawCidOf = (multihash: Uint8Array): CID => CID.createV1(RAW, Digest.decode(multihash))
 
 /** The bytes of an identity CID are in the CID; undefined for all others. */
 export function inlineBytes(cid: CID): Uint8Array | undefined {

@@ -16,6 +16,7 @@ import type { CID } from 'multiformats/cid'
 import type {
   AnnounceStatus,
   BlockCopies,
+  BlockRemoval,
   DiskInit,
   DiskStatus,
   IpfsBlock,
@@ -25,7 +26,7 @@ import type {
   RepoStat,
   SwarmRoles
 } from '../connector.ts'
-import { assertHashKnown, inlineBytes, parseCid, unpackCid } from '../dag/cids.ts'
+import { assertHashKnown, inlineBytes, parseCid, rawCidOf, unpackCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
@@ -462,6 +463,14 @@ export class EmbeddedNode {
 
   repoGc(signal: AbortSignal, collectsUnknown = false): AsyncGenerator<{ cid: CidString }> {
     return this.#collector.collect(signal, collectsUnknown)
+  }
+
+  removeBlocks(cids: readonly CidString[], signal: AbortSignal): Promise<BlockRemoval[]> {
+    return this.#garbage.remove(cids.map(parseCid), signal).finally(() => this.#collector.noteGarbage())
+  }
+
+  async *listBlocks(): AsyncGenerator<{ cid: CidString }> {
+    for await (const multihash of this.#blocks.multihashes()) yield { cid: rawCidOf(multihash).toString() }
   }
 
   repoStat(): RepoStat {

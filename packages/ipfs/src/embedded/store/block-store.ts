@@ -314,6 +314,11 @@ export class BlockStore {
     return sweep(store, signal)
   }
 
+  /** Deletes one block if the permit allows it. That is durable after the next `commit`, and the next sweep frees the space. */
+  delete(cid: CID, permit: DeletionPermit): boolean {
+    return permit.allows(cid.multihash.bytes) && this.#delete(blockKey(cid), permit)
+  }
+
   /** The multihashes of all blocks on disk. */
   async *multihashes(): AsyncGenerator<Uint8Array> {
     for await (const page of this.index.places(new AbortController().signal))

@@ -13,13 +13,13 @@
 
 import { randomBytes } from 'node:crypto'
 import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
-import { blockKey, multihashKey, RAW } from '../../dag/cids.ts'
+import type { CID } from 'multiformats/cid'
+import type { BlockRemoval } from '../../connector.ts'
+import { blockKey, multihashKey, rawCidOf } from '../../dag/cids.ts'
 import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from './block-store.ts'
-import type { DeletionGate, Survey } from './deletion-gate.ts'
+import type { DeletionGate, DeletionPermit, Survey } from './deletion-gate.ts'
 import { Marker } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
@@ -50,6 +50,14 @@ export interface GarbageComponents {
   /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly gate: DeletionGate
+}
+
+/** What each pass does with its permit. */
+interface Deletion<T> {
+  readonly collectsUnknown: boolean
+  readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
+  /** Called with the `blockKey` of each block that a pin needs. */
+  readonly onMarked?: (key: string, pin: StoredPin) => unknown
 }
 
 export class Garbage {
@@ -113,15 +121,13 @@ export class Garbage {
     try {
       signal.throwIfAborted()
       this.#activity.begin('blocks deleted')
-      const salt = randomBytes(8).toString('hex')
-      for (let start = 0, width = 1; start < 1; ) {
-        try {
-          yield* this.#pass({ start, width }, salt, collectsUnknown, signal)
-          start += width
-        } catch (error) {
-          if (!(error instanceof NoRoomForMarksError) || width <= 1 / MAX_PASSES) throw error
-          width /= 2
-        }
+      const { blocks } = this.#components
+      for await (const multihash of this.#passes(
+        { collectsUnknown, delete: (permit) => blocks.sweep(permit, signal) },
+        signal
+      )) {
+        this.#activity.advance()
+        yield rawCidOf(multihash)
       }
       this.#activity.finish()
     } catch (error) {
@@ -134,7 +140,47 @@ export class Garbage {
     }
   }
 
-  async *#pass(range: Range, salt: string, collectsUnknown: boolean, signal: AbortSignal): AsyncGenerator<CID> {
+  /** A collection that deletes at most these blocks. It answers for each of them. @throws see `DeletionGate.permit` */
+  async remove(cids: readonly CID[], signal: AbortSignal): Promise<BlockRemoval[]> {
+    const { blocks } = this.#components
+    const done = await this.#one.acquire()
+    try {
+      signal.throwIfAborted()
+      // A block that is not written yet cannot be deleted.
+      await blocks.commit()
+      const vias = new Map<string, CID | undefined>(cids.map((cid) => [blockKey(cid), undefined]))
+      const removed = new Set<string>()
+      const deletion: Deletion<CID> = {
+        collectsUnknown: false,
+        delete: (permit) => cids.filter((cid) => blocks.delete(cid, permit)),
+        onMarked: (key, { cid }) => vias.has(key) && vias.set(key, cid)
+      }
+      for await (const cid of this.#passes(deletion, signal)) removed.add(blockKey(cid))
+      await blocks.commit()
+      return cids.map((cid) => {
+        const key = blockKey(cid)
+        if (removed.delete(key)) return { state: 'removed' }
+        return { state: blocks.has(cid) ? 'kept' : 'absent', via: vias.get(key)?.toString() }
+      })
+    } finally {
+      done()
+    }
+  }
+
+  async *#passes<T>(deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
+    const salt = randomBytes(8).toString('hex')
+    for (let start = 0, width = 1; start < 1; ) {
+      try {
+        yield* this.#pass({ start, width }, salt, deletion, signal)
+        start += width
+      } catch (error) {
+        if (!(error instanceof NoRoomForMarksError) || width <= 1 / MAX_PASSES) throw error
+        width /= 2
+      }
+    }
+  }
+
+  async *#pass<T>(range: Range, salt: string, deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
     const { blocks, restore, gate } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
@@ -144,17 +190,23 @@ export class Garbage {
       const visited = new SpillingSet(scratch, markBytes / 2)
       const pending = new SpillingStack(scratch, markBytes / 8)
       const mayNote = (): boolean => scratch.hasRoom(0)
-      const marker = new Marker({ blocks, marks, visited, pending, restore, salt, mayNote }, signal)
+      let marking: StoredPin
+      const add = (key: string): void => {
+        marks.add(key)
+        deletion.onMarked?.(key, marking)
+      }
+      const marksOfPins = { add, assertComplete: () => marks.assertComplete() }
+      const marker = new Marker({ blocks, marks: marksOfPins, visited, pending, restore, salt, mayNote }, signal)
       const survey: Survey = {
-        mark: (pin, isStrict) => marker.mark(pin, isStrict).catch((cause: unknown) => withAdvice(cause, pin)),
+        mark(pin, isStrict) {
+          marking = pin
+          return marker.mark(pin, isStrict).catch((cause: unknown) => withAdvice(cause, pin))
+        },
         running: () => [...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
         isHeld: (multihash) => this.#isHeld(multihash)
       }
-      for await (const multihash of blocks.sweep(await gate.permit(survey, collectsUnknown, signal), signal)) {
-        this.#activity.advance()
-        yield CID.createV1(RAW, Digest.decode(multihash))
-      }
+      yield* deletion.delete(await gate.permit(survey, deletion.collectsUnknown, signal))
     } finally {
       this.#marks = undefined
     }

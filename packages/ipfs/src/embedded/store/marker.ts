@@ -21,7 +21,7 @@ const MAX_FORGETTING = 1000
 
 export interface MarkerComponents {
   readonly blocks: BlockStore
-  readonly marks: Marks
+  readonly marks: Pick<Marks, 'add' | 'assertComplete'>
   /** The nodes that were put on `pending`. A node is a block with a codec, because the links of a block depend on it. */
   readonly visited: SpillingSet
   readonly pending: SpillingStack

@@ -91,6 +91,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     readFrom: (node, cids, options) => thread.read('readFrom', [node, cids.map(packCid)], options),
     cat: (cid, options) => thread.read('cat', [cid], options),
     repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
+    removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
+    listBlocks: (options) => thread.read('listBlocks', [], options),
     setDisks: (disks, options) => thread.setDisks(disks, options),
     workers: (options) => workers(thread, options),
     connectSwarm: (addresses, options) => thread.connectSwarm(addresses, options)

@@ -1,12 +1,14 @@
 /** The commands for single blocks on the embedded node. */
 
 import { BadRequestError } from '@quorate/client/api'
-import { DAG_PB, MAX_BLOCK_BYTES, SHA2_256 } from '@quorate/ipfs/dag'
+import type { BlockRemoval } from '@quorate/ipfs'
+import { DAG_PB, inlineBytes, MAX_BLOCK_BYTES, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
-import { type CommandParts, type Commands, command } from './commands.ts'
+import { type CommandParts, type Commands, command, type ProxyCall } from './commands.ts'
 import { pathEnd } from './dag-paths.ts'
-import type { Values } from './options.ts'
+import { flag, type Values } from './options.ts'
+import { pinOf } from './pin-commands.ts'
 import { blocksOf } from './reading.ts'
 import { BLOCK_PUT, BLOCK_TOO_LARGE, cidOf, only, storeBlock, uploadedFiles } from './storing.ts'
 
@@ -16,6 +18,8 @@ const FORMATS = new Map([
   ['protobuf', 'dag-pb'],
   ['cbor', 'dag-cbor']
 ])
+
+const RM_OPTIONS = { 'force|f': flag(false), 'quiet|q': flag(false) }
 
 export function blockCommands(parts: CommandParts): Commands {
   const { connector } = parts
@@ -46,8 +50,47 @@ export function blockCommands(parts: CommandParts): Commands {
           yield { Key: cid.toString(), Size: bytes.length }
         }
       }
+    }),
+    'block/rm': command({
+      role: 'admin',
+      args: ['cid...'],
+      options: RM_OPTIONS,
+      run: (call) => removeBlocks(parts, call)
+    }),
+    'refs/local': command({
+      role: 'admin',
+      args: [],
+      async *run({ signal }) {
+        for await (const { cid } of connector.embedded!.listBlocks!({ signal })) yield { Ref: cid, Err: '' }
+      }
     })
   }
+}
+
+/** Removes blocks from this peer's node, whose deletion gate decides. The pinset is asked first, because it also knows the pins on other peers. */
+async function* removeBlocks(
+  { peer, connector }: CommandParts,
+  call: ProxyCall<Values<typeof RM_OPTIONS>>
+): AsyncGenerator<object> {
+  const { options, signal } = call
+  const blocks: { cid: CID; mode: string | undefined }[] = []
+  for (const path of call.args) {
+    const { cid } = await pathEnd(connector, call, path)
+    blocks.push({ cid, mode: (await pinOf(peer, cid.toString(), signal))?.mode })
+  }
+  const unpinned = blocks.filter(({ mode }) => mode === undefined).map(({ cid }) => cid.toString())
+  const removals = (unpinned.length === 0 ? [] : await connector.embedded!.removeBlocks!(unpinned, { signal })).values()
+  for (const { cid, mode } of blocks) {
+    const error = mode === undefined ? refusalOf(cid, removals.next().value!, options.force) : `pinned: ${mode}`
+    if (error !== undefined || !options.quiet) yield { Hash: cid.toString(), Error: error }
+  }
+}
+
+/** In the words of Kubo, which its clients look for. */
+function refusalOf(cid: CID, { state, via }: BlockRemoval, isForced: boolean): string | undefined {
+  if (via !== undefined) return `pinned via ${via}`
+  if (state === 'kept') return 'pinned: an upload or a read is using the block'
+  return state === 'absent' && !isForced && inlineBytes(cid) === undefined ? `ipld: could not find ${cid}` : undefined
 }
 
 function cidMaker({ format, mhtype, mhlen, ...options }: Values<typeof BLOCK_PUT.options>): (bytes: Uint8Array) => CID {

@@ -22,6 +22,7 @@ import type { AccessTokens, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
 import { blockCommands } from './block-commands.ts'
+import { cidCommands } from './cid-commands.ts'
 import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { contentCommands } from './content-commands.ts'
@@ -33,6 +34,7 @@ import { kuboCommands } from './kubo-commands.ts'
 import { linkCommands } from './link-commands.ts'
 import { nameCommands } from './name-commands.ts'
 import { networkCommands } from './network-commands.ts'
+import { objectCommands } from './object-commands.ts'
 import { pinCommands } from './pin-commands.ts'
 import { pinListCommands } from './pin-lists.ts'
 import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
@@ -71,6 +73,8 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
           ...linkCommands(parts),
           ...blockCommands(parts),
           ...dagCommands(parts),
+          ...objectCommands(parts),
+          ...cidCommands,
           ...networkCommands(parts),
           ...ofNames
         }
@@ -246,14 +250,12 @@ async function run(declared: Declared, raw: RawCall, reply: FastifyReply): Promi
 
 /** What to use instead of some commands of Kubo, by the beginning of their names. */
 const INSTEAD: Readonly<Record<string, string>> = {
-  'block/rm': 'repo/gc deletes the blocks that no pin needs',
   'files/': 'There is no mutable file system: add a new version, and pin/update',
   'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
   'key/':
     'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
-  'refs/local': 'pin/ls lists what the cluster holds',
   'repo/ls': 'pin/ls lists what the cluster holds',
   'repo/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
   shutdown: 'Stop quorate-service'

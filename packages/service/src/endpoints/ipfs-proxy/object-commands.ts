@@ -1,0 +1,162 @@
+/** The commands that edit and compare nodes of DAG-PB on the embedded node. As in Kubo, they treat a sharded directory as any other node. */
+
+import { bytesOfName } from '@quorate/base/byte-names'
+import { BadRequestError } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
+import {
+  DAG_PB,
+  decodeDocument,
+  encodeDocument,
+  type IpldDocument,
+  IpldLink,
+  type IpldMap,
+  type IpldValue,
+  PbNode,
+  packCid,
+  type ReadableBlocks,
+  unlimited,
+  unpackCid
+} from '@quorate/ipfs/dag'
+import type { CID } from 'multiformats/cid'
+import { hashNamed } from './codec-names.ts'
+import { type CommandParts, type Commands, command, jsonOfItems, type ProxyCall } from './commands.ts'
+import { pathEnd } from './dag-paths.ts'
+import { flag, noEffect } from './options.ts'
+import { blocksOf } from './reading.ts'
+import { cidOf, storeBlock } from './storing.ts'
+
+const PATCH_OPTIONS = { 'allow-big-block': flag(false) }
+const ADD_OPTIONS = { ...PATCH_OPTIONS, 'create|p': flag(false) }
+const EMPTY_DIRECTORY = Uint8Array.of(0x0a, 2, 0x08, 1)
+/** Both commands keep the nodes above the current one. */
+const MAX_DEPTH = 256
+/** Kubo's numbers for the kinds of changes. */
+const [ADDED, REMOVED, MODIFIED] = [0, 1, 2]
+/** The memory of the name and the CID of a link, without their characters. */
+const LINK_BYTES = 200
+
+interface Block {
+  readonly cid: CID
+  readonly bytes: Uint8Array
+}
+
+export function objectCommands(parts: CommandParts): Commands {
+  const { connector } = parts
+  const cidAt = async (call: ProxyCall, at: number): Promise<CID> =>
+    (await pathEnd(connector, call, call.args[at]!)).cid
+  async function patch(call: ProxyCall, child: CID | undefined, creates = false) {
+    const names = bytesOfName(call.args[1]!).toString('latin1').split('/')
+    if (names.length > MAX_DEPTH) throw new BadRequestError(`the name has more than ${MAX_DEPTH} parts`)
+    if (child !== undefined && names.at(-1) === '') throw new BadRequestError('cannot create link with no name')
+    const { read, allowance = unlimited } = blocksOf(connector, call)
+    /** @param cid - undefined for a new directory */
+    async function edit(cid: CID | undefined, [name, ...rest]: readonly string[]): Promise<Block> {
+      if (cid !== undefined && cid.code !== DAG_PB) throw new BadRequestError('expected protobuf dag node')
+      using document = await decodeDocument(DAG_PB, cid === undefined ? EMPTY_DIRECTORY : await read(cid), allowance)
+      const old = linksIn(document)
+        .find((link) => (link.get('Name') ?? '') === name)
+        ?.get('Hash') as IpldLink | undefined
+      if (old === undefined && (rest.length > 0 ? !creates : child === undefined))
+        throw new IpfsRequestError('no link by that name', 'not-found')
+      const below =
+        rest.length > 0
+          ? await edit(old && unpackCid(old.packed), rest)
+          : child && { cid: child, bytes: await read(child) }
+      const links = linksIn(document).filter((link) => (link.get('Name') ?? '') !== name)
+      if (below !== undefined) links.push(linkTo(below, name!))
+      // Kubo writes the name and the size of every link.
+      for (const link of links) link.set('Name', link.get('Name') ?? '').set('Tsize', link.get('Tsize') ?? 0n)
+      const bytes = encodeDocument(DAG_PB, (document.value as IpldMap).set('Links', links))
+      const made = cidOf(bytes, DAG_PB, hashNamed(String(cid?.multihash.code ?? 'sha2-256')))
+      const block = { cid: cid?.version === 1 ? made : made.toV0(), bytes }
+      await storeBlock(parts, block, false, call.signal)
+      return block
+    }
+    return { Hash: (await edit(await cidAt(call, 0), names)).cid.toString() }
+  }
+  return {
+    'object/patch/add-link': command({
+      role: 'pin',
+      args: ['root', 'name', 'ref'],
+      options: ADD_OPTIONS,
+      run: async (call) => patch(call, await cidAt(call, 2), call.options.create)
+    }),
+    'object/patch/rm-link': command({
+      role: 'pin',
+      args: ['root', 'name'],
+      options: PATCH_OPTIONS,
+      run: (call) => patch(call, undefined)
+    }),
+    'object/diff': command({
+      role: 'read',
+      args: ['obj_a', 'obj_b'],
+      options: { 'verbose|v': noEffect },
+      async run(call) {
+        const found = changes(blocksOf(connector, call), await cidAt(call, 0), await cidAt(call, 1), [])
+        return { json: jsonOfItems('{"Changes":[', found, ']}') }
+      }
+    })
+  }
+}
+
+const linksIn = ({ value }: IpldDocument): IpldMap[] => (value as IpldMap).get('Links') as IpldMap[]
+
+function linkTo({ cid, bytes }: Block, name: string): IpldMap {
+  const node = cid.code === DAG_PB ? new PbNode(bytes) : undefined
+  let size = bytes.length
+  for (let at = 0; at < (node?.linkCount ?? 0); at++) size += node!.size(at)
+  return new Map<string, IpldValue>([
+    ['Hash', new IpldLink(packCid(cid))],
+    ['Name', name],
+    ['Tsize', BigInt(size)]
+  ])
+}
+
+function change(type: number, names: readonly string[], before?: CID, after?: CID): string {
+  const [Before, After] = [before, after].map((cid) => (cid === undefined ? null : { '/': cid.toString() }))
+  return JSON.stringify({
+    Type: type,
+    Path: names
+      .filter((name) => name !== '')
+      .join('/')
+      .toWellFormed(),
+    Before,
+    After
+  })
+}
+
+/** Yields each change as JSON. Links are compared by their names. */
+async function* changes(
+  blocks: ReadableBlocks,
+  before: CID,
+  after: CID,
+  names: readonly string[]
+): AsyncGenerator<string> {
+  if (before.equals(after)) return
+  if (names.length > MAX_DEPTH) throw new BadRequestError(`the DAGs differ in more than ${MAX_DEPTH} levels`)
+  const { read, allowance = unlimited } = blocks
+  let heldBytes = 0
+  async function linksOf(cid: CID): Promise<(readonly [string, string])[] | undefined> {
+    const bytes = await read(cid)
+    if (cid.code !== DAG_PB) return undefined
+    const node = new PbNode(bytes)
+    const more = bytes.length + LINK_BYTES * node.linkCount
+    heldBytes += more
+    allowance.hold(more)
+    return node.links().map((link, at) => [node.name(at) ?? '', link])
+  }
+  const [old, fresh] = [await linksOf(before), await linksOf(after)]
+  if (old === undefined || fresh === undefined || old.length + fresh.length === 0)
+    yield change(MODIFIED, names, before, after)
+  else {
+    // The first link of a name counts.
+    const [inOld, inFresh] = [new Map(old), new Map(fresh.toReversed())]
+    for (const [name, link] of old)
+      if ((inFresh.get(name) ?? link) !== link)
+        yield* changes(blocks, unpackCid(link), unpackCid(inFresh.get(name)!), [...names, name])
+    for (const [name, link] of old) if (!inFresh.has(name)) yield change(REMOVED, [...names, name], unpackCid(link))
+    for (const [name, link] of fresh)
+      if (!inOld.has(name)) yield change(ADDED, [...names, name], undefined, unpackCid(link))
+  }
+  allowance.hold(-heldBytes)
+}
