@@ -2,6 +2,7 @@
 
 import type { AbortOptions, BackgroundWorker, Startable, WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import type { NetworkFeatures } from './network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
 export interface PinProgress {
@@ -237,6 +238,9 @@ export interface IpfsConnector extends Startable {
 
 /** What only the embedded node can do. */
 export interface EmbeddedFeatures {
+  readonly network?: NetworkFeatures
+  /** Reads the whole index. */
+  countBlocks?(options?: AbortOptions): Promise<number>
   /** The state of each disk in the list. */
   disks?(options?: AbortOptions): Promise<readonly DiskStatus[]>
   /** Replaces the list of disks. @throws {IpfsRequestError} if it lacks a disk that has content. Nothing is changed then */

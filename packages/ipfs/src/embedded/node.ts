@@ -31,6 +31,7 @@ import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
+import type { NodeAddresses } from '../network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import type { AskStrangers } from './exchange/exchange.ts'
 import { ServedBlocks } from './exchange/served-blocks.ts'
@@ -39,6 +40,7 @@ import { Network } from './network.ts'
 import { PinFetcher } from './pin-fetcher.ts'
 import { AnnouncedContent } from './routing/announced-content.ts'
 import { Announcer } from './routing/announcer.ts'
+import { provide } from './routing/provide.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
@@ -473,6 +475,12 @@ export class EmbeddedNode {
     for await (const multihash of this.#blocks.multihashes()) yield { cid: rawCidOf(multihash).toString() }
   }
 
+  async countBlocks(signal: AbortSignal): Promise<number> {
+    let count = 0
+    for await (const page of this.#blocks.index.places(signal)) count += page.length
+    return count
+  }
+
   repoStat(): RepoStat {
     const { bytes } = this.#blocks
     return { repoSizeBytes: bytes, storageMaxBytes: this.#limit.bytes(bytes) }
@@ -492,6 +500,27 @@ export class EmbeddedNode {
   }
 
   // --- peers ----------------------------------------------------------------------------------------------------------------
+
+  get network(): Pick<Network, 'directory' | 'traffic'> {
+    return this.#net
+  }
+
+  async findProviders(text: CidString, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
+    const cid = parseCid(text)
+    const { directory, peerId, routing } = this.#net
+    const own = this.#blocks.has(cid) ? [await directory.describe(peerId)] : []
+    return [...own, ...((await routing?.findProviders(cid, count - own.length, signal)) ?? [])]
+  }
+
+  async provide(text: CidString, isRecursive: boolean, signal: AbortSignal): Promise<void> {
+    const cid = parseCid(text)
+    const reason = this.#init.network === 'private' ? 'the network is private' : 'announce is none'
+    if (this.#announcer === undefined) throw new IpfsRequestError(`cannot provide: ${reason}`, 'unsupported')
+    if (inlineBytes(cid) !== undefined) return
+    if (!this.#blocks.has(cid))
+      throw new IpfsRequestError(`block ${cid} not found locally, cannot provide`, 'not-found')
+    await provide({ dht: this.#net.dht, blocks: this.#blocks, pins: this.#pins }, cid, isRecursive, signal)
+  }
 
   swarmPeers(): PeerIdString[] {
     return this.#net.peers()

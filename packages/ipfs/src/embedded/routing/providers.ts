@@ -39,6 +39,8 @@ export interface ProvidersInit {
 export interface LookupEvents {
   onProvider(provider: PeerInfo): void
   onRouterFailed(name: string, error: unknown): void
+  /** All routers have answered or failed. */
+  onRoutersEnded?(): void
 }
 
 export class Providers {
@@ -74,7 +76,8 @@ export class Providers {
       const take = taker()
       for await (const provider of router.providers(cid, signal)) if (!take(provider)) return
     }
-    for (const router of routers) ask(router).catch((error) => events.onRouterFailed(router.name, error))
+    const asked = routers.map((router) => ask(router).catch((error) => events.onRouterFailed(router.name, error)))
+    void Promise.all(asked).then(() => events.onRoutersEnded?.())
     if (this.#waitingLookups >= MAX_WAITING_LOOKUPS) return
     this.#waitingLookups++
     await limited(this.#lookups, LOOKUP_TIMEOUT_MS, signal, (lookup) =>

@@ -1,10 +1,12 @@
 /** What only a public node has: the searches for providers, IPNS records, and the memory of DHT peers. Loaded and created by `network.ts`. */
 
 import { join } from 'node:path'
-import type { Libp2p } from '@libp2p/interface'
+import type { Libp2p, PeerInfo } from '@libp2p/interface'
 import type { KadDHT } from '@libp2p/kad-dht'
 import { pause, Tasks } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
+import type { CID } from 'multiformats/cid'
+import type { NodeAddresses } from '../../network-features.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import type { AddressGuard } from '../transport/address-guard.ts'
 import { GuardedHttp } from '../transport/guarded-http.ts'
@@ -17,6 +19,7 @@ import { AMINO_DHT_PROTOCOL, BOOTSTRAP_MULTIADDRS, ROUTER_URLS } from './public-
 import { Router } from './routers.ts'
 import { Search, type SearchInit } from './search.ts'
 
+const FIND_TIMEOUT_MS = 35_000
 const FIRST_SAVE_MS = 10_000
 const SAVE_INTERVAL_MS = 5 * 60_000
 
@@ -84,6 +87,27 @@ export class PublicRouting {
 
   search(init: Omit<SearchInit, 'providers'>): Search {
     return new Search({ ...init, providers: this.#providers })
+  }
+
+  /** Up to `count` other nodes, as they are named. None of them is dialled. */
+  async findProviders(cid: CID, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
+    if (count === 0) return []
+    const found = new Map<string, NodeAddresses>()
+    const [enough, routers] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const onProvider = (provider: PeerInfo): void => {
+      const id = provider.id.toString()
+      if (found.size < count && !found.get(id)?.addresses.length)
+        found.set(id, { id, addresses: provider.multiaddrs.map(withoutPeerId) })
+      if (found.size === count) enough.resolve()
+    }
+    const ended = new AbortController()
+    const lookup = AbortSignal.any([signal, ended.signal])
+    const events = { onProvider, onRouterFailed: () => undefined, onRoutersEnded: routers.resolve }
+    const all = Promise.all([this.#providers.find(cid, events, lookup), routers.promise])
+    await Promise.race([all, enough.promise, pause(FIND_TIMEOUT_MS, lookup)])
+    ended.abort()
+    signal.throwIfAborted()
+    return [...found.values()]
   }
 
   getNameRecords(name: string, signal: AbortSignal): Promise<Uint8Array[]> {

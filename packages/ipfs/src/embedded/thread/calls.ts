@@ -4,6 +4,7 @@
  */
 
 import type { BlockCopies, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
+import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
 import type { EmbeddedNode, NodePinOptions } from '../node.ts'
 import type { Handler, ServedCall } from './channel.ts'
@@ -29,6 +30,13 @@ export const directCalls = {
   disks: async ({ node }) => node.disks(),
   getNameRecords: ({ node, signal }, name: string) => node.getNameRecords(name, signal),
   putNameRecord: ({ node, signal }, name: string, record: Uint8Array) => node.putNameRecord(name, record, signal),
+  describeNode: ({ node }, id: PeerIdString) => node.network.directory.describe(id),
+  connections: ({ node }) => node.network.directory.connections(),
+  connectNode: ({ node, signal }, target: NodeAddresses) => node.network.directory.connect(target, signal),
+  traffic: async ({ node }) => node.network.traffic.read(),
+  findProviders: ({ node, signal }, cid: CidString, count: number) => node.findProviders(cid, count, signal),
+  provide: ({ node, signal }, cid: CidString, isRecursive: boolean) => node.provide(cid, isRecursive, signal),
+  countBlocks: ({ node, signal }) => node.countBlocks(signal),
   publicStatus: async ({ node }) => node.publicStatus(),
   swarmPeers: async ({ node }) => node.swarmPeers()
 } satisfies Record<string, Row>

@@ -48,8 +48,10 @@ const modeLetters: { readonly [letter: string]: PinMode | undefined } = { r: 're
 export function createEmbeddedConnector({ logger, limits: given, ...init }: EmbeddedConnectorInit): IpfsConnector {
   const limits = { ...DEFAULT_LIMITS, ...given }
   const thread = new NodeThread(init, logger, limits.ipfsRequestTimeoutMs)
+  const direct = directMethods(thread)
   const connector: IpfsConnector & EmbeddedFeatures = {
-    ...directMethods(thread),
+    ...direct,
+    network: direct,
     get embedded() {
       return connector
     },

@@ -39,6 +39,7 @@ import { pinCommands } from './pin-commands.ts'
 import { pinListCommands } from './pin-lists.ts'
 import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
 import { repoCommands } from './repo-commands.ts'
+import { routingCommands } from './routing-commands.ts'
 import { type ChooseCommand, sharedNames } from './shared-names.ts'
 import { versionCommand } from './version-command.ts'
 
@@ -76,6 +77,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
           ...objectCommands(parts),
           ...cidCommands,
           ...networkCommands(parts),
+          ...(names && routingCommands(names, parts.connector)),
           ...ofNames
         }
       : kuboCommands(parts.peer, forwarder)
