@@ -41,7 +41,8 @@ const forEndpoints = [
   'datacenters/(http-datacenters|pass-on|mirrors/mirrors-metric)',
   'api/backup/names',
   'pins/requests/pin-request',
-  'state/(ops|recent-list)'
+  'names/own/(labels|messages)',
+  'state/(ops|recent-list|stored-name)'
 ]
 
 /** The packages that the sources of each package may import. */

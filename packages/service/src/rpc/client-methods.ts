@@ -3,7 +3,7 @@
 import { backupLimits, maxTrashCids, rebalanceSteps, versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { stream, unary } from './method.ts'
-import { announcement, bytes, keyFile, ownName, savedName } from './name-schemas.ts'
+import { announcement, bytes, ownName, savedName } from './name-schemas.ts'
 import {
   cid,
   contentState,
@@ -193,7 +193,7 @@ export const clientMethods = {
     ),
     rename: unary('Names.rename', 'member', { which, label }, ownName),
     remove: unary('Names.remove', 'member', { which }, ownName),
-    importKey: unary('Names.importKey', 'member', { label, key: keyFile }, ownName),
+    importKey: unary('Names.importKey', 'member', { label, key: bytes }, ownName),
     sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
     publicKey: unary('Names.publicKey', 'member', { which }, bytes),
     restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),

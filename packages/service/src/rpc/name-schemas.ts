@@ -11,8 +11,6 @@ export const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array
 const settings = { value: z.string(), ttlMs: z.number(), lifetimeMs: z.number() }
 const publication = z.object({ ...settings, sequence, publishedMs: count, expiresAtMs: count })
 
-export const keyFile = bytes
-
 export const ownName = z.object({
   label: z.string(),
   id,
