@@ -17,6 +17,20 @@ export interface AddSource {
   readonly type?: 'file' | 'directory' | 'symlink'
   /** The bytes of a file, or the target of a symlink. A directory has no content. An iterable is read once, when it is sent. */
   readonly content?: AddContent
+  /** The mode as `stat` returns it. It is stored with `preserveMode`. */
+  readonly mode?: number
+  /** Seconds since 1970, and their fraction. They are stored with `preserveMtime`. */
+  readonly mtime?: number
+  readonly mtimeNsecs?: number
+}
+
+/** The mode and the time follow the name of the form field, as Kubo reads them. */
+function fieldName({ mode, mtime, mtimeNsecs = 0 }: AddSource): string {
+  if (mode === undefined && mtime === undefined) return 'file'
+  // Go keeps setuid, setgid and the sticky bit in the bits 23, 22 and 20.
+  const inGo = mode === undefined ? 0 : (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
+  // An empty `mtime` stands for none. Without it, the time would be 0.
+  return `file?mode=0${inGo.toString(8)}&mtime=${mtime === undefined ? '' : Math.floor(mtime)}&mtime-nsecs=${Math.floor(mtimeNsecs)}`
 }
 
 const contentTypes = {
@@ -78,11 +92,12 @@ export async function* encodeMultipart(
   }
   // The next of these sources may take any time, so nothing waits for it.
   const maxBytes = Symbol.asyncIterator in sources ? 0 : GATHERED_BYTES
-  for await (const { path, type = 'file', content } of sources) {
+  for await (const source of sources) {
+    const { path, type = 'file', content } = source
     const fileName = escapePath(path)
     gather(
       encoder.encode(
-        `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename="${fileName}"\r\n` +
+        `--${boundary}\r\nContent-Disposition: form-data; name="${fieldName(source)}"; filename="${fileName}"\r\n` +
           `Content-Type: ${contentTypes[type]}\r\n\r\n`
       )
     )

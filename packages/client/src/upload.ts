@@ -3,7 +3,7 @@
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
 import type { AddOptions } from './api/add-options.ts'
-import { addDefaultsOf } from './api/add-options.ts'
+import { addDefaultsOf, usesRawLeaves } from './api/add-options.ts'
 import type { AddAnswer, Route } from './api/route.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'
@@ -26,8 +26,7 @@ export async function* upload<Params>(
     sentBytes += bytes
     options.onUpload?.(sentBytes)
   }
-  const defaults = addDefaultsOf(add.profile)
-  const query: AddOptions = { ...defaults, rawLeaves: defaults.rawLeaves || add.cidVersion === 1, ...add }
+  const query: AddOptions = { ...addDefaultsOf(add.profile), rawLeaves: usesRawLeaves(add), ...add }
   const exchange = await send.exchange(route, params, query, options, {
     contentType: `multipart/form-data; boundary=${boundary}`,
     stream: encodeMultipart(sources, boundary, onContent)

@@ -27,6 +27,8 @@ export interface WalkOptions {
   readonly recursive: boolean
   /** Include names that begin with a dot. Paths on the command line are always included. */
   readonly hidden: boolean
+  /** Send the mode and the time of each entry, which costs a system call. */
+  readonly withStats?: boolean
   readonly signal: AbortSignal
 }
 
@@ -144,11 +146,24 @@ export function* openSources(paths: readonly string[], options: WalkOptions): Ge
     else if (isOpenFile(top)) yield { path: nameOf(top), content: read(top) }
     else {
       for (const { path, name, kind } of walk(top, options)) {
-        if (kind.isFile()) yield { path: name, content: small.read(path) ?? read(path) }
-        else if (kind.isDirectory()) yield { path: name, type: 'directory' }
-        else yield { path: name, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
+        const entry = options.withStats === true ? { path: name, ...statOf(path) } : { path: name }
+        if (kind.isFile()) yield { ...entry, content: small.read(path) ?? read(path) }
+        else if (kind.isDirectory()) yield { ...entry, type: 'directory' }
+        else yield { ...entry, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
     }
+  }
+}
+
+function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> {
+  try {
+    const { mode, mtimeNs } = lstatSync(onDisk(path), { bigint: true })
+    const second = 1_000_000_000n
+    // The fraction is positive also before 1970.
+    const fraction = ((mtimeNs % second) + second) % second
+    return { mode: Number(mode), mtime: Number((mtimeNs - fraction) / second), mtimeNsecs: Number(fraction) }
+  } catch (error) {
+    throw readError(path, error)
   }
 }
 

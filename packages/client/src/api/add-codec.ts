@@ -7,7 +7,9 @@ const shortfall = {
   /** The number of peers that should hold a copy. */
   wanted: s.integer,
   /** One sentence for each peer that has no copy; for a few of them if there are many. */
-  causes: s.strings()
+  causes: s.strings(),
+  /** The minimum number of copies, only if there are fewer. */
+  minimum: s.optional(s.integer)
 }
 /** The copies that added content lacks. */
 export interface Shortfall extends s.Shape<typeof shortfall> {}

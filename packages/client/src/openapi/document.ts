@@ -24,6 +24,16 @@ const ofType = (type: string, ...names: string[]) => Object.fromEntries(names.ma
 /** The parameters that are not text, in the queries that `queryOf` has not made. */
 const parameterTypes: Readonly<Record<string, string>> = {
   ...ofType('integer', 'replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'),
+  ...ofType(
+    'integer',
+    'inline-limit',
+    'max-file-links',
+    'max-directory-links',
+    'max-hamt-fanout',
+    'mtime',
+    'mtime-nsecs'
+  ),
+  ...ofType('boolean', 'only-hash', 'inline', 'empty-dirs', 'preserve-mode', 'preserve-mtime'),
   ...ofType('boolean', 'all', 'collect-unknown', 'local', 'protected'),
   ...ofType('boolean', 'raw-leaves', 'wrap-with-directory', 'progress', 'stream-channels', 'no-pin', 'shard')
 }

@@ -6,8 +6,11 @@ import {
   addDefaultsOf,
   addedOutputCodec,
   addedOutputsCodec,
-  describeShortfall
+  BadRequestError,
+  describeShortfall,
+  usesRawLeaves
 } from '@quorate/client'
+import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
@@ -18,6 +21,22 @@ import { type ProgressBar, showLines, showProgress } from '../progress.ts'
 import { measureSources, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
+
+/** Peers up to release 0.9 refuse a request with one of these. */
+const newerFlags: Record<string, Options> = {
+  'only-hash': { type: 'boolean', describe: 'Only compute the CIDs. Nothing is stored or pinned' },
+  inline: { type: 'boolean', describe: 'Put small blocks into their CIDs' },
+  'inline-limit': { type: 'string', describe: 'With --inline: the largest such block, up to 128 bytes. Default: 32' },
+  'max-file-links': { type: 'string', describe: 'Links of a node in a file. Without a profile: 174' },
+  'max-directory-links': { type: 'string', describe: 'Shard the directories that have more entries' },
+  'max-hamt-fanout': { type: 'string', describe: 'Links of a shard of a directory. Default: 256' },
+  'empty-dirs': { type: 'boolean', describe: 'Include empty directories, unless it is --empty-dirs=false' },
+  'preserve-mode': { type: 'boolean', describe: 'Store the permissions of each file and directory' },
+  'preserve-mtime': { type: 'boolean', describe: 'Store the modification time of each entry' },
+  mode: { type: 'string', describe: 'Store these octal permissions, such as 644, with all entries' },
+  mtime: { type: 'string', describe: 'Store this modification time, in seconds since 1970, with all entries' },
+  'mtime-nsecs': { type: 'string', describe: 'With --mtime: its nanoseconds' }
+}
 
 /** Converts the arguments to options of the API. @throws {CtlError} */
 function readAddFlags(args: Arguments): Partial<AddOptions> {
@@ -32,8 +51,10 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   const layout = args.choice('layout', ['balanced', 'trickle'], 'balanced')
   const wrapWithDirectory = args.flag('wrap-with-directory') || args.operands.length > 1
   if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
+  const newer = readNewerFlags(args)
   return {
     ...readPinFlags(args),
+    ...newer,
     layout,
     profile,
     chunker: args.text('chunker') || defaults.chunker,
@@ -44,10 +65,32 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
     hidden: args.flag('hidden'),
     wrapWithDirectory,
     cidVersion,
-    rawLeaves: args.flag('raw-leaves') || defaults.rawLeaves || cidVersion > 0,
+    rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...newer, profile, cidVersion }),
     streamChannels: !args.flag('no-stream'),
     noPin: args.flag('no-pin'),
     ...(args.flag('shard') ? { shard: true, shardSizeBytes: args.integer('shard-size') } : {})
+  }
+}
+
+/** Options that were not given are undefined. */
+function readNewerFlags(args: Arguments): Partial<AddOptions> {
+  const flag = (name: string) => (args.has(name) ? args.flag(name) : undefined)
+  const integer = (name: string) => (args.has(name) ? args.integer(name) : undefined)
+  const mode = args.text('mode')
+  if (!/^0?[0-7]{0,3}$/.test(mode)) throw new CtlError(`option --mode must be an octal number up to 777, not ${mode}`)
+  return {
+    onlyHash: flag('only-hash'),
+    inline: flag('inline'),
+    inlineLimitBytes: integer('inline-limit'),
+    maxFileLinks: integer('max-file-links'),
+    maxDirectoryLinks: integer('max-directory-links'),
+    maxHamtFanout: integer('max-hamt-fanout'),
+    emptyDirs: flag('empty-dirs'),
+    preserveMode: flag('preserve-mode'),
+    preserveMtime: flag('preserve-mtime'),
+    fileMode: mode === '' ? undefined : Number.parseInt(mode, 8),
+    mtime: integer('mtime'),
+    mtimeNsecs: integer('mtime-nsecs')
   }
 }
 
@@ -80,6 +123,7 @@ export const add: Command = {
       default: defaultHash,
       describe: 'Hash function. All except sha2-256 imply --cid-version 1'
     },
+    ...newerFlags,
     shard: {
       type: 'boolean',
       describe: 'Spread the content over several peers, because it is too large for one. Needs --replication-max'
@@ -96,9 +140,11 @@ export const add: Command = {
     const options = readAddFlags(args)
     const waits = args.flag('wait')
     const timeoutMs = readWaitTimeout(args)
-    if (waits && options.noPin === true)
-      throw new CtlError('--wait cannot be combined with --no-pin, because there is no pin to wait for')
-    const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), signal: context.signal }
+    const unpinned = ['no-pin', 'only-hash'].find((name) => args.flag(name))
+    if (waits && unpinned !== undefined)
+      throw new CtlError(`--wait cannot be combined with --${unpinned}, because there is no pin to wait for`)
+    const withStats = args.flag('preserve-mode') || args.flag('preserve-mtime')
+    const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), withStats, signal: context.signal }
     // All sources are checked before the upload starts, so that a missing path does not leave an incomplete upload.
     const totalBytes = await measureSources(args.operands, walk, showsProgress(args))
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
@@ -109,6 +155,12 @@ export const add: Command = {
         onUpload: (sentBytes) => bar?.update(sentBytes)
       })
       root = await printOutputs(args, context, outputs, bar)
+    } catch (cause) {
+      if (!(cause instanceof BadRequestError && cause.message.startsWith('format parameter is invalid'))) throw cause
+      const given = Object.keys(newerFlags)
+        .filter((name) => args.has(name))
+        .map((name) => `--${name}`)
+      throw new CtlError(`the peer is too old for ${given.join(', ')}, and has added nothing. Upgrade it`, { cause })
     } finally {
       bar?.clear()
     }

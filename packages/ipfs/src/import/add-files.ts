@@ -68,7 +68,7 @@ export async function* addFiles({
         await queue.push(step.value.block)
       } else {
         const { output } = step.value
-        if (isTopEntry(output, options)) top.add(output.cid!)
+        if (isTopEntry(output)) top.add(output.cid!)
         if (top.size > MAX_TOP_ENTRIES) {
           throw new AddError(
             'unacceptable-content',

@@ -87,15 +87,13 @@ function assertNotTooLarge(bytes: number): void {
   )
 }
 
-/** Yields one empty chunk for an empty file, because the library needs at least one. */
+/** Yields no chunk for an empty file. */
 function bySize(chunkBytes: number): Chunker {
   async function* cut(content: AsyncIterable<Uint8Array>) {
-    let isEmpty = true
     const parts: Uint8Array[] = []
     let missing = chunkBytes
     for await (let piece of content) {
       while (piece.length >= missing) {
-        isEmpty = false
         yield [...parts.splice(0), piece.subarray(0, missing)]
         piece = piece.subarray(missing)
         missing = chunkBytes
@@ -103,20 +101,14 @@ function bySize(chunkBytes: number): Chunker {
       if (piece.length > 0) parts.push(piece)
       missing -= piece.length
     }
-    if (isEmpty || parts.length > 0) yield parts
+    if (parts.length > 0) yield parts
   }
   return { minBytes: chunkBytes, cut }
 }
 
-/** Also yields one empty chunk for an empty file. */
 function byContent(min: number, average: number, max: number): Chunker {
   async function* cut(content: AsyncIterable<Uint8Array>) {
-    let isEmpty = true
-    for await (const piece of cutByContent(content, min, average, max)) {
-      isEmpty = false
-      yield [new Uint8Array(piece)]
-    }
-    if (isEmpty) yield []
+    for await (const piece of cutByContent(content, min, average, max)) yield [new Uint8Array(piece)]
   }
   return { minBytes: min, cut }
 }

@@ -1,19 +1,29 @@
 /**
- * Encodes the dag-pb nodes that make up most of an upload: chunks of files, directories, and their shards. Fields are built as
+ * Encodes the dag-pb nodes of an upload: files and their chunks, symbolic links, directories, and their shards. Fields are built as
  * strings with one byte in each character, which is quicker than many small buffers.
  *
  * @see https://ipld.io/specs/codecs/dag-pb/spec/ and https://specs.ipfs.tech/unixfs/ for the fields
  */
 
 import { bytesOfName } from '@quorate/base/byte-names'
+import type { FileStat } from '../types.ts'
 
 /** The tags of protobuf: the fields of a node, of a link, and of the UnixFS data in a node. */
 const NODE = { data: 0x0a, link: 0x12 } as const
 const LINK = { hash: 0x0a, name: 0x12, dagBytes: 0x18 } as const
-const UNIXFS = { type: 0x08, content: 0x12, fileSize: 0x18, hashType: 0x28, fanout: 0x30 } as const
+const UNIXFS = {
+  type: 0x08,
+  content: 0x12,
+  fileSize: 0x18,
+  partSize: 0x20,
+  hashType: 0x28,
+  fanout: 0x30,
+  mode: 0x38,
+  mtime: 0x42
+} as const
+const TIME = { seconds: 0x08, nanoseconds: 0x15 } as const
 const TYPES = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 } as const
 const MURMUR3_X64_64 = 0x22
-const FANOUT = 256
 
 /** A chunk of a file, in the pieces in which it has arrived. */
 export type Chunk = readonly Uint8Array[]
@@ -28,14 +38,20 @@ export interface NamedNode {
   readonly dagBytes: number
 }
 
+/** A child of a node in a file. */
+export interface FilePart extends NamedNode {
+  /** The length of the content below it. */
+  readonly fileBytes: number
+}
+
 /** The bytes of a name, with one byte in each character. */
 export const utf8Of = (text: string): string => (/^[ -~]*$/.test(text) ? text : bytesOfName(text).toString('latin1'))
 
 /** Returns a node that contains a copy of the chunk. */
-export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file'): Uint8Array {
+export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file', stat?: FileStat): Uint8Array {
   const length = lengthOf(chunk)
   const before = field(UNIXFS.type, TYPES[type]) + (length > 0 ? field(UNIXFS.content, length) : '')
-  const after = field(UNIXFS.fileSize, length)
+  const after = field(UNIXFS.fileSize, length) + statFields(stat, 'file')
   const head = field(NODE.data, before.length + length + after.length) + before
   const node = Buffer.allocUnsafe(head.length + length + after.length)
   let at = node.write(head, 'latin1')
@@ -47,20 +63,53 @@ export function encodeLeaf(chunk: Chunk, type: 'raw' | 'file'): Uint8Array {
   return node
 }
 
-/** @param entries - sorted by the UTF-8 of their names */
-export const encodeDirectory = (entries: readonly NamedNode[]): Uint8Array =>
-  encodeNode(entries, field(UNIXFS.type, TYPES.directory))
+export function encodeFile(parts: readonly FilePart[], fileBytes: number, stat?: FileStat): Uint8Array {
+  const sizes = parts.map((part) => field(UNIXFS.partSize, part.fileBytes)).join('')
+  const data = field(UNIXFS.type, TYPES.file) + field(UNIXFS.fileSize, fileBytes) + sizes
+  return encodeNode(parts, data + statFields(stat, 'file'))
+}
 
-export const encodeSymlink = (target: Buffer): Uint8Array =>
-  encodeNode([], field(UNIXFS.type, TYPES.symlink) + bytesField(UNIXFS.content, target.toString('latin1')))
+/** @param entries - sorted by the UTF-8 of their names */
+export const encodeDirectory = (entries: readonly NamedNode[], stat?: FileStat): Uint8Array =>
+  encodeNode(entries, field(UNIXFS.type, TYPES.directory) + statFields(stat, 'directory'))
+
+export function encodeSymlink(target: Buffer, stat?: FileStat): Uint8Array {
+  const data = field(UNIXFS.type, TYPES.symlink) + bytesField(UNIXFS.content, target.toString('latin1'))
+  return encodeNode([], data + statFields(stat, 'symlink'))
+}
 
 /** @param slots - those of the links, in ascending order */
-export function encodeShard(links: readonly NamedNode[], slots: readonly number[]): Uint8Array {
+export function encodeShard(
+  links: readonly NamedNode[],
+  slots: readonly number[],
+  fanout: number,
+  stat?: FileStat
+): Uint8Array {
   // A big-endian number without leading zeros, with a bit for each slot.
   const bits = new Array<number>((slots.at(-1)! >> 3) + 1).fill(0)
   for (const slot of slots) bits[bits.length - 1 - (slot >> 3)]! |= 1 << (slot & 7)
   const data = field(UNIXFS.type, TYPES.shard) + bytesField(UNIXFS.content, String.fromCharCode(...bits))
-  return encodeNode(links, data + field(UNIXFS.hashType, MURMUR3_X64_64) + field(UNIXFS.fanout, FANOUT))
+  const shape = field(UNIXFS.hashType, MURMUR3_X64_64) + field(UNIXFS.fanout, fanout)
+  return encodeNode(links, data + shape + statFields(stat, 'directory'))
+}
+
+/** As in Kubo, a symbolic link has no mode, and only a directory can have one without any permission. */
+function statFields(stat: FileStat | undefined, type: 'file' | 'directory' | 'symlink'): string {
+  if (stat === undefined) return ''
+  const { mode = 0, mtime, mtimeNsecs = 0 } = stat
+  // Go keeps setuid, setgid and the sticky bit in the bits 23, 22 and 20.
+  const permissions = (mode & 0o777) | ((mode >>> 12) & 0o6000) | ((mode >>> 11) & 0o1000)
+  const hasMode = type === 'directory' ? mode !== 0 : type === 'file' && permissions !== 0
+  const modeField = hasMode ? field(UNIXFS.mode, permissions) : ''
+  if (mtime === undefined) return modeField
+  // A negative number is written as its complement in 64 bits, which `field` cannot hold.
+  let time = String.fromCharCode(TIME.seconds)
+  let rest = BigInt.asUintN(64, BigInt(mtime))
+  for (; rest >= 0x80n; rest >>= 7n) time += String.fromCharCode(0x80 + Number(rest & 0x7fn))
+  time += String.fromCharCode(Number(rest))
+  if (mtimeNsecs > 0)
+    time += String.fromCharCode(TIME.nanoseconds, ...[0, 8, 16, 24].map((shift) => (mtimeNsecs >>> shift) & 0xff))
+  return modeField + bytesField(UNIXFS.mtime, time)
 }
 
 function encodeNode(entries: readonly NamedNode[], data: string): Uint8Array {

@@ -3,6 +3,7 @@
  */
 
 import { packCid } from '../dag/cids.ts'
+import type { FileStat } from '../types.ts'
 import { type NamedNode, utf8Of } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 import type { DagNode } from './unixfs.ts'
@@ -13,9 +14,15 @@ const MAX_ENTRIES = 1_000_000
 type FileEntry = Omit<NamedNode, 'name'>
 
 /** Creates the DAG node of one directory, and yields events meanwhile. */
-type MakeDirectory<T> = (entries: readonly NamedNode[], path: string) => AsyncGenerator<T, DagNode>
+type MakeDirectory<T> = (
+  entries: readonly NamedNode[],
+  path: string,
+  stat: FileStat | undefined
+) => AsyncGenerator<T, DagNode>
 
 export class Directory {
+  /** What the client has sent with it. */
+  stat: FileStat | undefined
   readonly #entries = new Map<string, FileEntry | Directory>()
   /** Number of files and directories that were added through this directory, at any depth. */
   #count = 0
@@ -59,14 +66,16 @@ export class Directory {
   /**
    * Creates the DAG nodes of this directory and all directories below it, children before parents, sorted by name. It uses its own stack, because
    * with nested generators the cost of each step would grow with the depth of the path.
+   *
+   * @param keepsEmpty - false leaves out the directories below this one that have no entry
    */
-  async *make<T>(path: string, make: MakeDirectory<T>): AsyncGenerator<T, DagNode> {
+  async *make<T>(path: string, make: MakeDirectory<T>, keepsEmpty: boolean): AsyncGenerator<T, DagNode> {
     const open = [this.#open('', path)]
     for (;;) {
       const current = open.at(-1) as OpenDirectory
       const next = current.rest.next()
       if (next.done === true) {
-        const node = yield* make(current.made, current.path)
+        const node = yield* make(current.made, current.path, current.stat)
         open.pop()
         const parent = open.at(-1)
         if (parent === undefined) return node
@@ -74,14 +83,15 @@ export class Directory {
         continue
       }
       const [name, entry] = next.value
-      if (entry instanceof Directory)
+      if (!(entry instanceof Directory))
+        current.made.push({ name, packedCid: entry.packedCid, dagBytes: entry.dagBytes })
+      else if (keepsEmpty || entry.#entries.size > 0)
         open.push(entry.#open(name, current.path === '' ? name : `${current.path}/${name}`))
-      else current.made.push({ name, packedCid: entry.packedCid, dagBytes: entry.dagBytes })
     }
   }
 
   #open(name: string, path: string): OpenDirectory {
-    return { name, path, rest: sortedByName(this.#entries).values(), made: [] }
+    return { name, path, stat: this.stat, rest: sortedByName(this.#entries).values(), made: [] }
   }
 }
 
@@ -89,6 +99,7 @@ export class Directory {
 interface OpenDirectory {
   readonly name: string
   readonly path: string
+  readonly stat: FileStat | undefined
   readonly rest: Iterator<readonly [string, FileEntry | Directory]>
   readonly made: NamedNode[]
 }

@@ -9,7 +9,7 @@ import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
 import { cidText } from '../dag/cid-text.ts'
-import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
+import type { AddEntry, CidString, FileStat, ImportOptions, ImportOutput, ImportPlace } from '../types.ts'
 import { importCar } from './car.ts'
 import type { NamedNode } from './dag-pb.ts'
 import { Directory } from './directory.ts'
@@ -29,6 +29,7 @@ export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: Imp
 
 /**
  * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
+ * As in Kubo, a directory without a name contains all entries that follow it. Kubo's Go client sends each folder in this way.
  * @throws {AddError} `invalid-parameter` before anything is read, `invalid-content` if the upload cannot be encoded
  */
 export function importFiles(
@@ -40,10 +41,7 @@ export function importFiles(
 }
 
 /** Whether an output is a tree of its own, and not a part of another one. */
-export const isTopEntry = (
-  { name, cid }: ImportOutput,
-  { format, wrapWithDirectory }: Pick<ImportOptions, 'format' | 'wrapWithDirectory'>
-): boolean => cid !== undefined && !wrapWithDirectory && (format === 'car' || !name.includes('/'))
+export const isTopEntry = ({ cid, place }: ImportOutput): boolean => cid !== undefined && (place?.isTop ?? true)
 
 class Importer {
   readonly #options: ImportOptions
@@ -51,7 +49,9 @@ class Importer {
   readonly #writer: UnixfsWriter
   /** The number of files and directories that were begun. */
   #steps = 0
-  /** Without `wrapWithDirectory`, each top-level entry is a separate tree. It is completed before the next one starts. */
+  /** Whether all further entries belong to one directory without a name. */
+  #isWrapped: boolean
+  /** Unless they are wrapped, each top-level entry is a separate tree. It is completed before the next one starts. */
   #tree: { readonly name: string; readonly directory: Directory } | undefined
   /** Of the last top-level entry that is complete. */
   #root: DagNode | undefined
@@ -59,6 +59,7 @@ class Importer {
   constructor(options: ImportOptions, signal: AbortSignal | undefined) {
     this.#options = options
     this.#signal = signal
+    this.#isWrapped = options.wrapWithDirectory
     this.#writer = new UnixfsWriter(options)
   }
 
@@ -74,14 +75,18 @@ class Importer {
       const top = importer.#takeTop(path)
       if (importer.#tree !== undefined && importer.#tree.name !== top) yield* importer.#finishTree()
       if (entry.type === 'directory') {
-        importer.#treeOf(top).directoryAt(path)
+        const directory = importer.#treeOf(top).directoryAt(path)
+        if (path.length > 0 || !importer.#isWrapped) directory.stat = entry.stat
+        importer.#isWrapped ||= top === ''
         if (entry.bytes === undefined) await importer.#discard(entry)
         continue
       }
-      const small = importer.#smallFile(entry)
+      const isTop = path.length === 0 && !importer.#isWrapped
+      const place = { isDirectory: false, isTop, topStat: isTop ? entry.stat : importer.#tree?.directory.stat }
+      const small = importer.#smallFile(entry, place)
       for (const event of small?.events ?? []) yield event
-      const node = small?.node ?? (yield* importer.#streamed(entry))
-      yield { output: outputOf(entry.path, node, small?.cid) }
+      const node = small?.node ?? (yield* importer.#streamed(entry, place))
+      yield { output: outputOf(entry.path, node, place, small?.cid) }
       importer.#addFile(entry, top, path, node)
     }
     if (options.wrapWithDirectory || importer.#tree !== undefined) yield* importer.#finishTree()
@@ -91,7 +96,7 @@ class Importer {
 
   /** Removes the name of the tree from a path, and returns it. */
   #takeTop(path: string[]): string {
-    return this.#options.wrapWithDirectory ? '' : (path.shift() ?? '')
+    return this.#isWrapped ? '' : (path.shift() ?? '')
   }
 
   #treeOf(name: string): Directory {
@@ -102,9 +107,17 @@ class Importer {
   #addFile(entry: AddEntry, top: string, path: string[], node: DagNode): void {
     if (path.length > 0) this.#treeOf(top).addFile(path, node)
     // A file without a name gets its CID as its name, as in Kubo.
-    else if (this.#options.wrapWithDirectory) this.#treeOf('').addFile([node.cid.toString()], node)
+    else if (this.#isWrapped) this.#treeOf('').addFile([node.cid.toString()], node)
     else if (this.#tree === undefined) this.#root = node
     else throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
+  }
+
+  /** What is stored with an entry. An option has priority over what the client has sent. */
+  #statOf(sent: FileStat | undefined): FileStat | undefined {
+    const { fileMode, mtime, preserveMode, preserveMtime } = this.#options
+    const mode = fileMode || (preserveMode === true ? sent?.mode : undefined)
+    const time = mtime ? this.#options : preserveMtime === true ? sent : undefined
+    return mode || time ? { mode, mtime: time?.mtime, mtimeNsecs: time?.mtimeNsecs } : undefined
   }
 
   async #discard({ content }: AddEntry): Promise<void> {
@@ -112,31 +125,36 @@ class Importer {
   }
 
   /** Undefined unless the entry is a file of one block that is in memory. It is no generator, because that costs more than such a file. */
-  #smallFile({ type, path, bytes }: AddEntry) {
+  #smallFile({ type, path, bytes, stat }: AddEntry, place: ImportPlace) {
     if (type !== 'file' || bytes === undefined) return undefined
-    const small = this.#writer.smallFile(bytes)
+    const small = this.#writer.smallFile(bytes, this.#statOf(stat))
     if (small === undefined) return undefined
     const { node, block } = small
     const events: ImportEvent[] = [{ block }]
-    if (this.#options.progress && bytes.length > 0) events.push({ output: progressOf(path, bytes.length) })
+    if (this.#options.progress && bytes.length > 0) events.push({ output: progressOf(path, bytes.length, place) })
     return { node, events, cid: block.cid }
   }
 
-  #streamed(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
+  #streamed(entry: AddEntry, place: ImportPlace): AsyncGenerator<ImportEvent, DagNode> {
     if (entry.type !== 'file') return this.#symlink(entry)
     return handOff<ImportEvent, DagNode>(async (emit) => {
       let bytes = 0
       let reportedBytes = 0
       const report = async () => {
         reportedBytes = bytes
-        await emit({ output: progressOf(entry.path, bytes) })
+        await emit({ output: progressOf(entry.path, bytes, place) })
       }
       const onRead = (readBytes: number) => {
         bytes = readBytes
         // Not awaited, because this callback is synchronous. The next block is awaited.
         if (this.#options.progress && bytes - reportedBytes >= PROGRESS_BYTES) report().catch(() => undefined)
       }
-      const node = await this.#writer.file(this.#abortable(entry.content), (block) => emit({ block }), onRead)
+      const node = await this.#writer.file(
+        this.#abortable(entry.content),
+        (block) => emit({ block }),
+        onRead,
+        this.#statOf(entry.stat)
+      )
       if (this.#options.progress && bytes !== reportedBytes) await report()
       return node
     })
@@ -151,7 +169,7 @@ class Importer {
         throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
       parts.push(part)
     }
-    const { node, block } = this.#writer.symlink(Buffer.concat(parts))
+    const { node, block } = this.#writer.symlink(Buffer.concat(parts), this.#statOf(entry.stat))
     yield { block }
     return node
   }
@@ -159,20 +177,28 @@ class Importer {
   /** Without a tree, this makes an empty directory. */
   async *#finishTree(): AsyncGenerator<ImportEvent> {
     const name = this.#tree?.name ?? ''
-    this.#root = yield* this.#treeOf(name).make<ImportEvent>(name, (entries, path) => this.#directory(entries, path))
+    const top = this.#treeOf(name)
+    const make = (entries: readonly NamedNode[], path: string, stat: FileStat | undefined) =>
+      this.#directory(entries, path, this.#statOf(stat), { isDirectory: true, isTop: path === name, topStat: top.stat })
+    this.#root = yield* top.make<ImportEvent>(name, make, this.#options.emptyDirs ?? true)
     this.#tree = undefined
   }
 
-  async *#directory(entries: readonly NamedNode[], path: string): AsyncGenerator<ImportEvent, DagNode> {
+  async *#directory(
+    entries: readonly NamedNode[],
+    path: string,
+    stat: FileStat | undefined,
+    place: ImportPlace
+  ): AsyncGenerator<ImportEvent, DagNode> {
     if (this.#mustGiveWay(entries.length)) await this.#giveWay()
-    const flat = this.#writer.flatDirectory(entries)
+    const flat = this.#writer.flatDirectory(entries, stat)
     if (flat !== undefined) yield { block: flat.block }
     const node =
       flat?.node ??
       (yield* handOff<ImportEvent, DagNode>((emit) =>
-        this.#writer.shardedDirectory(entries, (block) => emit({ block }), this.#signal)
+        this.#writer.shardedDirectory(entries, (block) => emit({ block }), this.#signal, stat)
       ))
-    yield { output: outputOf(path, node) }
+    yield { output: outputOf(path, node, place) }
     return node
   }
 
@@ -195,10 +221,16 @@ class Importer {
   }
 }
 
-const progressOf = (name: string, bytes: number): ImportOutput => ({ name, cid: undefined, bytes, size: 0 })
+const progressOf = (name: string, bytes: number, place: ImportPlace): ImportOutput => ({
+  name,
+  cid: undefined,
+  bytes,
+  size: 0,
+  place
+})
 
-function outputOf(name: string, node: DagNode, cid = cidText(node.cid)): ImportOutput {
-  return { name, cid, bytes: 0, size: node.dagBytes }
+function outputOf(name: string, node: DagNode, place: ImportPlace, cid = cidText(node.cid)): ImportOutput {
+  return { name, cid, bytes: 0, size: node.dagBytes, place }
 }
 
 /** @throws {AddError} if the path contains `..` or is too deep */

@@ -3,8 +3,6 @@
  * an insertion changes only the chunks near it. The fingerprint is the polynomial of these bytes over GF(2), modulo an irreducible polynomial.
  * The polynomial, the window and the initial value must be the same as in Kubo, otherwise the CIDs differ. Called by `chunker.ts`.
  *
- * The Rabin chunker of `ipfs-unixfs-importer` creates other chunks than Kubo (decision 0015).
- *
  * @see https://github.com/whyrusleeping/chunker, which Kubo uses
  */
 

@@ -1,5 +1,5 @@
 /**
- * Spreads the entries of a large directory over a tree of blocks (a HAMT), as Kubo does. Each level uses the next byte of the hash of the name. Only the
+ * Spreads the entries of a large directory over a tree of blocks (a HAMT), as Kubo does. Each level uses the next bits of the hash of the name. Only the
  * shards on the current path are in memory. Called by `unixfs.ts`.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
@@ -8,6 +8,7 @@
 import { murmur3128 } from '@multiformats/murmur3'
 import { threadTurns } from '@quorate/base'
 import { bytesOfName } from '@quorate/base/byte-names'
+import type { FileStat } from '../types.ts'
 import { encodeShard, type NamedNode } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 
@@ -18,6 +19,14 @@ const ENTRIES_PER_TURN = 256
 
 type Link = Omit<NamedNode, 'name'>
 
+interface ShardsInit {
+  /** The number of slots in a shard: a power of 2, at most 1,024. */
+  readonly fanout: number
+  /** Stored in the root. */
+  readonly stat: FileStat | undefined
+  readonly signal: AbortSignal | undefined
+}
+
 /**
  * Returns what `store` returned for the root.
  *
@@ -27,8 +36,10 @@ type Link = Omit<NamedNode, 'name'>
 export async function makeShards<Stored extends Link>(
   entries: readonly NamedNode[],
   store: (bytes: Uint8Array, links: readonly NamedNode[]) => Promise<Stored>,
-  signal: AbortSignal | undefined
+  { fanout, stat, signal }: ShardsInit
 ): Promise<Stored> {
+  const slotBits = Math.log2(fanout)
+  const labelLength = (fanout - 1).toString(16).length
   const hashes = new Uint8Array(entries.length * HASH_BYTES)
   let steps = 0
   const giveWay = async (): Promise<void> => {
@@ -40,10 +51,17 @@ export async function makeShards<Stored extends Link>(
     hashes.set((await murmur3128.encode(bytesOfName(entries[at]!.name))).subarray(0, HASH_BYTES), at * HASH_BYTES)
   }
 
+  function slotOf(member: number, depth: number): number {
+    const bit = depth * slotBits
+    const at = member * HASH_BYTES + (bit >> 3)
+    const window = (hashes[at]! << 16) | ((hashes[at + 1] ?? 0) << 8) | (hashes[at + 2] ?? 0)
+    return (window >> (24 - (bit & 7) - slotBits)) & (fanout - 1)
+  }
+
   async function shardOf(members: Iterable<number>, depth: number): Promise<Stored> {
     const slots = new Map<number, number[]>()
     for (const member of members) {
-      const slot = hashes[member * HASH_BYTES + depth]!
+      const slot = slotOf(member, depth)
       if (slots.get(slot)?.push(member) === undefined) slots.set(slot, [member])
     }
     const used = [...slots.keys()].sort((a, b) => a - b)
@@ -52,7 +70,7 @@ export async function makeShards<Stored extends Link>(
       if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
       const inSlot = slots.get(slot)!
       const first = entries[inSlot[0]!]!
-      if (inSlot.length > 1 && depth + 1 === HASH_BYTES) {
+      if (inSlot.length > 1 && (depth + 2) * slotBits > HASH_BYTES * 8) {
         const names = `"${first.name}" and "${entries[inSlot[1]!]!.name}"`
         throw new AddError(
           'unacceptable-content',
@@ -60,10 +78,10 @@ export async function makeShards<Stored extends Link>(
         )
       }
       const { packedCid, dagBytes } = inSlot.length === 1 ? first : await shardOf(inSlot, depth + 1)
-      const label = slot.toString(16).toUpperCase().padStart(2, '0')
+      const label = slot.toString(16).toUpperCase().padStart(labelLength, '0')
       links.push({ name: inSlot.length === 1 ? label + first.name : label, packedCid, dagBytes })
     }
-    return await store(encodeShard(links, used), links)
+    return await store(encodeShard(links, used, fanout, depth === 0 ? stat : undefined), links)
   }
   return await shardOf(entries.keys(), 0)
 }

@@ -1,35 +1,53 @@
 /**
- * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/) with `ipfs-unixfs-importer`, so that the CIDs are the
- * same as those of Kubo. Called by `import-files.ts` for each file and each directory. This file adds four things to the library:
- *
- * - Less memory. The library keeps the content of every leaf and the block of every node until their parent is created. `leaves.ts` and `lean` drop them.
- * - Correct directories, which `dag-pb.ts` and `shards.ts` encode. The library ignores subdirectories when it decides whether to shard a directory (Kubo
- *   shards one with 8,000 subdirectories, the library does not), and takes kilobytes of memory for each entry.
- * - Less work for small files. A file of one chunk is one leaf, which is made without the library's pipeline.
- * - More hash functions. The library supports only SHA2-256, and `rehash.ts` converts its blocks.
+ * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/), with the same CIDs as Kubo. Called by `import-files.ts`
+ * for each file and each directory. The block of a leaf has a buffer of its own that nothing reads afterwards, so it can move to the thread of the IPFS node.
  */
 
-import { type ImporterOptions, type ImportResult, importer, type WritableStorage } from 'ipfs-unixfs-importer'
-import { balanced, type FileLayout, trickle } from 'ipfs-unixfs-importer/layout'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../connector.ts'
 import { cidText } from '../dag/cid-text.ts'
-import { DAG_PB, hashFunctionNamed, packCid, SHA2_256 } from '../dag/cids.ts'
-import type { ImportOptions } from '../types.ts'
+import {
+  DAG_PB,
+  type HashFunction,
+  hashFunctionNamed,
+  IDENTITY,
+  MAX_BLOCK_BYTES,
+  packCid,
+  RAW,
+  SHA2_256
+} from '../dag/cids.ts'
+import type { FileStat, ImportOptions } from '../types.ts'
 import { type Chunker, parseChunker } from './chunker.ts'
-import { type Chunk, encodeDirectory, encodeSymlink, lengthOf, type NamedNode, utf8Of } from './dag-pb.ts'
+import {
+  type Chunk,
+  encodeDirectory,
+  encodeFile,
+  encodeLeaf,
+  encodeSymlink,
+  type FilePart,
+  lengthOf,
+  type NamedNode,
+  utf8Of
+} from './dag-pb.ts'
 import { AddError } from './errors.ts'
-import { cidOf, type LeavesInit, leaves, makeLeaf } from './leaves.ts'
-import { Rehash } from './rehash.ts'
+import { balanced, trickle } from './layouts.ts'
 import { makeShards } from './shards.ts'
 
 /** The links of a node in a file: as many to a CIDv0 as fit into 8 KiB, and the number of `unixfs-v1-2025`. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
 const MAX_CHILDREN = 174
 const MAX_CHILDREN_2025 = 1024
+/** No block has room for more, because each link and its size take at least 13 bytes. */
+const MOST_CHILDREN = Math.ceil(MAX_BLOCK_BYTES / 13)
 /** As in Kubo 0.40, a directory is sharded if its names and CIDs are longer than this. In `unixfs-v1-2025`, its whole block counts. */
 const SHARDING_THRESHOLD_BYTES = 256 * 1024
+const DEFAULT_FANOUT = 256
+/** The limits of Kubo, which reads no wider shard and no longer inline CID. */
+const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
+const MAX_INLINE_BYTES = 128
+const DEFAULT_INLINE_BYTES = 32
 
-export type UnixfsOptions = Pick<ImportOptions, 'layout' | 'chunker' | 'hash' | 'cidVersion' | 'rawLeaves' | 'profile'>
+export type UnixfsOptions = Omit<ImportOptions, 'format' | 'wrapWithDirectory' | 'progress'>
 
 export interface DagNode {
   readonly cid: CID
@@ -47,147 +65,145 @@ export interface SingleBlock {
 export type PutBlock = (block: IpfsBlock) => Promise<void>
 
 export class UnixfsWriter {
-  readonly #options: ImporterOptions
+  readonly #options: UnixfsOptions
   readonly #chunker: Chunker
-  readonly #leaves: Omit<LeavesInit, 'put'>
-  readonly #rehash: Rehash | undefined
-  readonly #is2025: boolean
+  readonly #hash: HashFunction
+  readonly #maxLinks: number
+  /** Negative if no block is inlined. */
+  readonly #inlineBytes: number
 
-  /** @throws {AddError} `invalid-parameter` for an unknown chunker or hash */
+  /** @throws {AddError} `invalid-parameter` */
   constructor(options: UnixfsOptions) {
-    const hashName = options.hash === '' ? 'sha2-256' : options.hash.toLowerCase()
-    const hash = hashFunctionNamed(hashName)
+    const hash = hashFunctionNamed(options.hash === '' ? 'sha2-256' : options.hash.toLowerCase())
     if (hash === undefined) throw new AddError('invalid-parameter', `hash function name not known: "${options.hash}"`)
-    const isDefaultHash = hash.code === SHA2_256
-    this.#rehash = isDefaultHash ? undefined : new Rehash(hash)
-    this.#is2025 = options.profile === 'unixfs-v1-2025'
-    const isBalanced = options.layout === 'balanced'
-    const layout = isBalanced ? balanced : trickle
-    // CIDv0 supports only SHA2-256. Like Kubo, this uses CIDv1 for other hashes.
-    const cidVersion = isDefaultHash ? options.cidVersion : 1
-    const leafType = isBalanced ? 'file' : 'raw'
-    this.#leaves = { cidVersion, type: options.rawLeaves ? undefined : leafType }
+    const problem = problemOf(options)
+    if (problem !== undefined) throw new AddError('invalid-parameter', problem)
+    this.#options = options
+    this.#hash = hash
     this.#chunker = parseChunker(options.chunker)
-    this.#options = {
-      cidVersion,
-      layout: lean(layout({ maxChildrenPerNode: this.#is2025 ? MAX_CHILDREN_2025 : MAX_CHILDREN })),
-      reduceSingleLeafToSelf: isBalanced,
-      // Hashing is synchronous, so more concurrency would only take more memory.
-      blockWriteConcurrency: 1,
-      fileImportConcurrency: 1
-    }
+    const usualLinks = options.profile === 'unixfs-v1-2025' ? MAX_CHILDREN_2025 : MAX_CHILDREN
+    this.#maxLinks = Math.min(options.maxFileLinks || usualLinks, MOST_CHILDREN)
+    this.#inlineBytes = options.inline === true ? (options.inlineLimitBytes ?? DEFAULT_INLINE_BYTES) : -1
   }
 
   /** Returns undefined if the file may need more than one block. */
-  smallFile(content: Uint8Array): SingleBlock | undefined {
-    const isOneBlock = content.length <= this.#chunker.minBytes && this.#options.reduceSingleLeafToSelf === true
-    return isOneBlock ? this.#leaf([content]) : undefined
+  smallFile(content: Uint8Array, stat?: FileStat): SingleBlock | undefined {
+    const isOneBlock = content.length <= this.#chunker.minBytes && this.#options.layout === 'balanced'
+    return isOneBlock ? this.#leaf([content], stat) : undefined
   }
 
   /** @param onRead - called with the number of bytes read so far */
-  async file(content: AsyncIterable<Uint8Array>, put: PutBlock, onRead: (bytes: number) => void): Promise<DagNode> {
-    const init: LeavesInit = {
-      ...this.#leaves,
-      put: (cid, bytes) => put({ ...this.#block(cid, bytes), isTransferable: true })
-    }
+  async file(
+    content: AsyncIterable<Uint8Array>,
+    put: PutBlock,
+    onRead: (bytes: number) => void,
+    stat?: FileStat
+  ): Promise<DagNode> {
+    const isBalanced = this.#options.layout === 'balanced'
     const chunks = this.#chunker.cut(content)[Symbol.asyncIterator]()
-    const first = (await chunks.next()).value as Chunk
-    const second = await chunks.next()
-    if (second.done === true && this.#options.reduceSingleLeafToSelf === true) {
-      onRead(lengthOf(first))
-      const { node, block } = this.#leaf(first)
+    const store = async ({ node, block }: SingleBlock, fileBytes: number) => {
       await put({ ...block, isTransferable: true })
-      return node
+      return { ...node, packedCid: block.packedCid!, name: '', fileBytes }
     }
-    async function* all(): AsyncGenerator<Chunk> {
-      try {
-        let bytes = lengthOf(first)
-        onRead(bytes)
-        yield first
-        for (let next = second; next.done !== true; next = await chunks.next()) {
-          bytes += lengthOf(next.value)
-          onRead(bytes)
-          yield next.value
-        }
-      } finally {
-        await chunks.return?.()
+    const parent = (children: readonly FilePart[], ofRoot?: FileStat) => {
+      const fileBytes = children.reduce((sum, child) => sum + child.fileBytes, 0)
+      return store(this.#node(encodeFile(children, fileBytes, ofRoot), children), fileBytes)
+    }
+    try {
+      // The next two chunks. The second one tells whether the first is the whole file.
+      const ahead: Chunk[] = []
+      const readAhead = async () => {
+        const next = await chunks.next()
+        if (next.done !== true) ahead.push(next.value)
       }
+      let readBytes = 0
+      const leaf = async (ofRoot?: FileStat) => {
+        const chunk = ahead.shift() ?? []
+        readBytes += lengthOf(chunk)
+        onRead(readBytes)
+        const part = await store(this.#leaf(chunk, ofRoot), lengthOf(chunk))
+        if (ahead.length === 0) await readAhead()
+        return part
+      }
+      await readAhead()
+      await readAhead()
+      if (isBalanced && ahead.length < 2) return await leaf(stat)
+      const parts = { maxLinks: this.#maxLinks, hasMore: () => ahead.length > 0, leaf, parent }
+      return await parent(await (isBalanced ? balanced : trickle)(parts), stat)
+    } finally {
+      await chunks.return?.()
     }
-    const options = { ...this.#options, bufferImporter: leaves(all(), init) }
-    return this.#last(importer([{ content: new Uint8Array() }], this.#store(put), options))
   }
 
-  symlink(target: Buffer): SingleBlock {
-    return this.#parent(encodeSymlink(target), [])
+  symlink(target: Buffer, stat?: FileStat): SingleBlock {
+    return this.#node(encodeSymlink(target, stat), [])
   }
 
   /** Returns undefined if the directory must be sharded. @param entries - sorted by the UTF-8 of their names, which are unique */
-  flatDirectory(entries: readonly NamedNode[]): SingleBlock | undefined {
+  flatDirectory(entries: readonly NamedNode[], stat?: FileStat): SingleBlock | undefined {
+    const { maxDirectoryLinks, profile } = this.#options
+    if (maxDirectoryLinks && entries.length > maxDirectoryLinks) return undefined
     const linkBytes = entries.reduce((sum, { name, packedCid }) => sum + utf8Of(name).length + packedCid.length, 0)
     if (linkBytes > SHARDING_THRESHOLD_BYTES) return undefined
-    const bytes = encodeDirectory(entries)
-    return this.#is2025 && bytes.length > SHARDING_THRESHOLD_BYTES ? undefined : this.#parent(bytes, entries)
+    const bytes = encodeDirectory(entries, stat)
+    if (profile === 'unixfs-v1-2025' && bytes.length > SHARDING_THRESHOLD_BYTES) return undefined
+    return this.#node(bytes, entries)
   }
 
-  async shardedDirectory(entries: readonly NamedNode[], put: PutBlock, signal?: AbortSignal): Promise<DagNode> {
+  async shardedDirectory(
+    entries: readonly NamedNode[],
+    put: PutBlock,
+    signal?: AbortSignal,
+    stat?: FileStat
+  ): Promise<DagNode> {
     const store = async (bytes: Uint8Array, links: readonly NamedNode[]) => {
-      const { node, block } = this.#parent(bytes, links)
+      const { node, block } = this.#node(bytes, links)
       await put(block)
-      return { ...node, packedCid: packCid(node.cid) }
+      return { ...node, packedCid: block.packedCid! }
     }
-    return await makeShards(entries, store, signal)
+    return await makeShards(entries, store, { fanout: this.#options.maxHamtFanout || DEFAULT_FANOUT, stat, signal })
   }
 
-  #parent(bytes: Uint8Array, links: readonly NamedNode[]): SingleBlock {
+  /** The block is the only copy of the chunk that is made. */
+  #leaf(chunk: Chunk, stat: FileStat | undefined): SingleBlock {
+    const { rawLeaves, layout } = this.#options
+    if (rawLeaves) return this.#node(Buffer.concat(chunk), [], RAW)
+    return this.#node(encodeLeaf(chunk, layout === 'balanced' ? 'file' : 'raw', stat), [])
+  }
+
+  #node(bytes: Uint8Array, links: readonly NamedNode[], codec = DAG_PB): SingleBlock {
+    if (bytes.length > MAX_BLOCK_BYTES) {
+      throw new AddError(
+        'unacceptable-content',
+        `a node with ${links.length} links has ${bytes.length} bytes, but a block may have ${MAX_BLOCK_BYTES}: lower max-file-links or max-hamt-fanout`
+      )
+    }
+    const digest =
+      bytes.length <= this.#inlineBytes
+        ? Digest.create(IDENTITY, Uint8Array.from(bytes))
+        : Digest.create(this.#hash.code, this.#hash.digest(bytes))
+    // Version 0 can name only dag-pb with SHA2-256.
+    const cid = CID.create(codec === DAG_PB && digest.code === SHA2_256 ? this.#options.cidVersion : 1, codec, digest)
     const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, bytes.length)
-    const cid = this.#rehash?.cidOf(bytes, DAG_PB) ?? cidOf(bytes, this.#leaves.cidVersion, DAG_PB)
     return { node: { cid, dagBytes }, block: { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true } }
   }
-
-  #leaf(chunk: Chunk): SingleBlock {
-    const { cid, bytes } = makeLeaf(chunk, this.#leaves.type, this.#leaves.cidVersion)
-    const block = this.#block(cid, bytes)
-    return { block, node: this.#rehash?.take(cid) ?? { cid, dagBytes: bytes.length } }
-  }
-
-  #store(put: PutBlock): WritableStorage {
-    return {
-      put: async (cid, bytes) => {
-        await put(this.#block(cid, bytes as Uint8Array))
-        return cid
-      }
-    }
-  }
-
-  #block(cid: CID, bytes: Uint8Array): IpfsBlock {
-    const block = this.#rehash?.remake({ cid, bytes }) ?? { cid, bytes }
-    return { cid: cidText(block.cid), packedCid: packCid(block.cid), bytes: block.bytes, isHashed: true }
-  }
-
-  /** Returns the last result, which is the root. */
-  async #last(results: AsyncIterable<ImportResult>): Promise<DagNode> {
-    let root: ImportResult | undefined
-    for await (const result of results) root = result
-    if (root === undefined) throw new Error('the importer returned no root')
-    return this.#node(root)
-  }
-
-  #node({ cid, size }: ImportResult): DagNode {
-    return this.#rehash?.take(cid) ?? { cid, dagBytes: Number(size) }
-  }
 }
 
-type MadeNode = Awaited<ReturnType<FileLayout>>
-
-function lean(layout: FileLayout): FileLayout {
-  return (nodes, reduce) => layout(nodes, async (children) => leanNode(await reduce(children)))
-}
-
-/** Keeps only the data that the parent needs: CID, size, and length of the file content. */
-function leanNode(node: MadeNode): MadeNode {
-  const { cid, size, unixfs } = node
-  if (unixfs === undefined) return { cid, size }
-  const fileBytes = unixfs.fileSize()
-  unixfs.blockSizes = [fileBytes]
-  return { cid, size, unixfs }
+/** The messages that Kubo has too are in its words. */
+function problemOf(options: UnixfsOptions): string | undefined {
+  const { inline, inlineLimitBytes = 0, maxFileLinks = 0, maxDirectoryLinks = 0, maxHamtFanout = 0 } = options
+  const { preserveMode, preserveMtime, fileMode, mtime, mtimeNsecs = 0 } = options
+  if (inline === true && inlineLimitBytes > MAX_INLINE_BYTES)
+    return `inline-limit ${inlineLimitBytes} exceeds maximum allowed size of ${MAX_INLINE_BYTES} bytes`
+  if (maxFileLinks < 0 || (maxFileLinks === 1 && options.layout === 'balanced'))
+    return `max-file-links must be at least 2, not ${maxFileLinks}`
+  if (maxDirectoryLinks < 0) return `max-directory-links must be positive, not ${maxDirectoryLinks}`
+  if (maxHamtFanout !== 0 && !FANOUTS.includes(maxHamtFanout))
+    return `max-hamt-fanout must be a power of 2 from 8 to 1024, not ${maxHamtFanout}`
+  if (options.rawLeaves && (preserveMode || preserveMtime || fileMode || mtime))
+    return "raw-leaves can't be used with UnixFS metadata like mode or modification time"
+  if (mtimeNsecs !== 0 && !mtime) return 'option "mtime-nsecs" requires "mtime" to be provided as well'
+  if (mtimeNsecs < 0 || mtimeNsecs > 999_999_999)
+    return `mtime nanoseconds must be in range [1, 999999999], not ${mtimeNsecs}`
+  return undefined
 }

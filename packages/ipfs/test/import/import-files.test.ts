@@ -236,8 +236,9 @@ describe('importFiles', () => {
 
   it('reports the size of the whole DAG, like Kubo', async () => {
     const { outputs } = await importAll(hello())
+    const place = { isDirectory: false, isTop: true, topStat: undefined }
     assert.deepEqual(outputs, [
-      { name: 'hello', cid: 'QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o', bytes: 0, size: 20 }
+      { name: 'hello', cid: 'QmT78zSuBmuS4z925WZfrqQ1qHaJ56DQaTfyMUF7F8ff5o', bytes: 0, size: 20, place }
     ])
   })
 

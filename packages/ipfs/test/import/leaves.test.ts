@@ -1,4 +1,4 @@
-/** Compares the chunks and leaves with those of the library's own code. */
+/** Compares the chunks and leaves with those of `ipfs-unixfs-importer`. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -26,7 +26,7 @@ const put: PutBlock = async ({ cid, bytes, isTransferable }) => {
   if (isTransferable === true) bytes.fill(0)
 }
 
-it('a file gets the CID and the size that the library alone gives it', async () => {
+it('a file gets the CID and the size that the library gives it', async () => {
   const property = fc.asyncProperty(uploads, async ({ chunkSize, pieceSizes, ...options }) => {
     const pieces = pieceSizes.map((bytes) => randomBytes(bytes))
     const writer = new UnixfsWriter({ ...options, chunker: `size-${chunkSize}`, hash: '' })

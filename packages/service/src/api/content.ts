@@ -12,7 +12,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { type Allowance, readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
-import { addFiles } from '@quorate/ipfs/import'
+import { addFiles, importFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
@@ -75,10 +75,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     asked: AddOptions,
     { onBlock: watch, pinRoot, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
+    if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
+    if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
     this.#parts.refuseFollower()
     // `local`: this peer is the first choice for a copy.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
-    if (options.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     const { connector, copies } = this.#parts
     const files = inTurns(entries)
     await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
@@ -222,6 +223,16 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       isTemporary: (error) => (error as Error).name === 'ConsensusUnavailableError'
     })
   }
+}
+
+/** Needs neither the IPFS node nor a leader. */
+async function* hashOnly(
+  entries: AsyncIterable<AddEntry>,
+  options: AddOptions,
+  call: AbortOptions
+): AsyncGenerator<AddedOutput> {
+  for await (const event of importFiles(entries, options, call))
+    if ('output' in event) yield { ...event.output, allocations: [] }
 }
 
 /** The same entries. Their content arrives when it is the turn of the upload. */

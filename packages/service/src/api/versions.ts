@@ -67,9 +67,9 @@ export function versionOperations(components: VersionOperationsComponents): Vers
     async *upload(which, entries, add, call = {}) {
       refuseFollower()
       checkVersionOptions(add)
-      if (add.shard || add.noPin || add.format === 'car')
+      if (add.shard || add.noPin || add.onlyHash === true || add.format === 'car')
         throw new BadRequestError(
-          'shard, no-pin and format=car cannot be used for a version. Add the content, and publish its CID'
+          'shard, no-pin, only-hash and format=car cannot be used for a version. Add the content, and publish its CID'
         )
       // A wrong name is reported before the upload.
       const { key } = await store.list(which, call)

@@ -10,7 +10,7 @@ import type {
   Pin,
   PinOptions
 } from '@quorate/client/api'
-import type { AddEntry, RepoStat } from '@quorate/ipfs'
+import type { AddEntry, ImportOutput, RepoStat } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
 
 /** The IPFS node of a member, as `/routing/v1` tells it to anybody. */
@@ -32,7 +32,11 @@ export interface AddCall extends AbortOptions {
 /** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */
 export interface ContentApi {
   /** Imports files and pins them. Yields each entry, the root last. */
-  add(files: AsyncIterable<AddEntry>, options: AddOptions, call?: AddCall): AsyncIterable<AddedOutput>
+  add(
+    files: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    call?: AddCall
+  ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
   /** @param options - `collectUnknown`: see `RepoGcOptions`. It needs `local` */
   repoGc(
     options: { local: boolean; collectUnknown?: boolean | undefined },

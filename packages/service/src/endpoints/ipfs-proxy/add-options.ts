@@ -1,66 +1,96 @@
-/** Reads the options of Kubo's `add`. Each one that changes the CIDs or the answer is obeyed or refused. */
+/** The options of Kubo's `add`, and what they mean for an upload to the cluster. Called by `add-command.ts`. */
 
-import { type AddOptions, BadRequestError, readAddOptions } from '@quorate/client/api'
+import { type AddOptions, BadRequestError, readAddOptions, usesRawLeaves } from '@quorate/client/api'
+import { flag, integer, noEffect, type Option, quoted, refused, text, type Values } from './options.ts'
 
-const SHORT_NAMES: Readonly<Record<string, string>> = {
-  E: 'empty-dirs',
-  n: 'only-hash',
-  p: 'progress',
-  s: 'chunker',
-  t: 'trickle',
-  w: 'wrap-with-directory'
+/** As in Go, a leading 0 means octal. `recursive` is the cluster's mode of a pin, and has no effect. */
+const fileMode: Option<number> = (values, name) => {
+  const given = text('0')(values, name)
+  if (given === 'recursive') return 0
+  const mode = /^(?:0[0-7]*|[1-9]\d*|0[box][\da-f]+)$/i.test(given)
+    ? Number(given.replace(/^0(?=\d)/, '0o'))
+    : Number.NaN
+  if (mode < 2 ** 32) return mode
+  throw new BadRequestError(`could not convert value ${quoted(given)} to type "uint" (for option "-${name}")`)
 }
 
-const REFUSED_FLAGS = ['only-hash', 'inline', 'preserve-mode', 'preserve-mtime']
-const FLAGS = [
-  ...REFUSED_FLAGS,
-  'empty-dirs',
-  'nocopy',
-  'pin',
-  'progress',
-  'raw-leaves',
-  'trickle',
-  'wrap-with-directory'
-]
-/** Refused unless they are empty or 0. `mode=recursive` is an option of the cluster, and has no effect. */
-const REFUSED_VALUES = [
-  'to-files',
-  'mode',
-  'mtime',
-  'mtime-nsecs',
-  'max-file-links',
-  'max-directory-links',
-  'max-hamt-fanout'
-]
+export const ADD_OPTIONS = {
+  // The client chooses the files, and prints the answer.
+  'recursive|r': noEffect,
+  'dereference-args': noEffect,
+  'dereference-symlinks': noEffect,
+  'stdin-name': noEffect,
+  'hidden|H': noEffect,
+  ignore: noEffect,
+  'ignore-rules-path': noEffect,
+  'quiet|q': noEffect,
+  'quieter|Q': noEffect,
+  silent: flag(false),
+  'progress|p': flag(false),
+  'empty-dirs|E': flag(true),
+  'only-hash|n': flag(false),
+  'wrap-with-directory|w': flag(false),
+  pin: flag(true),
+  'pin-name': text(),
+  'to-files': refused('there is no mutable file system', text()),
+  'cid-version': integer(-1),
+  hash: text(),
+  'raw-leaves': flag(),
+  'chunker|s': text(),
+  'trickle|t': flag(false),
+  'max-file-links': integer(0),
+  'max-directory-links': integer(0),
+  'max-hamt-fanout': integer(0),
+  inline: flag(false),
+  'inline-limit': integer(32),
+  nocopy: refused('content is always copied into the cluster', flag(false)),
+  fscache: noEffect,
+  'preserve-mode': flag(false),
+  'preserve-mtime': flag(false),
+  mode: fileMode,
+  mtime: integer(0),
+  'mtime-nsecs': integer(0),
+  // The holders announce their copies.
+  'fast-provide-root': noEffect,
+  'fast-provide-wait': noEffect,
+  // `readAddOptions` reads it as the cluster's option. It is not Kubo's old name of `--offline`.
+  local: noEffect
+}
 
-/** @throws {BadRequestError} */
-export function readKuboAddOptions(given: URLSearchParams): AddOptions {
-  const query = new URLSearchParams()
-  for (const [key, value] of given) {
-    const name = Object.hasOwn(SHORT_NAMES, key) ? SHORT_NAMES[key]! : key
-    query.append(name, FLAGS.includes(name) ? String(isOn(name, value)) : value)
+const KUBO_NAMES = new Set(Object.keys(ADD_OPTIONS).flatMap((key) => (key === 'local' ? [] : key.split('|'))))
+
+/** @param query - has the cluster's own parameters too, such as `replication-min` @throws {BadRequestError} */
+export function addOptionsOf(given: Values<typeof ADD_OPTIONS>, query: URLSearchParams): AddOptions {
+  const own = new URLSearchParams([...query].filter(([name]) => !KUBO_NAMES.has(name)))
+  const hash = given.hash?.toLowerCase() ?? 'sha2-256'
+  const version = given['cid-version']
+  // Programs look for the words of these two errors.
+  if (hash !== 'sha2-256' && version === 0) throw new BadRequestError('CIDv0 only supports sha2-256')
+  if (!given.pin && given['pin-name'] !== undefined) throw new BadRequestError('pin-name option requires pin to be set')
+  if (!Number.isSafeInteger(given.mtime)) throw new BadRequestError(`--mtime=${query.get('mtime')} is out of range`)
+  if (version >= 0 || hash !== 'sha2-256') own.set('cid-version', String(version >= 0 ? version : 1))
+  if (given['pin-name'] !== undefined) own.set('name', given['pin-name'])
+  const cluster = readAddOptions(own)
+  const options: AddOptions = {
+    ...cluster,
+    hash,
+    chunker: given.chunker ?? cluster.chunker,
+    layout: given.trickle ? 'trickle' : cluster.layout,
+    noPin: cluster.noPin || !given.pin,
+    progress: given.progress,
+    wrapWithDirectory: given['wrap-with-directory'],
+    onlyHash: given['only-hash'],
+    inline: given.inline,
+    inlineLimitBytes: given['inline-limit'],
+    maxFileLinks: Math.max(0, given['max-file-links']),
+    maxDirectoryLinks: Math.max(0, given['max-directory-links']),
+    maxHamtFanout: given['max-hamt-fanout'],
+    emptyDirs: given['empty-dirs'],
+    preserveMode: given['preserve-mode'],
+    preserveMtime: given['preserve-mtime'],
+    fileMode: given.mode || cluster.fileMode,
+    mtime: given.mtime,
+    mtimeNsecs: given['mtime-nsecs']
   }
-  const refused =
-    REFUSED_FLAGS.find((name) => query.getAll(name).includes('true')) ??
-    REFUSED_VALUES.find((name) => query.getAll(name).some((value) => !['', '0', 'recursive'].includes(value))) ??
-    (query.get('empty-dirs') === 'false' ? 'empty-dirs=false' : undefined)
-  if (refused !== undefined) throw new BadRequestError(`${refused} is not supported when adding to the cluster`)
-  query.delete('mode')
-  const pinName = query.get('pin-name')
-  if (pinName) query.set('name', pinName)
-  if (query.get('trickle') === 'true') query.set('layout', 'trickle')
-  if (query.get('pin') === 'false') query.set('no-pin', 'true')
-  // Kubo then also stores file content in raw blocks, as for every CID of version 1.
-  if (!['', 'sha2-256'].includes((query.get('hash') ?? '').toLowerCase()) && !query.has('cid-version'))
-    query.set('cid-version', '1')
-  return readAddOptions(query)
-}
-
-/** As in Kubo, a flag without a value is on. */
-function isOn(name: string, value: string): boolean {
-  if (/^(?:|1|t|true)$/i.test(value)) return true
-  if (/^(?:0|f|false)$/i.test(value)) return false
-  throw new BadRequestError(
-    `parameter ${name} invalid: ${JSON.stringify(value.slice(0, 80))} is neither true nor false`
-  )
+  return { ...options, rawLeaves: given['raw-leaves'] ?? usesRawLeaves(options) }
 }

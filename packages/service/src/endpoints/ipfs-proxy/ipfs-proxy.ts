@@ -21,9 +21,9 @@ import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../h
 import type { AccessTokens, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
+import { addCommands } from './add-command.ts'
 import { blockCommands } from './block-commands.ts'
 import { cidCommands } from './cid-commands.ts'
-import { clusterCommands } from './cluster-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { contentCommands } from './content-commands.ts'
 import { dagCommands } from './dag-commands.ts'
@@ -86,7 +86,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const commands = {
     ...ofNode,
     ...(version && versionCommand(version)),
-    ...clusterCommands(parts),
+    ...addCommands(parts),
     ...pinCommands(parts),
     ...pinListCommands(parts),
     ...repoCommands(parts, parts.hasKubo)

@@ -27,6 +27,8 @@ export interface PartHead {
   readonly filename: string
   /** In lower case and without parameters. Empty if the part has none. */
   readonly mediaType: string
+  /** The text after `?` in the name of the form field, where Kubo's clients send the mode and the time. */
+  readonly query?: string
 }
 
 export class MultipartParser {
@@ -107,8 +109,11 @@ export class MultipartParser {
     )
     this.#bytes = this.#bytes.subarray(isEmpty ? start - 2 : start)
     this.#state = 'content'
+    const disposition = DISPOSITION.exec(headers)?.[1] ?? ''
+    const query = disposition.includes('?') ? /\?(.*)/s.exec(parameterOf(disposition, 'name') ?? '')?.[1] : undefined
     return {
-      filename: parameterOf(DISPOSITION.exec(headers)?.[1] ?? '', 'filename') ?? '',
+      ...(query !== undefined && { query }),
+      filename: parameterOf(disposition, 'filename') ?? '',
       mediaType: MEDIA_TYPE.exec(headers)?.[1]?.toLowerCase() ?? ''
     }
   }

@@ -10,7 +10,7 @@ import { posix } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
-import type { AddEntry } from '@quorate/ipfs'
+import type { AddEntry, FileStat } from '@quorate/ipfs'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
 
 /** Limit of the path of a part. */
@@ -18,6 +18,9 @@ const MAX_PATH_BYTES = 4096
 /** The request is paused while this many bytes, or this many chunks, wait for the parser. */
 const BUFFER_BYTES = 128 * 1024
 const BUFFER_CHUNKS = 256
+/** Kubo reports this mode for every symbolic link. */
+const SYMLINK_MODE = 0o1_000_000_777
+const INTEGER = /^[+-]?\d{1,15}$/
 /** What content throws that is read after the iteration has ended. */
 const CLOSED = new Error('the upload is closed')
 
@@ -43,6 +46,21 @@ function entryPath(filename: string): string {
   }
   if (!/(?:^|\/)\.{0,2}(?:\/|$)/.test(decoded)) return decoded
   return posix.normalize(`/${decoded}`).slice(1).replace(/\/$/, '')
+}
+
+/** As in Kubo, a value that cannot be read counts as absent, and a query without `mtime` stands for the time 0. */
+function entryStat(query: string): FileStat {
+  const values = new URLSearchParams(query)
+  const [mode, seconds, fraction] = [
+    values.get('mode') ?? '',
+    values.get('mtime') ?? '0',
+    values.get('mtime-nsecs') ?? ''
+  ]
+  const stat = { mode: /^0*[0-3]?[0-7]{1,10}$/.test(mode) ? Number.parseInt(mode, 8) : 0 }
+  if (!INTEGER.test(seconds)) return stat
+  const nsecs = INTEGER.test(fraction) ? Number(fraction) : 0
+  const carry = Math.floor(nsecs / 1e9)
+  return { ...stat, mtime: Number(seconds) + carry, mtimeNsecs: nsecs - carry * 1e9 }
 }
 
 function entryType(contentType: string): AddEntry['type'] {
@@ -139,7 +157,9 @@ class Upload {
     const [path, type] = [entryPath(head.filename), entryType(head.mediaType)]
     const unread = first.length > 0 ? [first] : []
     const content = { [Symbol.asyncIterator]: () => this.#contentOf(part, unread.splice(0)) }
-    return this.#parser.isInPart ? { path, type, content } : { path, type, content, bytes: first }
+    const sent = head.query === undefined ? undefined : entryStat(head.query)
+    const stat = type === 'symlink' ? { ...sent, mode: SYMLINK_MODE } : sent
+    return this.#parser.isInPart ? { path, type, content, stat } : { path, type, content, stat, bytes: first }
   }
 
   /** Gives the parser the next chunk, or waits for the end of the request after the last part. */

@@ -140,7 +140,8 @@ export class Copies {
     }
     if (copies < count)
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
-    return copies < count || causes.length > 0 ? { copies, wanted: Math.max(count, holders.length), causes } : undefined
+    if (copies >= count && causes.length === 0) return undefined
+    return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
   }
 
   /**
@@ -196,7 +197,8 @@ export class Copies {
     const causes = [...damaged]
       .slice(0, MAX_CAUSES)
       .map(([peer, cause]) => `${nameOfPeer(peer)} has none, because ${cause}`)
-    return { copies: alive.length - damaged.size, wanted: holders.length, causes }
+    const [copies, minimum] = [alive.length - damaged.size, leastCopies(pin, members)]
+    return { copies, wanted: holders.length, causes, ...(copies < minimum && { minimum }) }
   }
 
   /** @returns why a peer has no intact copy, by peer */

@@ -82,7 +82,7 @@ export class ShardedUploads {
         if ('block' in step.value) await upload.add(step.value.block)
         else {
           const { output } = step.value
-          if (isTopEntry(output, options)) {
+          if (isTopEntry(output)) {
             // The shards belong to one root, so the others would be removed with it.
             if (hasTop)
               throw new AddError(
@@ -155,6 +155,8 @@ class Upload {
   async finish(root: CidString): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { options, signal } = this.#init
+    // Content that is all in its CID gets an empty shard, because a root refers to its last one.
+    if (this.#shards.length === 0) this.#open ??= this.#begin()
     if (this.#open !== undefined) await this.#close(this.#open)
     await Promise.all(this.#copying)
     await this.#dag?.assertComplete(root, connector, { signal })

@@ -207,8 +207,8 @@ describe('the IPFS proxy with the embedded node', () => {
     const { lines, headers } = await call('add?progress=false', upload('hello.txt', 'hello'))
     assert.deepEqual(lines(), [{ Name: 'hello.txt', Hash: cidV0, Size: '5' }])
     assert.equal(headers.get('x-chunked-output'), '1')
-    const other = await call('add?max-file-links=20&inline=false', upload('hello.txt', 'hello'))
-    assert.match(other.text, /max-file-links is not supported/)
+    const other = await call('add?to-files=/a&inline=false', upload('hello.txt', 'hello'))
+    assert.match(other.text, /to-files=\/a is not supported/)
   })
 
   it('adds files with another hash function in raw blocks, as Kubo does', async () => {
