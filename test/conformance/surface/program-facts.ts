@@ -10,6 +10,10 @@ import { metricTable } from '../../../packages/service/src/telemetry/metrics/tab
 import { ctlHelp, serviceHelp } from '../help-text.ts'
 import type { Facts } from './type-facts.ts'
 
+/** A key in a table of commands: one whose value is a declaration or a function, or the name of a subcommand. */
+const PROXY_COMMAND =
+  /(?:^ {2,4}|&& \{ )'?(?!run:)([a-z-]+(?=: command\(|: async \(\{)|[a-z-]+\/[a-z/-]+(?=': [a-z]))/gm
+
 type Fact = readonly [path: string, alternatives: readonly string[]]
 
 const factsOf = (facts: readonly Fact[]): Facts => new Map(facts.map(([path, all]) => [path, new Set(all)]))
@@ -33,7 +37,7 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
         find(`${endpoints}/pinning-service/*.ts`, /route\('(\w+', '[^']+)'/g).map((text) => text.replace("', '", ' '))
       )
     ],
-    ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*-commands.ts`, /^ {4}'?([a-z/-]+)'?: (?:async |\w*\()/gm))],
+    ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*.ts`, PROXY_COMMAND))],
     [
       "Consul's HTTP API",
       names(find(`${endpoints}/../discovery/consul/routes/*.ts`, /'((?:GET|PUT|DELETE) \/v1\/[^']+)':/g))
