@@ -18,25 +18,7 @@ interface Manifest {
 }
 
 /** What only the tests of a private package use. */
-const FOR_TESTS = ['fast-check']
-
-/** The libraries that a source file imports, itself or through the files of its package. */
-function librariesOf(entry: string): string[] {
-  const files = new Set([new URL(`../../packages/${entry}`, import.meta.url).href])
-  const names: string[] = []
-  for (const file of files)
-    for (const [, path = ''] of readFileSync(new URL(file), 'utf8').matchAll(/(?:from |import\()'([^']+)'/g)) {
-      if (path.startsWith('.')) files.add(new URL(path, file).href)
-      else names.push(/^(?:@[^/]+\/)?[^/]+/.exec(path)![0])
-    }
-  return names
-}
-
-/** A library that uses only a narrow entry of a private package needs only what that entry imports. */
-const NARROW: Readonly<Record<string, readonly string[]>> = {
-  '@quorate/ctl @quorate/backup': librariesOf('backup/src/index.ts'),
-  '@quorate/ctl @quorate/ipfs': librariesOf('ipfs/src/dag/blocks.ts')
-}
+const FOR_TESTS = ['fast-check', 'ipfs-unixfs-importer']
 
 const manifests = globSync(fileURLToPath(new URL('../../packages/*/package.json', import.meta.url))).map(
   (path) => JSON.parse(readFileSync(path, 'utf8')) as Manifest
@@ -65,7 +47,7 @@ it('declares in each library what its bundled packages need, in the same version
     for (const bundled of privateOnesOf(library)) {
       assert.deepEqual(installedWith(bundled), {}, `${bundled.name} is bundled, so it may only have devDependencies`)
       for (const [name, version] of Object.entries(bundled.devDependencies ?? {})) {
-        if (FOR_TESTS.includes(name) || NARROW[`${library.name} ${bundled.name}`]?.includes(name) === false) continue
+        if (FOR_TESTS.includes(name)) continue
         assert.equal(
           installedWith(library)[name],
           version,
