@@ -15,6 +15,9 @@ const DIAL_TIMEOUT_MS = 15_000
 const MAX_TEXT_CHARACTERS = 128
 const MAX_ITEMS = 64
 
+const UNKNOWN = 'so this node dials only the nodes that the cluster knows'
+const UNREACHED = 'and that node has not answered at the addresses that the cluster knows. This node keeps trying them'
+
 const cleaned = (text: string): string => text.slice(0, MAX_TEXT_CHARACTERS).replace(/\p{C}/gu, '\uFFFD')
 
 export interface NodeDirectoryComponents {
@@ -60,10 +63,10 @@ export class NodeDirectory {
     try {
       const peer = peerIdFromString(id)
       if (libp2p.getConnections(peer).some(({ status }) => status === 'open')) return
-      if (dials === undefined && !isSource(id))
-        throw new Error('the network is private, so this node dials only the nodes that the cluster knows')
+      // A private node has no guard for addresses, and the ID of a member can be put behind any address.
+      if (dials === undefined) throw new Error(`the network is private, ${isSource(id) ? UNREACHED : UNKNOWN}`)
       const targets = addresses.map((address) => multiaddr(`${address}/p2p/${id}`))
-      using _trusted = dials?.trustOrigins(targets)
+      using _trusted = dials.trustOrigins(targets)
       await libp2p.dial(targets.length > 0 ? targets : peer, { signal: deadline.signal })
     } catch (cause) {
       signal.throwIfAborted()

@@ -88,3 +88,16 @@ it('dials, asks and announces nothing if it is private', async (t) => {
   assert.deepEqual(await node.embedded!.network!.findProviders(block.cid, 20), [await self(node)])
   assert.equal(outside.connections, 0)
 })
+
+it('dials a member only at its known addresses if it is private', async (t) => {
+  const elsewhere = await serve(t, (_request, response) => response.end())
+  const [node, member] = await Promise.all([publicNode(t, { network: 'private' }), publicNode(t)])
+  const { id, addresses } = await self(member)
+  await node.connectSwarm([`${addresses[0]}/p2p/${id}`])
+  const connect = () => node.embedded!.network!.connectNode({ id, addresses: [`/ip4/127.0.0.1/tcp/${elsewhere.port}`] })
+  await connect()
+  await member.stop()
+  await until('the connection is closed', async () => (await node.swarmPeers()).length === 0)
+  await assert.rejects(connect(), /the network is private, and that node has not answered/)
+  assert.equal(elsewhere.connections, 0)
+})
