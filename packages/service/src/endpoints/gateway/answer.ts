@@ -37,7 +37,8 @@ export interface Range {
 export function rangeOf({ headers }: IncomingMessage, size: number, etag: string): Range | 'unsatisfiable' | undefined {
   const ifRange = headers['if-range']
   const match = /^bytes=(\d*)-(\d*)(?:$|\s*,)/.exec(headers.range ?? '')
-  if (match === null || (ifRange !== undefined && ifRange !== etag)) return undefined
+  // An empty file has no part, and players ask for `0-` without knowing the size.
+  if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag)) return undefined
   const [, first = '', last = ''] = match
   if (first === '' && last === '') return undefined
   if (first === '') {

@@ -1,6 +1,6 @@
 /** Follows the path of a request, and sends the file or directory at its end. Other forms are passed on. Called by `gateway.ts`. */
 
-import { escapeName, unescapeName } from '@quorate/base/byte-names'
+import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
 import {
   type ByteCache,
@@ -13,7 +13,7 @@ import {
   type ReadableBlocks
 } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
-import type { ObjectNode, UnixFSDirectory, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import type { ObjectNode, UnixFSDirectory } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { codeOf } from '../../http/error-response.ts'
 import { headersOf } from '../rest/route-server.ts'
@@ -23,8 +23,8 @@ import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
 import { quoted } from './errors.ts'
 import { endWith, piecesFor } from './file-body.ts'
-import { mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
-import { findRedirect, MAX_REDIRECTS_BYTES, type Redirect } from './redirects-file.ts'
+import { extensionOf, hasType, mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
+import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from './redirects-file.ts'
 import type { ContentRequest } from './request.ts'
 import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
@@ -33,7 +33,7 @@ import { loadUnixfs, type Walked, walk } from './walk.ts'
 /** What requests have learned about content, which never changes. It is used only after the check that the cluster holds the root. */
 export interface Caches {
   readonly nodes: NodeCache
-  /** The media types that the first bytes of files have shown, by entity tag. */
+  /** The media types that the first bytes of files have shown, by CID and extension. */
   readonly types: ByteCache<string>
   readonly answers: SmallAnswers
 }
@@ -76,9 +76,9 @@ export class ContentAnswer extends Responder {
       walked = await walk(root, base.length === 0 ? names : [...base, ...names], blocks, this.signal)
     } catch (error) {
       const hasRules = hasOwnHost && form === 'file' && !this.#isInert && codeOf(error) === 'content-not-found'
-      const redirect = hasRules ? await this.#redirectRule() : undefined
-      if (redirect === undefined) throw error
-      return this.#followRule(redirect)
+      const rule = hasRules ? await this.#redirectRule() : undefined
+      if (rule === undefined) throw error
+      return this.#followRule(rule)
     }
     const cid = walked.path.at(-1)!
     this.#pathHeaders = {
@@ -88,8 +88,11 @@ export class ContentAnswer extends Responder {
     this.reply.headers(this.#pathHeaders)
     if (form !== 'file' && !address.query.has('format')) {
       // Caches must not confuse the forms, which have the same address.
-      const search = address.search.length > 1 ? `${address.search}&` : '?'
-      this.reply.header('Content-Location', `${address.path}${search}format=${form}`)
+      const others = address.search
+        .slice(1)
+        .split('&')
+        .filter((pair) => pair !== '' && !new URLSearchParams(pair).has('format'))
+      this.reply.header('Content-Location', `${address.path}?${[...others, `format=${form}`].join('&')}`)
     }
     if (form === 'raw') return sendRaw(this, cid)
     if (form === 'car') return sendCar(this, cid, above)
@@ -110,36 +113,39 @@ export class ContentAnswer extends Responder {
   }
 
   /** The rule of the site for a path that does not exist. @throws {Error} if the file is invalid */
-  async #redirectRule(): Promise<Redirect | undefined> {
+  async #redirectRule(): Promise<Rule | undefined> {
     const { base, names } = this.wanted
     const { exporter } = await loadUnixfs()
-    let file: UnixFSEntry
-    try {
-      file = await exporter(await this.#find([...base, '_redirects']), this.blocks, { signal: this.signal })
-    } catch (error) {
-      if (codeOf(error) === 'content-not-found') return undefined
-      throw error
-    }
+    const cid = await this.#find([...base, '_redirects']).catch(ifMissing(() => undefined))
+    if (cid === undefined) return undefined
+    const file = await exporter(cid, this.blocks, { signal: this.signal })
     if (file.type === 'directory' || file.type === 'object') return undefined
     if (file.size > MAX_REDIRECTS_BYTES)
       throw new Error(`could not parse _redirects: the redirects file size cannot exceed ${MAX_REDIRECTS_BYTES} bytes`)
     const parts: Uint8Array[] = []
     for await (const part of contentOf(file, { signal: this.signal })) parts.push(part)
-    return findRedirect(decodeText(Buffer.concat(parts)), `/${names.join('/')}`)
+    return findRule(
+      decodeText(Buffer.concat(parts)),
+      names.filter((name) => name !== '')
+    )
   }
 
-  async #followRule({ status, to }: Redirect): Promise<FastifyReply> {
-    // A header can only have ASCII.
-    if (status >= 300 && status < 400) return this.reply.redirect(to.replace(/[^\x21-\x7e]+/gu, escapeName), status)
-    const names = unescapeName(to.split(/[?#]/, 1)[0]!)
-      .split('/')
-      .filter((name) => name !== '')
-    const { openEntry } = await loadUnixfs()
-    const cid = await this.#find([...this.wanted.base, ...names])
-    const entry = await openEntry(cid, this.blocks)
-    const page = entry.type === 'directory' ? await this.#indexOf(cid) : entry
-    if (page === undefined) throw new Error(`_redirects leads to ${to}, which is not a page`)
-    return this.#sendFile(page, names.at(-1) ?? 'index.html', page.cid, status)
+  async #followRule(rule: Rule): Promise<FastifyReply> {
+    const { base, names, address } = this.wanted
+    const { status } = rule
+    if (status >= 300 && status < 400) return this.reply.redirect(locationOf(rule, address.search), status)
+    const find = async (path: string) => ({ path, cid: await this.#find([...base, ...path.split('/')]) })
+    const [written, asUrl] = pagesOf(rule)
+    const { path, cid } = await find(written).catch(ifMissing(() => find(asUrl)))
+    const entry = await (await loadUnixfs()).openEntry(cid, this.blocks)
+    if (entry.type !== 'directory') {
+      const otherName = status === 200 ? (names.at(-1) ?? '') : 'index.html'
+      return this.#sendFile(entry, hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName, cid, status)
+    }
+    if (status === 200) return this.#sendDirectory(cid, status)
+    const page = await this.#indexOf(cid)
+    if (page === undefined) throw new Error(`_redirects leads to ${path}, which is not a page`)
+    return this.#sendFile(page, 'index.html', page.cid, status)
   }
 
   async #find(names: readonly string[]): Promise<CID> {
@@ -165,7 +171,7 @@ export class ContentAnswer extends Responder {
     const range = isError ? undefined : rangeOf(this.request.raw, size, etag)
     if (range === 'unsatisfiable') return this.unsatisfiable(size)
     const { start, length } = range ?? { start: 0, length: size }
-    const filename = query.get('filename') ?? name
+    const filename = (!isError && query.get('filename')) || name
     const kind = query.get('download') === 'true' ? 'attachment' : 'inline'
     const isHead = this.request.method === 'HEAD'
     const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.signal })
@@ -177,11 +183,15 @@ export class ContentAnswer extends Responder {
     const first: Uint8Array =
       entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
     // As in Kubo, a link is not followed.
-    let type = isSymlink(entry) ? 'inode/symlink' : (mediaTypeOfName(filename) ?? this.#caches.types.get(etag))
-    if (type === undefined && (isHead || (start === 0 && length >= sniffedBytes))) type = mediaTypeOf(filename, first)
+    let type = isSymlink(entry) ? 'inode/symlink' : mediaTypeOfName(filename)
+    if (type === undefined && from === 0 && count >= sniffedBytes) type = mediaTypeOf(filename, first, size)
     else if (type === undefined) {
-      type = mediaTypeOf(filename, await firstOf(content(0, sniffedBytes)))
-      this.#caches.types.add(etag, type, 2 * type.length)
+      const key = `${cidText(entry.cid)} ${extensionOf(filename)}`
+      type = this.#caches.types.get(key)
+      if (type === undefined) {
+        type = mediaTypeOf(filename, entry.bytes ?? (await firstOf(content(0, sniffedBytes))), size)
+        this.#caches.types.add(key, type, 2 * (key.length + type.length))
+      }
     }
     const sentType = this.#isInert ? passiveType(type) : type
     const headers: Record<string, string> = {
@@ -214,15 +224,16 @@ export class ContentAnswer extends Responder {
   }
 
   /** Sends the `index.html` of a directory, or a list of its entries. */
-  async #sendDirectory(cid: CID): Promise<FastifyReply> {
+  async #sendDirectory(cid: CID, rewritten?: number): Promise<FastifyReply> {
     const { start, names, hasOwnHost } = this.wanted
-    const { path, search, isDirectoryPath } = this.wanted.address
-    if (!isDirectoryPath && !(hasOwnHost && names.length === 0)) {
+    const { path, search, query, isDirectoryPath } = this.wanted.address
+    // `go get` reads the page at the address of a module.
+    if (!isDirectoryPath && !(hasOwnHost && names.length === 0) && query.get('go-get') !== '1') {
       // One slash at the beginning, because two would be the beginning of a host name.
       return this.reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${search}`, 301)
     }
     const index = await this.#indexOf(cid)
-    if (index !== undefined) return this.#sendFile(index, 'index.html', cid)
+    if (index !== undefined) return this.#sendFile(index, 'index.html', cid, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
     const { exporter } = await loadUnixfs()
@@ -270,6 +281,15 @@ function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
   }
 }
 
+/** For `catch`: handles only that a path does not exist. */
+const ifMissing =
+  <T>(instead: () => T) =>
+  (error: unknown): T => {
+    if (codeOf(error) !== 'content-not-found') throw error
+    return instead()
+  }
+
+/** Only the first block decides the type, because a range must not need the blocks around it. */
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   for await (const chunk of chunks) return chunk
   return new Uint8Array(0)

@@ -6,7 +6,7 @@
 
 import { isIP } from 'node:net'
 import { BoundedMap } from '@quorate/base'
-import { ApiError, RouteNotFoundError } from '@quorate/client/api'
+import { ApiError, BadRequestError, RouteNotFoundError } from '@quorate/client/api'
 import { cidText } from '@quorate/ipfs/dag'
 import type { FastifyRequest } from 'fastify'
 import { codeOf } from '../../http/error-response.ts'
@@ -54,6 +54,8 @@ export class Locator {
     const [namespace, id, ...names] = address.parts
     if ((namespace !== 'ipfs' && namespace !== 'ipns') || id === undefined || id === '')
       throw new RouteNotFoundError(`not found: ${whyNoSite(request, host, address)}`)
+    if (/^(?:\/[^/]*)?\/[^/]*%2f/i.test(address.path))
+      throw new BadRequestError(`invalid path ${quoted(address.path)}: its root contains an escaped slash`)
     const rest = (): string => address.path.split('/').slice(3).join('/') + address.search
     // A proxy on this machine may call it `localhost`, while the browser is elsewhere.
     const hasSubdomains = host.kind === 'parent' || (host.kind === 'local' && !mayBeForwarded(request.raw))

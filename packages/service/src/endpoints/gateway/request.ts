@@ -28,11 +28,12 @@ export interface Address {
   /** As it was sent. `search` is empty or begins with `?`. */
   readonly path: string
   readonly search: string
-  /** The decoded names of the path. */
+  /** The decoded names of the path. As in Kubo, an escaped slash separates names too. */
   readonly parts: readonly string[]
   /** The path ends with a slash, so relative links of a page in a directory work. */
   readonly isDirectoryPath: boolean
   readonly form: Form
+  /** Without a `format` that names no form, because that is a parameter of the site. */
   readonly query: URLSearchParams
 }
 
@@ -51,7 +52,7 @@ export interface ContentRequest {
   readonly ttlMs: number | undefined
 }
 
-/** @throws {BadRequestError} if the path or the format is wrong */
+/** @throws {BadRequestError} if the path is wrong */
 export function readAddress(request: IncomingMessage): Address {
   let url = request.url ?? '/'
   // A client that uses the gateway as its HTTP proxy sends the whole URL.
@@ -60,8 +61,9 @@ export function readAddress(request: IncomingMessage): Address {
   const path = mark === -1 ? url : url.slice(0, mark)
   const search = mark === -1 ? '' : url.slice(mark)
   const query = new URLSearchParams(search)
-  const parts = path.split('/').slice(1).map(decodeName)
-  const isDirectoryPath = parts.at(-1) === ''
+  if (search !== '' && !Object.hasOwn(MEDIA_TYPES, query.get('format') ?? '')) query.delete('format')
+  const parts = decodePath(path).split('/').slice(1)
+  const isDirectoryPath = path.endsWith('/')
   if (isDirectoryPath) parts.pop()
   return { path, search, parts, isDirectoryPath, form: formOf(request, query), query }
 }
@@ -114,24 +116,18 @@ export function withoutDots(names: readonly string[]): readonly string[] {
   return kept
 }
 
-function decodeName(name: string): string {
-  if (/%(?![\da-f]{2})/i.test(name))
-    throw new BadRequestError(`invalid path: ${JSON.stringify(name.slice(0, 80))} is not escaped correctly`)
-  const decoded = name.includes('%') ? unescapeName(name) : name
-  if (decoded.includes('/') || decoded.includes('\0'))
-    throw new BadRequestError(
-      `invalid path: the name ${JSON.stringify(decoded.slice(0, 80))} contains a slash or a zero`
-    )
-  return decoded
+function decodePath(path: string): string {
+  if (!path.includes('%')) return path
+  const wrong = path.split('/').find((name) => /%(?![\da-f]{2})/i.test(name))
+  if (wrong !== undefined) throw new BadRequestError(`invalid path: ${quoted(wrong)} is not escaped correctly`)
+  if (path.includes('%00')) throw new BadRequestError(`invalid path: ${quoted(path)} contains a zero`)
+  return unescapeName(path)
 }
 
 /** The parameter `format` counts more than the header, because people can set it. */
 function formOf(request: IncomingMessage, query: URLSearchParams): Form {
   const format = query.get('format')
-  if (format !== null) {
-    if (Object.hasOwn(MEDIA_TYPES, format)) return format as Form
-    throw new BadRequestError(`format ${quoted(format)} is none of ${Object.keys(MEDIA_TYPES).join(', ')}`)
-  }
+  if (format !== null) return format as Form
   if (!request.headers.accept?.toLowerCase().includes('application/')) return 'file'
   const accepted = acceptedTypes(request)
   const forms = accepted.flatMap((type) => FORMS.get(type) ?? [])

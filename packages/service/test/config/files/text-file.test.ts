@@ -11,7 +11,7 @@ import { loadConfig } from '../../../src/config/load.ts'
 import { saveConfig } from '../../../src/data-folder/config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from '../../../src/data-folder/identity.ts'
 import { PeerstoreFile, parsePeerstore } from '../../../src/data-folder/peerstore-file.ts'
-import { findRedirect } from '../../../src/endpoints/gateway/redirects-file.ts'
+import { findRule } from '../../../src/endpoints/gateway/redirects-file.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
 describe('a configuration file', () => {
@@ -101,5 +101,5 @@ it('answers may come from a file in UTF-16', async () => {
 })
 
 it('the rules of a site may end with CR', () => {
-  assert.deepEqual(findRedirect('# moved\r/old /new 302\r', '/old'), { status: 302, to: '/new' })
+  assert.deepEqual(findRule('# moved\r/old /new 302\r', ['old']), { status: 302, to: '/new', values: new Map() })
 })

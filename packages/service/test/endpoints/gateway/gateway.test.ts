@@ -166,9 +166,10 @@ describe('the gateway', () => {
     const wrong: [string, number, RegExp][] = [
       ['/ipfs/nonsense', 400, /"nonsense" is not a CID/],
       [`/ipfs/${root}/nothing`, 404, /no link named "nothing"/],
-      [`/ipfs/${root}/a%2Fb`, 400, /contains a slash/],
+      [`/ipfs/${root}%2Fa`, 400, /contains an escaped slash/],
+      [`/ipfs/${root}/a%00b`, 400, /contains a zero/],
+      [`/ipfs/${root}/..%2Fbafkqaaa`, 400, /leads above its root/],
       [`/ipfs/${root}/%zz`, 400, /not a valid url component/],
-      [`/ipfs/${root}?format=zip`, 400, /"zip" is none of raw, car/],
       [`/ipfs/${root}?format=dag-json`, 406, /does not convert/],
       [`/ipfs/${root}?format=car&dag-scope=x`, 400, /none of block/],
       ['/ipns/example.org', 404, /example.org/],

@@ -70,6 +70,8 @@ describe('the path gateway, request headers', () => {
       assert.ok(headers['content-type']!.startsWith(type))
       assert.equal(headers['content-location'], `${path}?format=${format}`)
     }
+    const own = await get(`${path}?format=csv&id=7`, { Accept: types.raw })
+    assert.equal(own.headers['content-location'], `${path}?id=7&format=raw`)
     const both = await get(`${path}?format=raw`, { Accept: types.car })
     assert.equal(both.headers['content-type'], types.raw)
   })
