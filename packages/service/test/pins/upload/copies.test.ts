@@ -63,6 +63,22 @@ describe('waiting for copies', () => {
     await waiting
   })
 
+  it('names the minimum only if it is not reached', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const call = (peer: string) =>
+      peer === 'b' ? Promise.resolve({ status: 'pinned', error: '' }) : Promise.reject(new Error('it is away'))
+    const list = () => ['a', 'b', 'c'].map((id) => ({ id, holdsPins: true, status: id === 'c' ? 'failed' : 'alive' }))
+    const copies = new Copies({ members: { list }, rpc: { call }, logger: silent } as unknown as CopiesComponents, 'a')
+    const waiting = [1, 2].map((replicationFactorMin) =>
+      copies.wait(testPin(1, { allocations: ['b', 'c'], replicationFactorMin, replicationFactorMax: 2 }), {})
+    )
+    await turns(5)
+    context.mock.timers.tick(5000)
+    const [enough, tooFew] = await Promise.all(waiting)
+    assert.deepEqual([enough?.copies, enough?.minimum], [1, undefined])
+    assert.deepEqual([tooFew?.copies, tooFew?.minimum], [1, 2])
+  })
+
   it('ends when enough peers have pinned the content', async (context) => {
     const { done, copies } = start(context, { a: 'pinned', b: 'pinned', c: 'pinning' })
     await done
