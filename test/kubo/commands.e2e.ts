@@ -1,0 +1,102 @@
+/**
+ * Sends generated commands to a real Kubo and to the proxy, and compares the answers and the resulting pins. `support/differences.ts` lists the
+ * intended differences. `QUORATE_SEED` selects another series, `QUORATE_CASES` sets its length, and `QUORATE_CASE` repeats one case.
+ */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { inspect, isDeepStrictEqual } from 'node:util'
+import { crc32 } from 'node:zlib'
+import { Daemon, freePort } from '../e2e/support/daemon.ts'
+import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
+import { tier } from '../e2e/support/tier.ts'
+import { Random } from '../nemesis/random.ts'
+import { type Content, makeContent } from './support/content.ts'
+import { DIFFERENCES, type Outcome, PHRASES } from './support/differences.ts'
+import { type Case, COMMANDS, generate } from './support/generate.ts'
+import { must, pinsOf, resultOf, send, urlOf } from './support/rpc.ts'
+
+const SEED = Number(process.env.QUORATE_SEED ?? 1)
+/** For each command, times its weight. */
+const CASES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 300 : 15))
+const ONLY = process.env.QUORATE_CASE
+
+const portOf = (multiaddress: string): number => Number(multiaddress.split('/').at(-1))
+
+async function unpin(port: number, pins: readonly string[]): Promise<void> {
+  if (pins.length > 0) await must(port, { command: 'pin/rm', args: pins.map((pin) => pin.split(' ')[0]!) })
+}
+
+/** Leaves no pin behind, so that each case can be repeated alone. */
+async function outcomeOf(port: number, { before, call }: Case): Promise<Outcome> {
+  for (const step of before) await must(port, step)
+  const { body, error } = await send(port, call)
+  const pins = await pinsOf(port)
+  await unpin(port, pins)
+  return error === undefined ? { result: resultOf(call, body), pins } : { error, pins }
+}
+
+function agree(kubo: Outcome, proxy: Outcome): boolean {
+  if (!isDeepStrictEqual(kubo.pins, proxy.pins)) return false
+  if (kubo.error === undefined || proxy.error === undefined) return isDeepStrictEqual(kubo, proxy)
+  return PHRASES.every((phrase) => !kubo.error!.includes(phrase) || proxy.error!.includes(phrase))
+}
+
+function report(name: string, { before, call }: Case, kubo: Outcome, proxy: Outcome): string {
+  const shown = (value: unknown): string =>
+    inspect(value, { depth: 8, breakLength: Number.POSITIVE_INFINITY, compact: true })
+  return [
+    `QUORATE_SEED=${SEED} QUORATE_CASE=${name} npm test -- kubo/commands`,
+    ...before.map((step) => `  after ${urlOf(step)}`),
+    `  POST  ${urlOf(call)} ${inspect(call.parts ?? '', { maxStringLength: 200, breakLength: 9999, compact: true })}`,
+    `  Kubo  ${shown(kubo)}`,
+    `  proxy ${shown(proxy)}`
+  ].join('\n')
+}
+
+describe('the proxy answers as Kubo does, and leaves the same pins', { skip: withoutKubo }, () => {
+  const running: { remove(): Promise<void> }[] = []
+  let kubo: number
+  let embedded: number
+  let content: Content
+
+  async function startKubo(): Promise<Kubo> {
+    const node = await Kubo.init()
+    running.push(node)
+    return node.start()
+  }
+
+  async function startPeer(initArgs: readonly string[] = []): Promise<number> {
+    const port = await freePort()
+    const env = { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
+    const daemon = await Daemon.init({ name: 'peer', env, initArgs })
+    running.push(daemon)
+    await daemon.start().ready()
+    return port
+  }
+
+  before(async () => {
+    kubo = portOf((await startKubo()).api)
+    embedded = await startPeer()
+    await unpin(kubo, await pinsOf(kubo))
+    content = await makeContent(kubo, [embedded])
+  })
+  after(() => Promise.all(running.map((node) => node.remove())))
+
+  async function compare(command: string, proxy: number, count: number): Promise<void> {
+    const names = ONLY === undefined ? Array.from({ length: count }, (_, at) => `${command}:${at}`) : [ONLY]
+    const reports: string[] = []
+    for (const name of names) {
+      const generated = generate(command, new Random(crc32(`${SEED} ${name}`)), content)
+      const [theirs, ours] = await Promise.all([outcomeOf(kubo, generated), outcomeOf(proxy, generated)])
+      if (!agree(theirs, ours) && !DIFFERENCES.some(({ applies }) => applies(generated, theirs, ours)))
+        reports.push(report(name, generated, theirs, ours))
+    }
+    if (reports.length > 0) assert.fail(`${reports.length} of ${names.length} cases differ:\n${reports.join('\n')}`)
+  }
+
+  for (const [command, { weight = 1 }] of Object.entries(COMMANDS)) {
+    if (ONLY === undefined || ONLY.startsWith(`${command}:`))
+      it(`for ${command}`, () => compare(command, embedded, CASES * weight))
+  }
+})
