@@ -1,0 +1,89 @@
+/** Calls of `kubo-rpc-client` and of the command `ipfs` for folders, pins, DAGs and names. The CIDs in it are those that Kubo 0.40.1 gives. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { create, type KuboRPCClient } from 'kubo-rpc-client'
+import { Daemon, freePort, run } from '../e2e/support/daemon.ts'
+import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
+import { outsideProgram } from '../e2e/support/outside-programs.ts'
+
+const port = await freePort()
+const address = `/ip4/127.0.0.1/tcp/${port}`
+let daemon: Daemon | undefined
+before(async () => {
+  daemon = await Daemon.init({ name: 'peer', env: { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: address } })
+  await daemon.start().ready()
+})
+after(() => daemon?.remove())
+
+describe('kubo-rpc-client', () => {
+  const client: KuboRPCClient = create({ url: `http://127.0.0.1:${port}/api/v0` })
+  const read = async (path: string): Promise<string> =>
+    Buffer.concat(await Array.fromAsync(client.cat(path))).toString()
+  const typeOf = async (path: string) => (await Array.fromAsync(client.pin.ls({ paths: [path] })))[0]?.type
+
+  it('adds a folder, and lists its files as indirect pins', async () => {
+    const files = [
+      { path: 'a.txt', content: 'alpha' },
+      { path: 'b.txt', content: 'beta' }
+    ]
+    const { cid } = (await Array.fromAsync(client.addAll(files, { wrapWithDirectory: true }))).at(-1)!
+    assert.equal(cid.toString(), 'QmTceQgFLgRUX1kZYoHZ8GWs6tBT67PLfXr3iDAv13QyzA')
+    assert.equal((await client.files.stat(`/ipfs/${cid}/b.txt`)).size, 4)
+    assert.match(String(await typeOf(`/ipfs/${cid}/b.txt`)), /^indirect/)
+  })
+
+  it('keeps the blocks that a pinned node links to in a collection', async () => {
+    const file = await client.add('linked', { pin: false })
+    const inner = await client.dag.put({ file: file.cid, list: [1, 2] })
+    const outer = await client.dag.put({ inner }, { pin: true })
+    assert.match(outer.toString(), /^bafyrei/)
+    await Array.fromAsync(client.repo.gc())
+    assert.deepEqual((await client.dag.get(outer, { path: '/inner/list' })).value, [1, 2])
+    assert.ok((await client.dag.resolve(`/ipfs/${outer}/inner/file`)).cid.equals(file.cid))
+    assert.equal(await read(`/ipfs/${outer}/inner/file`), 'linked')
+    assert.ok((await client.block.put(await client.block.get(inner), { format: 'dag-cbor', pin: true })).equals(inner))
+    assert.equal(await typeOf(inner.toString()), 'recursive')
+  })
+
+  it('publishes under a new key and under self', async () => {
+    await client.key.gen('site', { type: 'ed25519' })
+    for (const key of ['site', 'self']) {
+      const { cid } = await client.add(`for ${key}`)
+      const { name } = await client.name.publish(`/ipfs/${cid}`, { key })
+      assert.deepEqual(await Array.fromAsync(client.name.resolve(name)), [`/ipfs/${cid}`])
+      assert.equal(await read(`/ipns/${name}`), `for ${key}`)
+    }
+  })
+})
+
+describe('ipfs --api', { skip: withoutKubo }, () => {
+  let kubo: Kubo | undefined
+  before(async () => {
+    kubo = await Kubo.init()
+  })
+  after(() => kubo?.remove())
+
+  async function ipfs(line: string, input = ''): Promise<string> {
+    const words = ['--api', address, ...line.split(' ')]
+    const { code, stdout, stderr } = await run(outsideProgram('ipfs').command, words, { env: kubo!.env, input })
+    assert.equal(code, 0, `ipfs ${line}: ${stderr}`)
+    return stdout.trim()
+  }
+
+  it('pins all CIDs of its standard input', async () => {
+    const cids = await Promise.all(['1', '2', '3'].map((text) => ipfs('add -Q --pin=false', text)))
+    await ipfs('pin add', cids.join('\n'))
+    assert.deepEqual((await ipfs(`pin ls -q -t recursive ${cids.join(' ')}`)).split('\n').sort(), cids.sort())
+  })
+
+  it('stores, reads and publishes a DAG', async () => {
+    const file = await ipfs('add -Q --pin=false', 'alpha')
+    const root = await ipfs('dag put --pin', JSON.stringify({ file: { '/': file }, n: 7 }))
+    assert.equal(await ipfs(`dag get ${root}/n`), '7')
+    assert.match(await ipfs(`dag stat --progress=false ${root}`), /Unique Blocks: 2\n/)
+    const name = await ipfs(`name publish -Q ${root}`)
+    assert.equal(await ipfs(`name resolve ${name}`), `/ipfs/${root}`)
+    assert.equal(await ipfs(`cat /ipns/${name}/file`), 'alpha')
+  })
+})
