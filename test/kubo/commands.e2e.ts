@@ -20,6 +20,8 @@ const SEED = Number(process.env.QUORATE_SEED ?? 1)
 /** For each command, times its weight. */
 const CASES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 300 : 15))
 const ONLY = process.env.QUORATE_CASE
+/** The commands that the cluster answers, or whose pins it takes over, also with Kubo as the connector. */
+const OF_CLUSTER = ['add', 'block/put', 'dag/put', 'dag/import', 'pin/add', 'pin/rm', 'pin/update', 'pin/ls']
 
 const portOf = (multiaddress: string): number => Number(multiaddress.split('/').at(-1))
 
@@ -58,6 +60,7 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
   const running: { remove(): Promise<void> }[] = []
   let kubo: number
   let embedded: number
+  let connected: number
   let content: Content
 
   async function startKubo(): Promise<Kubo> {
@@ -66,10 +69,13 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
     return node.start()
   }
 
-  async function startPeer(initArgs: readonly string[] = []): Promise<number> {
+  async function startPeer(node?: Kubo): Promise<number> {
     const port = await freePort()
-    const env = { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
-    const daemon = await Daemon.init({ name: 'peer', env, initArgs })
+    const env = {
+      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+      ...(node && { CLUSTER_IPFSPROXY_NODEMULTIADDRESS: node.api })
+    }
+    const daemon = await Daemon.init({ name: 'peer', env, initArgs: node ? ['--ipfs', node.api] : [] })
     running.push(daemon)
     await daemon.start().ready()
     return port
@@ -78,8 +84,9 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
   before(async () => {
     kubo = portOf((await startKubo()).api)
     embedded = await startPeer()
+    connected = await startPeer(await startKubo())
     await unpin(kubo, await pinsOf(kubo))
-    content = await makeContent(kubo, [embedded])
+    content = await makeContent(kubo, [embedded, connected])
   })
   after(() => Promise.all(running.map((node) => node.remove())))
 
@@ -96,7 +103,9 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
   }
 
   for (const [command, { weight = 1 }] of Object.entries(COMMANDS)) {
-    if (ONLY === undefined || ONLY.startsWith(`${command}:`))
-      it(`for ${command}`, () => compare(command, embedded, CASES * weight))
+    if (ONLY !== undefined && !ONLY.startsWith(`${command}:`)) continue
+    it(`for ${command}`, () => compare(command, embedded, CASES * weight))
+    if (OF_CLUSTER.includes(command))
+      it(`for ${command}, with Kubo as the connector`, () => compare(command, connected, Math.ceil(CASES / 3) * weight))
   }
 })

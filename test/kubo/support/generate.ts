@@ -18,7 +18,7 @@ const FLAG = ['true', 'false', 'True', 'False', 'true', 'false', '1', '0', '']
 const WRONG_VALUES = ['nonsense', '-1', '1.5']
 const WRONG_PATHS = ['nonsense', '/ipfs/', '/ipfs/Qm', '/other/x', 'bafy']
 /** No node has this block. */
-export const ABSENT = 'bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'
+const ABSENT = 'bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa'
 const HASHES = ['sha2-256', 'sha2-512', 'sha3-256', 'blake2b-256', 'blake3']
 
 const GLOBAL: Choices = {
@@ -114,7 +114,7 @@ class Draw {
 
 type Input = Pick<Call, 'args' | 'parts'>
 const one = (kind: 'paths' | 'files' | 'folders' | 'values' | 'roots', prefixes?: string[]) => (draw: Draw) => ({
-  args: [draw.path(draw.content[kind], prefixes)]
+  args: [draw.chance(0.05) ? `/ipfs/${ABSENT}` : draw.path(draw.content[kind], prefixes)]
 })
 const many = (kind: 'paths' | 'files' | 'folders' | 'roots') => (draw: Draw) => ({
   args: draw.some(() => draw.path(draw.content[kind]))
@@ -258,9 +258,11 @@ export const COMMANDS: Readonly<Record<string, Generator>> = {
 export function generate(command: string, random: Random, content: Content): Case {
   const draw = new Draw(random, content)
   const { input, options: choices = {} } = COMMANDS[command]!
-  const given = draw.chance(0.02) ? {} : input(draw)
+  const given: Input = draw.chance(0.02) ? {} : input(draw)
   const share = Math.min(0.5, 3 / Object.keys(choices).length)
   const options = { ...draw.options(choices, share), ...draw.options(GLOBAL, 0.12) }
+  // Both would search for the block until the time is up.
+  if (given.args?.includes(`/ipfs/${ABSENT}`)) options.offline = 'true'
   // Go can send an empty type.
   return { before: draw.before, call: { command, ...given, options, ...(draw.chance(0.1) && { contentType: '' }) } }
 }

@@ -81,6 +81,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/install/container.e2e.ts': ['long', 'release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
+  'test/kubo/commands.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
 }
 
