@@ -32,7 +32,7 @@ export interface Answer {
 export type Json = Record<string, unknown>
 
 export function urlOf({ command, args = [], options = {} }: Call): string {
-  return `/api/v0/${command}?${new URLSearchParams([...args.map((arg) => ['arg', arg]), ...Object.entries(options)])}`
+  return `/api/v0/${command}?${new URLSearchParams([...args.map((arg): [string, string] => ['arg', arg]), ...Object.entries(options)])}`
 }
 
 const BOUNDARY = 'a-boundary-that-no-content-has'
