@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { crc32 } from 'node:zlib'
+import { orUndefined } from '@quorate/base'
 import { Daemon, freePort } from '../e2e/support/daemon.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { tier } from '../e2e/support/tier.ts'
@@ -14,7 +15,7 @@ import { Random } from '../nemesis/random.ts'
 import { type Content, makeContent } from './support/content.ts'
 import { DIFFERENCES, type Outcome, PHRASES } from './support/differences.ts'
 import { type Case, COMMANDS, generate } from './support/generate.ts'
-import { must, pinsOf, resultOf, send, urlOf } from './support/rpc.ts'
+import { type Call, must, pinsOf, resultOf, send, urlOf } from './support/rpc.ts'
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
 /** For each command, times its weight. */
@@ -30,12 +31,13 @@ async function unpin(port: number, pins: readonly string[]): Promise<void> {
 }
 
 /** Leaves no pin behind, so that each case can be repeated alone. */
-async function outcomeOf(port: number, { before, call }: Case): Promise<Outcome> {
+async function outcomeOf(port: number, { before }: Case, call: Call): Promise<Outcome> {
   for (const step of before) await must(port, step)
   const { body, error } = await send(port, call)
   const pins = await pinsOf(port)
   await unpin(port, pins)
-  return error === undefined ? { result: resultOf(call, body), pins } : { error, pins }
+  if (error !== undefined) return { error, pins }
+  return { result: orUndefined(() => resultOf(call, body)) ?? `unreadable: ${body}`, pins }
 }
 
 function agree(kubo: Outcome, proxy: Outcome): boolean {
@@ -95,9 +97,13 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
     const reports: string[] = []
     for (const name of names) {
       const generated = generate(command, new Random(crc32(`${SEED} ${name}`)), content)
-      const [theirs, ours] = await Promise.all([outcomeOf(kubo, generated), outcomeOf(proxy, generated)])
-      if (!agree(theirs, ours) && !DIFFERENCES.some(({ applies }) => applies(generated, theirs, ours)))
-        reports.push(report(name, generated, theirs, ours))
+      const [theirs, ours] = await Promise.all([
+        outcomeOf(kubo, generated, generated.callOfKubo ?? generated.call),
+        outcomeOf(proxy, generated, generated.call)
+      ])
+      if (agree(theirs, ours)) continue
+      const expected = DIFFERENCES.reduce((outcome, each) => each.expect(generated, outcome, ours) ?? outcome, theirs)
+      if (!agree(expected, ours)) reports.push(report(name, generated, theirs, ours))
     }
     if (reports.length > 0) assert.fail(`${reports.length} of ${names.length} cases differ:\n${reports.join('\n')}`)
   }

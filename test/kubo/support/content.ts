@@ -16,6 +16,8 @@ export interface Content {
   readonly cars: readonly Buffer[]
 }
 
+/** The mutable folder of Kubo that has a copy of each UnixFS root, because its `files/ls` and `files/read` know no `/ipfs/`. */
+export const COPIES = '/copies/'
 export const FOLDER = 'application/x-directory'
 const counted = (count: number): string => Array.from({ length: count }, (_, at) => at).join(' ')
 
@@ -61,6 +63,9 @@ export async function makeContent(kubo: number, others: readonly number[]): Prom
   const cars = await Promise.all(roots.map((root) => must(kubo, { command: 'dag/export', args: [root] })))
   const parts = cars.map((content) => ({ path: '', content }))
   for (const port of others) await must(port, { command: 'dag/import', parts, options: { 'pin-roots': 'false' } })
+  await must(kubo, { command: 'files/mkdir', args: [COPIES] })
+  for (const root of [...trees, file, raw])
+    await must(kubo, { command: 'files/cp', args: [`/ipfs/${root}`, COPIES + root] })
 
   const inTrees = (isWanted: (part: Part) => boolean): string[] =>
     trees.flatMap((root) => TREE.filter(isWanted).map(({ path }) => root + path.slice(1)))

@@ -1,6 +1,7 @@
 /** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md has the same for users. */
 
 import type { Case } from './generate.ts'
+import type { Call, Json } from './rpc.ts'
 
 /** What a node did with a command. */
 export interface Outcome {
@@ -11,7 +12,8 @@ export interface Outcome {
 
 export interface Difference {
   readonly reason: string
-  readonly applies: (generated: Case, kubo: Outcome, proxy: Outcome) => boolean
+  /** @returns Kubo's outcome with this difference and no other, or undefined if the difference does not apply */
+  readonly expect: (generated: Case, kubo: Outcome, proxy: Outcome) => Outcome | undefined
 }
 
 /** The parts of Kubo's errors that clients look for. The other wording may differ. */
@@ -24,4 +26,77 @@ export const PHRASES = [
   'could not find'
 ]
 
-export const DIFFERENCES: readonly Difference[] = []
+const optionOf = ({ options = {} }: Call, names: string): string | undefined =>
+  names
+    .split('|')
+    .map((name) => options[name])
+    .find((value) => value !== undefined)
+const isOn = (call: Call, names: string): boolean => /^(true|1|)$/i.test(optionOf(call, names) ?? 'false')
+
+function pinsBefore({ before }: Case): string[] {
+  const pins = before.filter(({ command }) => command === 'pin/add')
+  return pins
+    .map((pin) =>
+      `${pin.args![0]} ${isOn(pin, 'recursive') ? 'recursive' : 'direct'} ${pin.options?.name ?? ''}`.trim()
+    )
+    .sort()
+}
+
+/** Applies `change` to the entries of an answer of `pin/ls`, streamed or not. */
+function changeListed(outcome: Outcome, change: (entries: Json[]) => Json[]): Outcome | undefined {
+  const lines = outcome.result as Json[] | undefined
+  if (lines === undefined) return undefined
+  if (lines.length !== 1 || lines[0]!.Cid !== undefined) return { ...outcome, result: change(lines) }
+  const entries = change(Object.entries(lines[0]!.Keys ?? {}).map(([Cid, entry]) => ({ Cid, ...entry })))
+  return { ...outcome, result: [{ Keys: Object.fromEntries(entries.map(({ Cid, ...entry }) => [Cid, entry])) }] }
+}
+
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    reason: 'All arguments are checked before a pin changes. Kubo keeps what it did before the wrong one.',
+    expect: (generated, kubo, proxy) => {
+      const { command, args = [], parts } = generated.call
+      const isAboutSeveral = ['pin/add', 'pin/rm'].includes(command) && (args.length > 1 || parts !== undefined)
+      if (!isAboutSeveral || kubo.error === undefined || proxy.error === undefined) return undefined
+      return { error: proxy.error, pins: pinsBefore(generated) }
+    }
+  },
+  {
+    reason: 'pin/ls without a type lists only roots, and an empty list has Keys, as in IPFS Cluster.',
+    expect: ({ call }, kubo) => {
+      if (call.command !== 'pin/ls') return undefined
+      const hasType = optionOf(call, 'type|t') !== undefined
+      return changeListed(kubo, (entries) => entries.filter(({ Type }) => hasType || Type !== 'indirect'))
+    }
+  },
+  {
+    reason: 'pin/ls names a CID once, also if the arguments repeat it.',
+    expect: ({ call }, kubo) =>
+      call.command === 'pin/ls'
+        ? changeListed(kubo, (entries) => [...new Map(entries.map((entry) => [entry.Cid, entry])).values()])
+        : undefined
+  },
+  {
+    reason: 'pin/ls has the names of pins also without --names, because they cost nothing.',
+    expect: ({ call }, kubo, proxy) => {
+      if (call.command !== 'pin/ls' || isOn(call, 'names')) return undefined
+      const names = new Map<unknown, unknown>()
+      changeListed(proxy, (entries) => entries.filter(({ Cid, Name }) => Name && names.set(Cid, Name)))
+      return changeListed(kubo, (entries) =>
+        entries.map((entry) => (names.has(entry.Cid) ? { ...entry, Name: names.get(entry.Cid) } : entry))
+      )
+    }
+  },
+  {
+    reason: 'A path in /ipld/ also follows the names in a UnixFS folder.',
+    expect: ({ call }, kubo, proxy) =>
+      call.args?.[0]?.startsWith('/ipld/') && kubo.error?.includes('no link named') && proxy.error === undefined
+        ? proxy
+        : undefined
+  },
+  {
+    reason: 'get --compress sends a folder or a link as an archive. Kubo needs --archive for that.',
+    expect: ({ call }, kubo, proxy) =>
+      call.command === 'get' && isOn(call, 'compress|C') && kubo.error === 'file is not regular' ? proxy : undefined
+  }
+]

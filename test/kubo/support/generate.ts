@@ -1,13 +1,15 @@
 /** Makes a case for a command from a seed: the pins and blocks that exist before it, its arguments, and its options as real clients spell them. */
 
 import type { Random } from '../../nemesis/random.ts'
-import { type Content, FOLDER } from './content.ts'
+import { COPIES, type Content, FOLDER } from './content.ts'
 import type { Call, Part } from './rpc.ts'
 
 export interface Case {
   /** These must succeed. No pin exists before them. */
   readonly before: readonly Call[]
   readonly call: Call
+  /** If Kubo needs another request for the same result. */
+  readonly callOfKubo?: Call
 }
 
 /** The values of each option. `FLAG` stands for the spellings of a boolean. Other names of the option follow after `|`. */
@@ -125,6 +127,11 @@ const pinned = (draw: Draw): Input => {
   // `ipfs` sends its standard input as a file.
   return draw.chance(0.15) ? { parts: [{ path: '', content: `${args.join('\n')}\n` }] } : { args }
 }
+const copied = (draw: Draw): Input => ({
+  args: [
+    `/ipfs/${draw.pick(draw.pick([draw.content.files, draw.content.folders]))}${draw.chance(0.1) ? '/missing' : ''}`
+  ]
+})
 const bodies = (draw: Draw, make: () => string | Uint8Array): Input => ({
   parts: draw.some(() => ({ path: '', content: make() }))
 })
@@ -251,8 +258,8 @@ export const COMMANDS: Readonly<Record<string, Generator>> = {
   },
   resolve: { input: one('paths', ['', '/ipfs/', '/ipld/']), options: { 'recursive|r': FLAG } },
   'files/stat': { input: one('paths', ['/ipfs/']), options: { hash: FLAG, size: FLAG, 'with-local': FLAG } },
-  'files/ls': { input: one('folders', ['/ipfs/']), options: { 'long|l': FLAG, U: FLAG } },
-  'files/read': { input: one('files', ['/ipfs/']), options: { 'offset|o': [0, 3, 9999], 'count|n': [0, 2, 9999] } }
+  'files/ls': { input: copied, options: { 'long|l': FLAG, U: FLAG } },
+  'files/read': { input: copied, options: { 'offset|o': [0, 3, 9999], 'count|n': [0, 2, 9999] } }
 }
 
 export function generate(command: string, random: Random, content: Content): Case {
@@ -264,5 +271,8 @@ export function generate(command: string, random: Random, content: Content): Cas
   // Both would search for the block until the time is up.
   if (given.args?.includes(`/ipfs/${ABSENT}`)) options.offline = 'true'
   // Go can send an empty type.
-  return { before: draw.before, call: { command, ...given, options, ...(draw.chance(0.1) && { contentType: '' }) } }
+  const call = { command, ...given, options, ...(draw.chance(0.1) && { contentType: '' }) }
+  if (input !== copied) return { before: draw.before, call }
+  const args = call.args?.map((path) => path.replace('/ipfs/', COPIES)) ?? []
+  return { before: [], call, callOfKubo: { ...call, args } }
 }
