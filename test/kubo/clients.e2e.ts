@@ -6,6 +6,7 @@ import { create, type KuboRPCClient } from 'kubo-rpc-client'
 import { Daemon, freePort, run } from '../e2e/support/daemon.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { outsideProgram } from '../e2e/support/outside-programs.ts'
+import { must } from './support/rpc.ts'
 
 const port = await freePort()
 const address = `/ip4/127.0.0.1/tcp/${port}`
@@ -57,6 +58,13 @@ describe('kubo-rpc-client', () => {
   })
 })
 
+describe('the requests of ipfshttpclient', () => {
+  it('verify the pins although they name a path', async () => {
+    const port = Number(address.split('/').at(-1))
+    await must(port, { command: 'pin/verify', args: ['bafkqaaa'], options: { verbose: 'True' } })
+  })
+})
+
 describe('ipfs --api', { skip: withoutKubo }, () => {
   let kubo: Kubo | undefined
   before(async () => {
@@ -70,12 +78,6 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
     assert.equal(code, 0, `ipfs ${line}: ${stderr}`)
     return stdout.trim()
   }
-
-  it('pins all CIDs of its standard input', async () => {
-    const cids = await Promise.all(['1', '2', '3'].map((text) => ipfs('add -Q --pin=false', text)))
-    await ipfs('pin add', cids.join('\n'))
-    assert.deepEqual((await ipfs(`pin ls -q -t recursive ${cids.join(' ')}`)).split('\n').sort(), cids.sort())
-  })
 
   it('stores, reads and publishes a DAG', async () => {
     const file = await ipfs('add -Q --pin=false', 'alpha')

@@ -72,6 +72,8 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
     }),
     'pin/verify': command({
       role: 'admin',
+      // Python's ipfshttpclient always sends a path. Kubo verifies all pins nevertheless.
+      args: ['path?...'],
       options: PIN_VERIFY_OPTIONS,
       async *run(call) {
         const { verbose, quiet } = call.options
