@@ -1,4 +1,4 @@
-/** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md has the same for users. */
+/** Where the proxy is meant to answer otherwise than Kubo. docs/reference/compatibility.md links to this list. */
 
 import type { Case } from './generate.ts'
 import type { Call, Json } from './rpc.ts'
@@ -98,5 +98,28 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: 'get --compress sends a folder or a link as an archive. Kubo needs --archive for that.',
     expect: ({ call }, kubo, proxy) =>
       call.command === 'get' && isOn(call, 'compress|C') && kubo.error === 'file is not regular' ? proxy : undefined
+  },
+  {
+    reason: 'add --only-hash names the CIDs of a real add. Kubo loses files and --max-directory-links in that mode.',
+    expect: ({ call }, kubo, proxy) => {
+      if (call.command !== 'add' || !isOn(call, 'only-hash|n') || proxy.error !== undefined) return undefined
+      const isLost = kubo.error?.includes('could not find') ?? optionOf(call, 'max-directory-links') !== undefined
+      return isLost ? { result: proxy.result, pins: kubo.pins } : undefined
+    }
+  },
+  {
+    reason: 'add --wrap-with-directory takes a folder without a name as the wrapper. Kubo fails.',
+    expect: ({ call }, kubo, proxy) =>
+      call.command === 'add' && kubo.error === 'no path given to Mkdir' && proxy.error === undefined ? proxy : undefined
+  },
+  {
+    reason: 'block/put --pin refuses a block that its codec cannot decode, because its links are unknown.',
+    expect: ({ call }, _kubo, proxy) =>
+      call.command === 'block/put' && isOn(call, 'pin') && proxy.error?.includes('is malformed') ? proxy : undefined
+  },
+  {
+    reason: 'files/stat accepts --hash together with --size. They only select what the client prints.',
+    expect: ({ call }, kubo, proxy) =>
+      call.command === 'files/stat' && kubo.error?.includes('format was set by multiple options') ? proxy : undefined
   }
 ]
