@@ -79,6 +79,12 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
     return stdout.trim()
   }
 
+  it('pins all CIDs of its standard input', async () => {
+    const cids = await Promise.all(['1', '2', '3'].map((text) => ipfs('add -Q --pin=false', text)))
+    await ipfs('pin add', cids.join('\n'))
+    assert.deepEqual((await ipfs(`pin ls -q -t recursive ${cids.join(' ')}`)).split('\n').sort(), cids.sort())
+  })
+
   it('stores, reads and publishes a DAG', async () => {
     const file = await ipfs('add -Q --pin=false', 'alpha')
     const root = await ipfs('dag put --pin', JSON.stringify({ file: { '/': file }, n: 7 }))

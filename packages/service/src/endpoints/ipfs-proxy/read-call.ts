@@ -59,7 +59,9 @@ export async function readCall(declared: Declared, raw: RawCall): Promise<ProxyC
 }
 
 async function checkedArguments({ args: names = [], readsStdin }: Declared, raw: RawCall): Promise<readonly string[]> {
-  const isInBody = readsStdin === true && raw.args.length < names.length && isMultipart(raw.request)
+  // `ipfs` sends the first line of its standard input as an argument, and the other lines in the body.
+  const takesMore = raw.args.length < names.length || names.at(-1)?.endsWith('...') === true
+  const isInBody = readsStdin === true && takesMore && isMultipart(raw.request)
   const args = isInBody ? [...raw.args, ...(await linesOfBody(raw))] : raw.args
   const missing = names.slice(args.length).find((name) => !name.includes('?'))
   if (missing !== undefined) throw new BadRequestError(`argument "${missing.replace('...', '')}" is required`)

@@ -55,6 +55,7 @@ describe('a call of the proxy', () => {
 
   it('takes its arguments from standard input, within a limit', async () => {
     assert.deepEqual((await read('', 'a\r\nb\n\nc')).args, ['a', 'b', 'c'])
+    assert.deepEqual((await read('arg=a', 'b\nc')).args, ['a', 'b', 'c'])
     await assert.rejects(read('', 'a\n'.repeat(3_000_000)), { code: 'too-large' })
   })
 
