@@ -70,9 +70,8 @@ export interface JsonAnswer {
 /** One JSON object, a line of JSON for each item, or bytes. */
 export type CommandAnswer = Readonly<Record<string, unknown>> | JsonAnswer | AsyncIterable<object> | BytesAnswer
 
-export type Command = (call: ProxyCall) => Promise<CommandAnswer> | AsyncIterable<object>
 /** By their names in `/api/v0`, such as `pin/add`. */
-export type Commands = Readonly<Record<string, Command | Declared>>
+export type Commands = Readonly<Record<string, Declared>>
 
 const PART_CHARACTERS = 32 * 1024
 

@@ -60,10 +60,12 @@ export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly kuboSecret?: string
 }
 
-export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
-  const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
-  const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
-  const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
+/** @param forwarder - undefined with the embedded node */
+export function commandsOf(
+  parts: IpfsProxyComponents,
+  reportedVersion: string,
+  forwarder: KuboForwarder | undefined
+): { readonly commands: Commands; readonly choose: ChooseCommand | undefined } {
   const { names, ownNames } = parts
   const ofNames =
     names && ownNames ? { ...nameCommands(names, ownNames, parts.connector), ...keyCommands(ownNames) } : {}
@@ -82,7 +84,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
         }
       : kuboCommands(parts.peer, forwarder)
   const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
-  const version = config.reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
+  const version = reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
   const commands = {
     ...ofNode,
     ...(version && versionCommand(version)),
@@ -91,11 +93,19 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     ...pinListCommands(parts),
     ...repoCommands(parts, parts.hasKubo)
   }
+  return { commands, choose }
+}
+
+export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
+  const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
+  const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
+  const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
+  const { commands, choose } = commandsOf(parts, config.reportedVersion, forwarder)
   const endpoint = {
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
-    roleFor: ({ raw }: FastifyRequest) => declaredRole(findCommand(raw, commands)?.found) ?? roleOf(commandOf(raw)),
+    roleFor: ({ raw }: FastifyRequest) => findCommand(raw, commands)?.found.role ?? roleOf(commandOf(raw)),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) =>
       register(app, context, commands, { forwarder, extracted, choose }, parts)
@@ -103,14 +113,10 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   return new HttpListener(endpoint, listenerSection(config), parts.logger)
 }
 
-/** The commands that only read, and those that add and pin. All others need the role admin, also those that only Kubo knows. */
+/** Of the commands that go to Kubo, those that only read, and those that add and pin. All others need the role admin. */
 const READING =
   /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
-
-const declaredRole = (found: Commands[string] | undefined) => (typeof found === 'object' ? found.role : undefined)
-const declare = (found: Commands[string]): Declared =>
-  typeof found === 'object' ? found : { role: 'admin', args: ['?...'], answersBytes: true, run: found }
 
 function commandOf(request: IncomingMessage): string {
   const path = pathOf(request)
@@ -212,7 +218,7 @@ function register(
         if (extracted !== undefined) reply.headers(await extracted.read())
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
-        await run(declare(found.found), { ...found, request: request.raw, signal, allowance }, reply)
+        await run(found.found, { ...found, request: request.raw, signal, allowance }, reply)
       } else if (forwarder !== undefined) {
         reply.hijack()
         await forwarder.forward(request.raw, reply.raw, signal)
@@ -258,7 +264,7 @@ const INSTEAD: Readonly<Record<string, string>> = {
     'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
-  'repo/ls': 'pin/ls lists what the cluster holds',
+  'repo/ls': 'refs/local lists the blocks of this peer',
   'repo/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
   shutdown: 'Stop quorate-service'
 }
@@ -280,8 +286,7 @@ function findCommand(request: IncomingMessage, commands: Commands) {
   const cut = name.lastIndexOf('/')
   const shorter = name.slice(0, cut)
   const found = cut > 0 && Object.hasOwn(commands, shorter) ? commands[shorter] : undefined
-  if (found === undefined || (typeof found === 'object' ? found.args === undefined : !shorter.startsWith('pin/')))
-    return undefined
+  if (found?.args === undefined) return undefined
   return { found, args: [unescapeName(name.slice(cut + 1)), ...args], query }
 }
 

@@ -45,8 +45,6 @@ export const text = single('string', (value) => value)
 export const integer = single('int', (value) => (/^[+-]?\d{1,19}$/.test(value) ? Number(value) : undefined))
 /** In milliseconds. */
 export const duration = single('duration', (value) => orUndefined(() => parseDuration(value)))
-/** An option that may be repeated. */
-export const texts: Option<readonly string[]> = (values) => values
 
 /** An option that changes no result, or that only the client reads. */
 export const noEffect: Option<undefined> = () => undefined

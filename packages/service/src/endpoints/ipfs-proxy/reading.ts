@@ -49,8 +49,11 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
     // `AbortSignal.any` would take longer than the reading of a block.
     signal.addEventListener('abort', onAbort)
     const waiting = { signal: ended.signal }
-    const timer = setInterval(async () => {
-      if (await embedded?.isOutOfReach?.(cid, waiting).catch(() => false)) ended.abort(absentBlock(cid))
+    const timer = setInterval(() => {
+      embedded?.isOutOfReach?.(cid, waiting).then(
+        (isOut) => isOut && ended.abort(absentBlock(cid)),
+        () => undefined
+      )
     }, PATIENCE_MS)
     try {
       return await connector.getBlock(cid, waiting)

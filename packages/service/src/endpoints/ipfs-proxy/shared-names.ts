@@ -19,7 +19,7 @@ import { readOptions } from './options.ts'
 const CLUSTER_TIMEOUT_MS = 3_000
 
 /** @returns undefined if Kubo answers the call */
-export type ChooseCommand = (name: string, call: RawCall) => Promise<Commands[string] | undefined>
+export type ChooseCommand = (name: string, call: RawCall) => Promise<Declared | undefined>
 
 /** @param commands - those for the names of the cluster */
 export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, commands: Commands): ChooseCommand {
@@ -32,7 +32,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     }
   }
 
-  async function forKeys(name: string, keys: readonly string[], call: RawCall): Promise<Commands[string] | undefined> {
+  async function forKeys(name: string, keys: readonly string[], call: RawCall): Promise<Declared | undefined> {
     if (keys.length === 0 || keys.includes(SELF)) return undefined
     const own = await clusterNames(call)
     const known = keys.flatMap((key) => {
@@ -68,7 +68,7 @@ export function sharedNames(names: Pick<OwnNames, 'list'>, kubo: KuboForwarder, 
     })
   }
 
-  async function forResolve(call: RawCall): Promise<Commands[string] | undefined> {
+  async function forResolve(call: RawCall): Promise<Declared | undefined> {
     const [key = ''] = splitName(call.args[0] ?? '')
     if (key === '' || key.includes('.')) return undefined
     const own = await clusterNames(call)

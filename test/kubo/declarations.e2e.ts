@@ -1,0 +1,44 @@
+/** Compares the declarations of the proxy's commands with the options that a real Kubo lists. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { commandsOf } from '../../packages/service/src/endpoints/ipfs-proxy/ipfs-proxy.ts'
+import { GLOBAL_OPTIONS } from '../../packages/service/src/endpoints/ipfs-proxy/read-call.ts'
+import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
+
+/** Only the `ipfs` command reads these. */
+const OF_COMMAND_LINE = ['repo-dir', 'config-file', 'config', 'c', 'debug', 'D', 'help', 'h', 'api', 'api-auth']
+
+const namesOf = (options = {}) => Object.keys(options).flatMap((key) => key.split('|'))
+
+function* optionsByCommand({ Options, Subcommands }, path = []) {
+  yield [path.join('/'), Options.flatMap(({ Names }) => Names)]
+  for (const command of Subcommands) yield* optionsByCommand(command, [...path, command.Name])
+}
+
+describe('the declarations of the proxy', { skip: withoutKubo }, () => {
+  let kubo: Kubo
+  let kubos: Map<string, string[]>
+  before(async () => {
+    kubo = await Kubo.init()
+    kubos = new Map(optionsByCommand(JSON.parse(await kubo.ipfs('commands', '--flags', '--enc=json'))))
+  })
+  after(() => kubo.remove())
+
+  it('have the options that Kubo has for every command', () => {
+    assert.deepEqual(new Set([...namesOf(GLOBAL_OPTIONS), ...OF_COMMAND_LINE]), new Set(kubos.get('')))
+  })
+
+  for (const hasKubo of [false, true])
+    it(`have each option of their commands, ${hasKubo ? 'with' : 'without'} Kubo as the connector`, () => {
+      const parts = { peer: { version: '1' }, connector: { embedded: {} }, names: {}, ownNames: {}, hasKubo }
+      const commands = Object.entries(commandsOf(parts, '', hasKubo ? {} : undefined).commands)
+      assert.ok(commands.length >= (hasKubo ? 10 : 50))
+      const missing = commands.flatMap(([name, { options }]) =>
+        (kubos.get(name) ?? ['is no command of Kubo'])
+          .filter((option) => !namesOf(options).includes(option))
+          .map((option) => `${name}: ${option}`)
+      )
+      assert.deepEqual(missing, [])
+    })
+})
