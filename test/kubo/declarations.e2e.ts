@@ -11,7 +11,13 @@ const OF_COMMAND_LINE = ['repo-dir', 'config-file', 'config', 'c', 'debug', 'D',
 
 const namesOf = (options = {}) => Object.keys(options).flatMap((key) => key.split('|'))
 
-function* optionsByCommand({ Options, Subcommands }, path = []) {
+interface Listed {
+  Name: string
+  Options: { Names: string[] }[]
+  Subcommands: Listed[]
+}
+
+function* optionsByCommand({ Options, Subcommands }: Listed, path: string[] = []): Generator<[string, string[]]> {
   yield [path.join('/'), Options.flatMap(({ Names }) => Names)]
   for (const command of Subcommands) yield* optionsByCommand(command, [...path, command.Name])
 }
@@ -32,7 +38,7 @@ describe('the declarations of the proxy', { skip: withoutKubo }, () => {
   for (const hasKubo of [false, true])
     it(`have each option of their commands, ${hasKubo ? 'with' : 'without'} Kubo as the connector`, () => {
       const parts = { peer: { version: '1' }, connector: { embedded: {} }, names: {}, ownNames: {}, hasKubo }
-      const commands = Object.entries(commandsOf(parts, '', hasKubo ? {} : undefined).commands)
+      const commands = Object.entries(commandsOf(parts as never, '', (hasKubo ? {} : undefined) as never).commands)
       assert.ok(commands.length >= (hasKubo ? 10 : 50))
       const missing = commands.flatMap(([name, { options }]) =>
         (kubos.get(name) ?? ['is no command of Kubo'])
@@ -40,5 +46,6 @@ describe('the declarations of the proxy', { skip: withoutKubo }, () => {
           .map((option) => `${name}: ${option}`)
       )
       assert.deepEqual(missing, [])
+      assert.ok(kubos.get('pin/add')?.includes('recursive'), 'Kubo lists options')
     })
 })
