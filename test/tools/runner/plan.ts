@@ -25,10 +25,10 @@ const RELEASE_TIMEOUT_MS = 2 * 3_600_000
 
 /** The files with other tiers than that of their group. A file with several tiers takes its counts from `QUORATE_TESTS`. */
 export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
-  'packages/raft/test/damage/damage.sim.ts': TIERS,
+  'packages/raft/test/damage/damage.sim.ts': ['quick', 'release'],
   'packages/service/test/consensus/group-commit.sim.ts': TIERS,
   'packages/service/test/bootstrap/starts.sim.ts': TIERS,
-  'packages/simulator/test/simulation/seeds.sim.ts': TIERS,
+  'packages/simulator/test/simulation/seeds.sim.ts': ['quick', 'release'],
   'packages/simulator/test/simulation/full-seeds.sim.ts': ['long', 'release'],
   // The slowest unit tests, which would take `npm test` past its four minutes.
   'packages/backup/test/interruptions.test.ts': ['long'],
@@ -69,17 +69,24 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/tools/run-tests.test.ts': ['long'],
   'test/tools/runner/run-file.test.ts': ['long'],
 
+  'packages/simulator/test/exhaustive/exhaustive.sim.ts': ['release'],
+  'packages/simulator/test/exhaustive/reductions.sim.ts': ['release'],
   'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
   'test/attacks/events.e2e.ts': ['long', 'release'],
   'test/attacks/readers.e2e.ts': ['long', 'release'],
   'test/e2e/agents.e2e.ts': ['long', 'release'],
-  'test/e2e/damaged-folder.e2e.ts': TIERS,
+  'test/e2e/damage.e2e.ts': ['release'],
+  'test/e2e/damaged-folder.e2e.ts': ['quick', 'release'],
   'test/e2e/fifty-nodes.e2e.ts': ['release'],
+  'test/e2e/first-start.e2e.ts': ['release'],
+  'test/e2e/guides/datacenters.e2e.ts': ['release'],
+  'test/e2e/guides/joining-by-tag.e2e.ts': ['release'],
   'test/e2e/kill.e2e.ts': ['quick', 'release'],
   'test/e2e/layouts/lan.e2e.ts': ['quick'],
   'test/e2e/million-pins.e2e.ts': ['release'],
   'test/e2e/install/container.e2e.ts': ['long', 'release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],
+  'test/e2e/total-loss.e2e.ts': ['release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/kubo/commands.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release']
