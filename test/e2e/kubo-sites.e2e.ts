@@ -223,7 +223,8 @@ describe('sites', { skip: withoutKubo }, () => {
   })
 
   // Some differences are too rare for the small count.
-  it('show each listed difference', { skip: tier !== 'release' }, () => {
+  if (tier !== 'release') return
+  it('show each listed difference', () => {
     assert.deepEqual(
       Object.keys(DIFFERENCES).filter((reason) => !used.has(reason)),
       []
