@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
+import { createClient } from '@quorate/client'
 import { serveDns } from '../../packages/service/test/names/fixtures.ts'
 import { absentCid } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
@@ -69,6 +70,37 @@ it('leaves the name as it is while the content has no copies', async () => {
   assert.equal(await current(), `/ipfs/${published[1]}`)
   await client.client.unpin(cid)
   assert.deepEqual((await client.client.versions.list('blog')).pending, [])
+})
+
+it('limits the times that a token inherits, and ends its publication when another peer revokes it', async () => {
+  const { names, versions } = client.client
+  const [, second, third] = published as [string, string, string]
+  const HOUR_MS = 3_600_000
+  for (const peer of [client, servers[1]!]) {
+    const { id, token } = await peer.client.tokenCreate({ role: 'pin' })
+    const ci = createClient({ baseUrl: peer.api, token })
+    for (const publish of [
+      () => ci.versions.publish('blog', third),
+      () => ci.versions.rollBack('blog'),
+      () => ci.names.publish('blog', second)
+    ]) {
+      await names.publish('blog', third, { ttlMs: 100 * HOUR_MS, lifetimeMs: 1000 * HOUR_MS })
+      await publish()
+      const record = (await names.list())[0]?.published
+      assert.deepEqual([record?.ttlMs, record?.lifetimeMs], [HOUR_MS, 168 * HOUR_MS])
+    }
+    const cid = absentCid()
+    const refused = assert.rejects(ci.versions.publish('blog', cid), { code: 'unauthorized' })
+    await until('it is pending', async () => (await versions.list('blog')).pending[0]?.cid === cid)
+    async function* content(): AsyncGenerator<Uint8Array> {
+      yield Buffer.from('begun')
+      await servers[0]!.client.tokenRevoke(id)
+    }
+    await assert.rejects(Array.fromAsync(ci.add([{ path: 'late', content: content() }])), { code: 'unauthorized' })
+    await refused
+    await client.client.unpin(cid)
+    assert.deepEqual(await pinned(), [second, third].sort())
+  }
 })
 
 it('follows a DNSLink through a failing lookup and a killed leader, until its pin is removed', async () => {

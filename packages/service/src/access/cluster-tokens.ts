@@ -14,9 +14,20 @@ export interface TokenStore {
   /** Resolves once this node can read the token. */
   readonly create: (record: StoredToken, options: AbortOptions) => Promise<void>
   readonly revoke: (id: string, options: AbortOptions) => Promise<void>
+  /** Brings the record of a token up to date. @default the records are never behind */
+  readonly refresh?: (id: string, options: AbortOptions) => Promise<unknown>
 }
 
-export function clusterTokens(store: TokenStore): AccessTokens {
+export interface ClusterTokens extends AccessTokens {
+  /** The owner of the store calls it after the records have changed. */
+  readonly changed: () => void
+}
+
+export function clusterTokens(store: TokenStore): ClusterTokens {
+  const watchers = new Set<{ readonly id: string; readonly listener: () => void }>()
+  const changed = (): void => {
+    for (const { id, listener } of watchers) if (store.records()?.has(id) === false) listener()
+  }
   /** A client of this API would take another error for the answer that its token is invalid, and not try again. */
   const records = (): ReadonlyMap<string, StoredToken> => {
     const known = store.records()
@@ -35,6 +46,17 @@ export function clusterTokens(store: TokenStore): AccessTokens {
     async revoke(id, options = {}) {
       if (!records().has(id)) throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
       await store.revoke(id, options)
-    }
+      changed()
+    },
+    onRevoked(id, listener) {
+      const watcher = { id, listener }
+      watchers.add(watcher)
+      return () => void watchers.delete(watcher)
+    },
+    async refresh(id, options = {}) {
+      await store.refresh?.(id, options)
+      changed()
+    },
+    changed
   }
 }

@@ -200,9 +200,10 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
     for await (const [, record] of components.pinRecords({ signal }))
       if (!own || readPinHead(record, id).isHeld) yield record
   })
-  handle(rpcMethods.pins.refresh, async ({ consistency }, { signal }) => {
+  handle(rpcMethods.pins.refresh, async ({ consistency, tokenId }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })
-    return { stale, index: raft.status().appliedIndex }
+    const isRevoked = tokenId !== undefined && !stale && !components.tokens().has(tokenId)
+    return { stale, index: raft.status().appliedIndex, ...(isRevoked && { isRevoked }) }
   })
   handle(rpcMethods.pins.search, async ({ query }, { signal }) => {
     const page = await pins.search({ ...query, after: query.after, statuses: undefined }, { signal })

@@ -52,7 +52,7 @@ export interface FollowComponents {
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
   readonly tokens: PinsetState['tokens']
-  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames'>
+  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames' | 'watchTokens'>
   readonly monitor: PeerMonitor
 }
 
@@ -102,6 +102,7 @@ async function* follow(
   const nameSender = new NameSender()
   const hasNames = (): boolean => which === 'own' && nameSender.hasNews(storedNames.names())
   const unwatch = storedNames.watchNames(() => news.wake())
+  const unwatchTokens = storedNames.watchTokens(() => news.wake())
   let told: RowMembers | undefined
   let toldTokens: ReturnType<typeof readTokens> | undefined
   try {
@@ -128,11 +129,13 @@ async function* follow(
       told = members
       toldTokens = tokens
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
-      if (queue.length === 0 && !hasNames()) await news.wait(FOLLOW_INTERVAL_MS, signal)
+      const hasTokens = !isStoring && readTokens() !== toldTokens
+      if (queue.length === 0 && !hasNames() && !hasTokens) await news.wait(FOLLOW_INTERVAL_MS, signal)
     }
   } finally {
     unfollow()
     unwatch()
+    unwatchTokens()
   }
 }
 

@@ -61,8 +61,8 @@ export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writ
       return await arrived(created)
     },
     async publish(which, value, options = {}) {
-      const { ttlMs, lifetimeMs, ifValue } = options
-      const request = { which, value, ttlMs, lifetimeMs, ifValue }
+      const { ttlMs, lifetimeMs, ifValue, isLimited } = options
+      const request = { which, value, ttlMs, lifetimeMs, ifValue, isLimited }
       return await arrived(await link.call('publish a name', methods.publish, request, options, terms))
     },
     async rename(which, label, options = {}) {

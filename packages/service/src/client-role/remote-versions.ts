@@ -42,8 +42,8 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
       list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
       stage: (which, cid, pin, { by, ...options } = {}) =>
         ask('pin a version', series.stage, { which, cid, options: pin, by }, options).then(pinIn),
-      async switchTo(which, to, { by, ...options } = {}) {
-        const answer = await ask('switch a name', series.switchTo, { which, ...to, by }, options)
+      async switchTo(which, to, { by, isLimited, ...options } = {}) {
+        const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
         const versions = versionsIn(answer)
         // The gateway of this client must serve the new version when the caller gets the answer.
         await received.arrival(parsePeerId(versions.key), answer.revision)
@@ -83,8 +83,8 @@ export function answerSeries(
   rpc.handle(series.stage, async ({ which, cid, options, by }, { signal }) =>
     withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { signal, by })) })
   )
-  rpc.handle(series.switchTo, async ({ which, by, ...to }, { signal }) => {
-    const versions = await ready().versions.switchTo(which, to, { signal, by })
+  rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
+    const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })
     return withIndex({
       json: encodeJson(nameVersionsCodec.encode(versions)),
       revision: revisionOf(parsePeerId(versions.key))

@@ -3,8 +3,8 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { ApiError } from '@quorate/client/api'
-import { senderOf, whileAdmitted } from '../http/authenticate.ts'
+import { type AccessRole, ApiError, accessRoles } from '@quorate/client/api'
+import { abortWithToken, refusalOr, senderOf, whileAdmitted } from '../http/authenticate.ts'
 import { mayBeForwarded } from '../http/forwarded.ts'
 import type { HttpDatacenters } from './http-datacenters.ts'
 
@@ -19,6 +19,13 @@ const requestHeaders = [
   'last-event-id',
   'te'
 ]
+/** Tells the role of the client, so that it does not get the rights of its datacenter. */
+const ROLE_HEADER = 'x-quorate-role'
+
+/** The role of a request from another datacenter: the lower one of that datacenter's and of its client's. */
+export const roleOfPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>, ofDatacenter: AccessRole): AccessRole =>
+  accessRoles.find((role) => role === ofDatacenter || role === headers[ROLE_HEADER])!
+
 /** Those of one connection. */
 const connectionHeaders: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding', 'date'])
 
@@ -84,6 +91,8 @@ export async function askDatacenter(
   if (waits(url)) countWaiting(datacenters, name, response)
   const gone = new AbortController()
   response.once('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
+  abortWithToken(request, response, gone)
+  const sender = senderOf(request)
   const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined
   const asked = {
     method,
@@ -93,17 +102,19 @@ export async function askDatacenter(
         const value = headers[header]
         return typeof value === 'string' ? [[header, value]] : []
       }),
+      ...(sender === undefined || sender.role === 'admin' ? [] : [[ROLE_HEADER, sender.role]]),
       // The other datacenter then answers in a way that passes a proxy, see `rest/stream-answer.ts`.
       ...(mayBeForwarded(request) ? [['via', '1.1 quorate']] : [])
     ]),
     signal: gone.signal
   }
   // The other datacenter does not know the access token of the client, so it cannot notice that the token is revoked.
-  const sender = senderOf(request)
   const body = hasBody
     ? Readable.from(whileAdmitted(sender, request.iterator({ destroyOnReturn: false })), { objectMode: false })
     : undefined
-  const answer = await datacenters.request(name, asked, body)
+  const answer = await datacenters.request(name, asked, body).catch((error: unknown) => {
+    throw refusalOr(error, gone.signal)
+  })
   return async (own) => {
     const received = Object.entries(answer.headers).filter(([header]) => !connectionHeaders.has(header))
     response.writeHead(answer.statusCode ?? 502, { ...own, ...Object.fromEntries(received) })

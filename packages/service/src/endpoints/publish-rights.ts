@@ -2,15 +2,14 @@
 
 import { ApiError, formatDuration, type RecordTimes } from '@quorate/client/api'
 import type { Sender } from '../http/authenticate.ts'
+import { LONGEST_MS } from '../state/stored-name.ts'
 
-const HOUR_MS = 3_600_000
-
-/** A record cannot be recalled. With longer times, its value would stay in the caches of others after an admin has replaced it. */
-const LONGEST_MS = { ttl: HOUR_MS, lifetime: 7 * 24 * HOUR_MS } as const
-
-/** @throws {ApiError} `role-missing` */
-export function checkRecordTimes(sender: Sender | undefined, { ttlMs = 0, lifetimeMs = 0 }: RecordTimes): void {
-  if (sender?.role === 'admin') return
+/** @returns the option of the publication that also limits the times of the last record @throws {ApiError} `role-missing` */
+export function checkRecordTimes(
+  sender: Sender | undefined,
+  { ttlMs = 0, lifetimeMs = 0 }: RecordTimes = {}
+): { readonly isLimited?: true } {
+  if (sender?.role === 'admin') return {}
   for (const [name, ms] of [
     ['ttl', ttlMs],
     ['lifetime', lifetimeMs]
@@ -22,4 +21,5 @@ export function checkRecordTimes(sender: Sender | undefined, { ttlMs = 0, lifeti
       `a ${name} of ${formatDuration(ms)} needs the role admin. Others may set ${limit}`
     )
   }
+  return { isLimited: true }
 }

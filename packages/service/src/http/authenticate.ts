@@ -6,7 +6,7 @@
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type AccessRole, ApiError, accessRoles, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection } from '../config/sections/api.ts'
 import type { AccessTokens } from '../ports.ts'
@@ -29,7 +29,11 @@ export interface Sender {
   readonly datacenter?: string
   /** Set if the sender has an access token: whether it is valid now. */
   readonly hasValidToken?: () => boolean
+  /** Set if the sender has an access token: where it is kept, and when it expires. */
+  readonly token?: { readonly id: string; readonly tokens: KnownTokens; readonly expireAtMs: number | undefined }
 }
+
+export type KnownTokens = Pick<AccessTokens, 'get' | 'onRevoked' | 'refresh'>
 
 /** The answer to a request without valid credentials. */
 export interface Denial {
@@ -75,6 +79,42 @@ export function checkStillAdmitted(sender: Sender | undefined): void {
   if (sender?.hasValidToken?.() === false) throw new UnauthorizedError(invalidToken.message)
 }
 
+/** Timers cannot wait for more than 24 days. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1
+
+/**
+ * Aborts a request that may write, as soon as its access token is revoked or expires. No write is proposed with a signal that has aborted, so this is the
+ * check of the right at each commit.
+ */
+export function abortWithToken(request: IncomingMessage, response: ServerResponse, running: AbortController): void {
+  const sender = senderOf(request)
+  if (sender?.token === undefined || request.method === 'GET' || request.method === 'HEAD') return
+  const abort = (): void => running.abort(new UnauthorizedError(invalidToken.message))
+  // The body may have taken long, and nothing would end the watch of a closed response.
+  if (response.destroyed || sender.hasValidToken?.() === false) {
+    abort()
+    return
+  }
+  const { id, tokens, expireAtMs = Number.POSITIVE_INFINITY } = sender.token
+  const unwatch = tokens.onRevoked(id, abort)
+  const leftMs = expireAtMs - Date.now()
+  const expiry = leftMs > LONGEST_TIMER_MS ? undefined : setTimeout(abort, leftMs).unref()
+  response.once('close', () => {
+    unwatch()
+    clearTimeout(expiry)
+  })
+}
+
+/** For the end of an upload: also asks the cluster, because another peer may just have revoked the token. @throws {UnauthorizedError} */
+export async function confirmAdmitted(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
+  await sender?.token?.tokens.refresh(sender.token.id, { signal })
+  checkStillAdmitted(sender)
+}
+
+/** The error to answer with. Many calls report an abort with an error of their own, which would hide that the token is the cause. */
+export const refusalOr = (error: unknown, signal: AbortSignal): unknown =>
+  signal.reason instanceof UnauthorizedError ? signal.reason : error
+
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
 
 /** Whether anybody may send requests, if only to read. */
@@ -94,7 +134,7 @@ export const anonymousRole = ({
  */
 export function authenticate(
   config: HttpApiSection,
-  tokens: Pick<AccessTokens, 'get'> | undefined,
+  tokens: KnownTokens | undefined,
   request: IncomingMessage,
   tokenHeader?: string
 ): Sender | Denial | Promise<Sender | Denial> {
@@ -132,7 +172,7 @@ const invalidToken: Denial = {
   challenge: `Bearer ${REALM}, error="invalid_token"`
 }
 
-function senderWithToken(text: string, id: string, tokens: Pick<AccessTokens, 'get'> | undefined): Sender | Denial {
+function senderWithToken(text: string, id: string, tokens: KnownTokens | undefined): Sender | Denial {
   if (tokens === undefined) return { ...invalidToken, message: 'unauthorized: this peer does not know the tokens yet' }
   const token = tokens.get(id)
   if (token === undefined || !isTokenOf(text, token)) return invalidToken
@@ -141,6 +181,7 @@ function senderWithToken(text: string, id: string, tokens: Pick<AccessTokens, 'g
       name: `token ${token.name || token.id}`,
       role: token.role,
       tokenId: token.id,
+      token: { id, tokens, expireAtMs: token.expireAtMs },
       hasValidToken: () => 'role' in senderWithToken(text, id, tokens)
     }
   return {

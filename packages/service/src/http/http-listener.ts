@@ -65,7 +65,7 @@ export interface HttpEndpoint {
   /** The name of the configuration section, such as `api.restapi`. */
   readonly section: string
   /** The access tokens of the cluster. Without them none is valid. */
-  readonly tokens?: Pick<AccessTokens, 'get'> | undefined
+  readonly tokens?: AccessTokens | undefined
   /** A header that may contain an access token, besides `Authorization`. */
   readonly tokenHeader?: string
   /** Whether a path may have escaped bytes that are not UTF-8. The routes must then read it from the URL. */

@@ -6,6 +6,7 @@
 import type { IncomingMessage } from 'node:http'
 import { staleHeader } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply } from 'fastify'
+import { abortWithToken } from './authenticate.ts'
 
 /**
  * What must have started before a request can be answered.
@@ -47,10 +48,11 @@ export function holdDuringStart(
   })
 }
 
-/** Aborts when the client disconnects, the listener stops, or the role ends. */
+/** Aborts when the client disconnects, the listener stops, the role ends, or the token of a write ends. */
 export function requestSignal(reply: FastifyReply, stopping: AbortSignal, { start }: Gated): AbortSignal {
   const gone = new AbortController()
   reply.raw.on('close', () => gone.abort(new DOMException('the client went away', 'AbortError')))
+  abortWithToken(reply.raw.req, reply.raw, gone)
   return AbortSignal.any([gone.signal, stopping, ...(start === undefined ? [] : [start.interrupted()])])
 }
 

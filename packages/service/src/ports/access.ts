@@ -15,4 +15,8 @@ export interface AccessTokens {
   list(): readonly AccessToken[]
   create(request: AccessTokenRequest, options?: AbortOptions): Promise<CreatedAccessToken>
   revoke(id: string, options?: AbortOptions): Promise<void>
+  /** @param listener - is called as soon as this peer knows that the token is revoked @returns stops the calls */
+  onRevoked(id: string, listener: () => void): () => void
+  /** Lets this peer learn whether another one has revoked the token. Without a quorum it learns nothing. */
+  refresh(id: string, options?: AbortOptions): Promise<void>
 }

@@ -97,6 +97,8 @@ export interface PublishOptions extends AbortOptions {
   readonly ttlMs?: number | undefined
   /** @default that of the last record, or 48 hours */
   readonly lifetimeMs?: number | undefined
+  /** The times of the last record are taken over only up to `LONGEST_MS` of `state/stored-name.ts`. For callers that are not admins. */
+  readonly isLimited?: boolean | undefined
   /** Fails with `name-changed` unless the name has this value, or already the new one. The empty string: no value. */
   readonly ifValue?: string | undefined
 }

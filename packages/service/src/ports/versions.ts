@@ -16,6 +16,9 @@ import type { AddEntry } from '@quorate/ipfs'
 /** `by`: who asks, for the list of versions and the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
 
+/** `isLimited` is as in `PublishOptions`. */
+export type SwitchOptions = ChangeOptions & { readonly isLimited?: boolean | undefined }
+
 export interface Switch {
   readonly cid: CidString
   /** 0: as many as before. */
@@ -30,7 +33,7 @@ export interface VersionStore {
   /** Pins the content, unless it is pinned, and lists it as pending. @returns the pin */
   stage(which: string, cid: CidString, pin: PinOptions, options?: ChangeOptions): Promise<Pin>
   /** Changes the name, its versions and their pins in one step. The caller has waited for the copies. */
-  switchTo(which: string, to: Switch, options?: ChangeOptions): Promise<NameVersions>
+  switchTo(which: string, to: Switch, options?: SwitchOptions): Promise<NameVersions>
 }
 
 export interface Follows {
@@ -57,7 +60,7 @@ export interface VersionsApi extends Pick<VersionStore, 'list'> {
     add: AddOptions,
     options?: ChangeOptions
   ): AsyncIterable<AddedOutput>
-  publish(which: string, cid: CidString, request: PublishVersionQuery, options?: ChangeOptions): Promise<NameVersions>
+  publish(which: string, cid: CidString, request: PublishVersionQuery, options?: SwitchOptions): Promise<NameVersions>
   /** @param to - the number of a version; 0: the one before the current one */
-  rollBack(which: string, to: number, options?: ChangeOptions): Promise<NameVersions>
+  rollBack(which: string, to: number, options?: SwitchOptions): Promise<NameVersions>
 }

@@ -30,6 +30,8 @@ import {
 const after = count
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
+/** Servers up to 0.9.0 ignore it. */
+const isLimited = z.boolean().optional()
 const which = z.string()
 const label = z.string()
 const asker = z.string().optional()
@@ -72,8 +74,9 @@ export const clientMethods = {
     refresh: unary(
       'Pins.refresh',
       'member',
-      { consistency: z.enum(['default', 'linearizable']), after },
-      { stale: z.boolean(), index: count }
+      { consistency: z.enum(['default', 'linearizable']), after, tokenId: z.string().optional() },
+      // Servers up to 0.9.0 say nothing about the token.
+      { stale: z.boolean(), index: count, isRevoked: z.boolean().optional() }
     ),
     /** The replication factors and allocations that a pin with these options would get. */
     plan: unary(
@@ -123,7 +126,7 @@ export const clientMethods = {
     switchTo: unary(
       'Series.switchTo',
       'member',
-      { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker },
+      { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker, isLimited },
       { json: z.string(), revision: count, index: count }
     ),
     follows: stream('Series.follows', 'member', nothing, z.string()),
@@ -187,7 +190,8 @@ export const clientMethods = {
         value: z.string(),
         ttlMs: z.number().optional(),
         lifetimeMs: z.number().optional(),
-        ifValue: z.string().optional()
+        ifValue: z.string().optional(),
+        isLimited
       },
       ownName
     ),

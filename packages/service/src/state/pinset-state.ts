@@ -94,6 +94,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   series(): ReadonlyMap<string, Series>
   /** @param listener - is called after names have changed. Must not throw @returns stops the calls */
   watchNames(listener: () => void): () => void
+  /** The same for the access tokens. */
+  watchTokens(listener: () => void): () => void
   /**
    * True if the state on disk was damaged, for example by a power loss. The new state starts empty at index 0, and is rebuilt from the newest
    * snapshot, if necessary that of another peer, and the log. The damaged database is kept in the folder `damaged`.
@@ -170,6 +172,7 @@ class LevelPinsetState implements PinsetState {
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
   readonly #nameListeners = new Set<() => void>()
+  readonly #tokenListeners = new Set<() => void>()
   /** The same as in the database. `apply` changes it before it writes the batch. If the write fails, this object is no longer used. */
   #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
@@ -199,6 +202,17 @@ class LevelPinsetState implements PinsetState {
     return () => void this.#nameListeners.delete(listener)
   }
 
+  watchTokens(listener: () => void): () => void {
+    this.#tokenListeners.add(listener)
+    return () => void this.#tokenListeners.delete(listener)
+  }
+
+  #setTokens(tokens: ReadonlyMap<string, StoredToken>): void {
+    if (tokens === this.#tokens) return
+    this.#tokens = tokens
+    for (const listener of this.#tokenListeners) listener()
+  }
+
   #setNames(names: StoredNames): void {
     if (names === this.#names) return
     this.#names = names
@@ -218,7 +232,7 @@ class LevelPinsetState implements PinsetState {
       const record = decodeTokenRecord(value)
       tokens.set(record.id, record)
     }
-    this.#tokens = tokens
+    this.#setTokens(tokens)
     const names = new Map<PeerIdString, StoredName>()
     for await (const [, value] of scan(this.#store.store, NAME_PREFIX)) {
       const name = decodeName(value)
@@ -373,7 +387,7 @@ class LevelPinsetState implements PinsetState {
     const { pins, digest } = batch
     await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount: pins.pinCount, digest })
     this.#peers = batch.peers
-    this.#tokens = batch.tokens
+    this.#setTokens(batch.tokens)
     this.#series = pins.series
     this.#setNames(batch.names)
     for (const { change, index } of pins.changes) this.#onChange(change, index)

@@ -12,6 +12,8 @@ export const MAX_NAMES = 1000
 export const MAX_LABEL_CHARACTERS = 128
 /** The limit of the IPNS specification. */
 export const MAX_RECORD_BYTES = 10 * 1024
+/** The limits for all but admins. A record cannot be recalled. With longer times, its value would stay in the caches of others after an admin has replaced it. */
+export const LONGEST_MS = { ttl: 3_600_000, lifetime: 7 * 24 * 3_600_000 } as const
 /** An RSA key of 8192 bits has about 4,700. */
 const MAX_KEY_BYTES = 8 * 1024
 const RECORD_VERSION = 1

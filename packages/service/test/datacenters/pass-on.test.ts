@@ -4,7 +4,7 @@ import { type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { PassThrough, type Readable } from 'node:stream'
 import { describe, it } from 'node:test'
 import type { HttpAgent, HttpDatacenters } from '../../src/datacenters/http-datacenters.ts'
-import { askDatacenter, withDatacenter } from '../../src/datacenters/pass-on.ts'
+import { askDatacenter, roleOfPassedOn, withDatacenter } from '../../src/datacenters/pass-on.ts'
 import { createRestApi } from '../../src/endpoints/rest/rest-api.ts'
 import { rememberSender } from '../../src/http/authenticate.ts'
 import { silent } from '../consensus/fakes.ts'
@@ -54,6 +54,24 @@ describe('a request with dc=', () => {
     for (const headers of [{}, { 'x-forwarded-for': '203.0.113.1', te: 'trailers' }])
       await askDatacenter(datacenters, 'dc2', { headers } as IncomingMessage, new EventEmitter() as ServerResponse)
     assert.deepEqual(sent, [{}, { te: 'trailers', via: '1.1 quorate' }])
+  })
+
+  it('has the role of its sender there, and at most that of its datacenter', async () => {
+    const datacenters = { request: async (_name: string, asked: IncomingMessage) => void sent.push(asked) }
+    const sent: IncomingMessage[] = []
+    for (const role of ['pin', 'admin'] as const) {
+      const asked = { headers: { 'x-quorate-role': 'admin' } } as unknown as IncomingMessage
+      rememberSender(asked, { name: 'token ci', role })
+      await askDatacenter(datacenters as unknown as HttpDatacenters, 'dc2', asked, new EventEmitter() as ServerResponse)
+    }
+    assert.deepEqual(
+      sent.map((asked) => roleOfPassedOn(asked, 'admin')),
+      ['pin', 'admin']
+    )
+    assert.deepEqual(
+      sent.map((asked) => roleOfPassedOn(asked, 'read')),
+      ['read', 'read']
+    )
   })
 
   it('ends when the access token of the client is revoked', async () => {

@@ -5,11 +5,12 @@ import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { describe, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
 import { type AccessRole, accessRoles, routes } from '@quorate/client/api'
 import { clusterTokens } from '../../src/access/cluster-tokens.ts'
 import type { HttpApiSection } from '../../src/config/sections/api.ts'
 import type { ClusterEvents, StoredToken } from '../../src/ports.ts'
-import { ApiServer, cidV0, collect, peerA } from '../endpoints/rest/api-server.ts'
+import { ApiServer, cidV0, collect, examplePin, type PeerOverrides, peerA } from '../endpoints/rest/api-server.ts'
 
 function memoryTokens(): ReturnType<typeof clusterTokens> {
   const records = new Map<string, StoredToken>()
@@ -121,6 +122,73 @@ describe('access to an API', () => {
     for await (const part of answer) text += part
     assert.equal(text.trim().split('\n').length, 1, text)
     assert.match(answer.trailers['x-stream-error'] ?? '', /invalid token/)
+  })
+
+  it('ends a write that waits, when its token is revoked or expires', async (t) => {
+    const tokens = memoryTokens()
+    let began = Promise.withResolvers<void>()
+    const pinPath: PeerOverrides['pinPath'] = async (_path, _options, call) => {
+      began.resolve()
+      return await delay(5_000, examplePin, call)
+    }
+    await using server = await ApiServer.start({ pinPath }, {}, undefined, undefined, tokens)
+    const pin = (token: string) => server.ask('POST', `/pins/ipfs/${cidV0}/slow`, bearer(token))
+    const revoked = await tokens.create({ name: '', role: 'pin', expireAtMs: undefined })
+    const first = pin(revoked.token)
+    await began.promise
+    await tokens.revoke(revoked.id)
+    assert.equal((await first).status, 401)
+
+    // The clock stands still, so that the token is valid when the request arrives.
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() })
+    began = Promise.withResolvers()
+    const second = pin((await tokens.create({ name: '', role: 'pin', expireAtMs: Date.now() + 20 })).token)
+    await began.promise
+    assert.equal((await second).status, 401)
+    assert.deepEqual(server.errors, [])
+  })
+
+  it('asks the cluster about the token after the last byte of an upload, and not without a token', async () => {
+    const records = new Map<string, StoredToken>()
+    let [asked, pinned] = [0, 0]
+    const tokens = clusterTokens({
+      records: () => records,
+      create: async (record) => void records.set(record.id, record),
+      revoke: () => assert.fail(),
+      // Another peer has revoked it.
+      refresh: async (id) => records.delete(id) && asked++
+    })
+    const add: PeerOverrides['add'] = async function* (entries) {
+      await collect(entries)
+      pinned++
+      yield* []
+    }
+    await using server = await ApiServer.start({ add }, {}, undefined, undefined, tokens)
+    const { token } = await tokens.create({ name: '', role: 'pin', expireAtMs: undefined })
+    const body = '--b\r\nContent-Disposition: form-data; filename="a"\r\n\r\ntext\r\n--b--\r\n'
+    const upload = (headers: object) =>
+      server.ask('POST', '/add?stream-channels=false', {
+        body,
+        headers: { ...headers, 'Content-Type': 'multipart/form-data; boundary=b' }
+      })
+    assert.deepEqual([(await upload({})).status, asked, pinned], [200, 0, 1])
+    assert.deepEqual([(await upload(bearer(token).headers)).status, asked, pinned], [401, 1, 1])
+  })
+
+  it('answers a token that revokes itself', async () => {
+    const records = new Map<string, StoredToken>()
+    const tokens = clusterTokens({
+      records: () => records,
+      create: async (record) => void records.set(record.id, record),
+      async revoke(id, { signal }) {
+        records.delete(id)
+        tokens.changed()
+        signal?.throwIfAborted()
+      }
+    })
+    await using server = await start({}, tokens)
+    const { id, token } = await tokens.create({ name: '', role: 'admin', expireAtMs: undefined })
+    assert.equal((await server.ask('DELETE', `/tokens/${id}`, bearer(token))).status, 204)
   })
 
   it('takes a token as password, because browsers can only ask for one', async () => {

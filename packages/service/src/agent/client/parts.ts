@@ -156,22 +156,35 @@ const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.
 /** The access tokens, which the stream of the server brings. */
 function remoteTokens(link: ServerLink): { api: AccessTokens; receive(list: readonly StoredToken[]): void } {
   let tokens: ReadonlyMap<string, StoredToken> | undefined
+  const forget = (id: string): void => {
+    tokens &&= new Map([...tokens].filter(([other]) => other !== id))
+  }
+  const api = clusterTokens({
+    records: () => tokens,
+    create: async (record, options) => {
+      await link.call('create a token', rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, options)
+      // The stream of the server repeats it.
+      tokens &&= new Map(tokens).set(record.id, record)
+    },
+    revoke: async (id, options) => {
+      await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
+      forget(id)
+    },
+    refresh: async (tokenId, options) => {
+      const request = { consistency: 'default', after: 0, tokenId } as const
+      // Without a server, the request goes on with what this client knows.
+      const answer = await link
+        .call('check a token', rpcMethods.pins.refresh, request, options)
+        .catch(() => options.signal?.throwIfAborted())
+      if (answer?.isRevoked === true) forget(tokenId)
+    }
+  })
   return {
+    api,
     receive(list) {
       tokens = new Map(list.map((token) => [token.id, token]))
-    },
-    api: clusterTokens({
-      records: () => tokens,
-      create: async (record, options) => {
-        await link.call('create a token', rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, options)
-        // The stream of the server repeats it within a second.
-        tokens &&= new Map(tokens).set(record.id, record)
-      },
-      revoke: async (id, options) => {
-        await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
-        tokens &&= new Map([...tokens].filter(([other]) => other !== id))
-      }
-    })
+      api.changed()
+    }
   }
 }
 

@@ -151,11 +151,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     backupState,
     ownNames,
     republisher,
-    tokens: clusterTokens({
-      records: () => state.tokens(),
-      create: (record, options) => consensus.createToken(record, options),
-      revoke: (id, options) => consensus.revokeToken(id, options)
-    }),
+    tokens: tokensIn(state, consensus, pins),
     raft,
     consensus,
     readiness,
@@ -194,6 +190,17 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
       ),
     [Symbol.asyncDispose]: () => running.disposeAsync()
   }
+}
+
+function tokensIn(state: PinsetState, consensus: RaftConsensus, pins: Pins): AccessTokens {
+  const tokens = clusterTokens({
+    records: () => state.tokens(),
+    create: (record, options) => consensus.createToken(record, options),
+    revoke: (id, options) => consensus.revokeToken(id, options),
+    refresh: (_id, options) => pins.refresh('default', options)
+  })
+  state.watchTokens(tokens.changed)
+  return tokens
 }
 
 async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal | undefined): Promise<boolean> {

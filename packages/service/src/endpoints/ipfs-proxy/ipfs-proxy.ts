@@ -13,7 +13,7 @@ import { unescapeName } from '@quorate/base/byte-names'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
-import { senderOf } from '../../http/authenticate.ts'
+import { refusalOr, senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
@@ -225,7 +225,8 @@ function register(
       } else {
         throw new ApiError('route-not-found', refusalOf(pathOf(request.raw), commands))
       }
-    } catch (error) {
+    } catch (failure) {
+      const error = refusalOr(failure, signal)
       if (!reply.sent) throw error
       report(request, error)
       if (reply.raw.headersSent || reply.raw.destroyed) reply.raw.destroy()

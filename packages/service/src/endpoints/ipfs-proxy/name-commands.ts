@@ -55,11 +55,11 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
             '--offline is not supported: the leader announces every record, unless it is private'
           )
         const times = { ttlMs: options.ttl, lifetimeMs: options.lifetime }
-        checkRecordTimes(senderOf(request), times)
+        const limit = checkRecordTimes(senderOf(request), times)
         const path = ipfsPath(args[0]!)
         const { id } = await keyNamed(own, options.key, call)
         if (options.resolve) await checkExists(connector, path, signal)
-        const { published } = await own.publish(id, path, { ...times, signal })
+        const { published } = await own.publish(id, path, { ...times, ...limit, signal })
         return { Name: options['ipns-base'](id), Value: published?.value }
       }
     }),

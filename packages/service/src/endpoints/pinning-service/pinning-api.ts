@@ -18,7 +18,7 @@ import {
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection } from '../../config/sections/api.ts'
-import { nameOfSender, senderOf } from '../../http/authenticate.ts'
+import { nameOfSender, refusalOr, senderOf } from '../../http/authenticate.ts'
 import { cleanLocation } from '../../http/clean-path.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
@@ -91,7 +91,13 @@ function register(
         const reason = parts.notReady()
         if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (method === 'GET') markIfStale(reply, parts)
-        return send(reply, await run({ request, signal: requestSignal(reply, stopping, parts) }))
+        const signal = requestSignal(reply, stopping, parts)
+        try {
+          signal.throwIfAborted()
+          return send(reply, await run({ request, signal }))
+        } catch (error) {
+          throw refusalOr(error, signal)
+        }
       }
     })
   }

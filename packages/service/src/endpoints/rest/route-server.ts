@@ -16,7 +16,7 @@ import {
   type StreamAnswer
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { nameOfSender, type Sender, senderOf } from '../../http/authenticate.ts'
+import { abortWithToken, nameOfSender, refusalOr, type Sender, senderOf } from '../../http/authenticate.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
@@ -30,7 +30,7 @@ export interface Call<Params, Query, Body> {
   readonly sender: Sender | undefined
   /** The name of the sender, or else its address. */
   readonly by: string
-  /** Aborts when the client disconnects or the peer stops. */
+  /** Aborts when the client disconnects, the peer stops, or the token of a write ends. */
   readonly signal: AbortSignal
   setHeader(name: string, value: string): void
 }
@@ -96,6 +96,8 @@ export class RouteServer {
         reply.hijack()
         reply.raw.writeHead(200, headersOf(reply))
         reply.raw.end(body)
+      } catch (error) {
+        throw refusalOr(error, call.signal)
       } finally {
         done()
       }
@@ -108,6 +110,8 @@ export class RouteServer {
       try {
         await handler(call)
         return reply.code(204).type('application/json').send()
+      } catch (error) {
+        throw refusalOr(error, call.signal)
       } finally {
         done()
       }
@@ -147,7 +151,7 @@ export class RouteServer {
       try {
         await handler(call, request, reply)
       } catch (error) {
-        this.#fail(request, reply, error)
+        this.#fail(request, reply, refusalOr(error, call.signal))
       } finally {
         done()
       }
@@ -225,6 +229,9 @@ export class RouteServer {
       route.bodyCodec === undefined ? (undefined as B) : readBody(() => route.bodyCodec!.decode(request.body))
     const gone = new AbortController()
     const response = reply.raw
+    abortWithToken(request.raw, response, gone)
+    // Some handlers take no signal.
+    gone.signal.throwIfAborted()
     const onClose = (): void => gone.abort(new DOMException('the client went away', 'AbortError'))
     response.on('close', onClose)
     this.#running.add(gone)

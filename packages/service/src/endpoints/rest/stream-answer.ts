@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { threadTurns } from '@quorate/base'
 import { ApiError, type Codec, encodeLine, errorCodeHeader, streamErrorTrailer } from '@quorate/client/api'
+import { refusalOr } from '../../http/authenticate.ts'
 import { codeOf, failureTrailer } from '../../http/error-response.ts'
 import { mayBeForwarded } from '../../http/forwarded.ts'
 
@@ -173,7 +174,7 @@ export async function answerLines(
         step = await iterator.next()
       }
     } catch (error) {
-      failed = { error }
+      failed = { error: refusalOr(error, signal) }
     }
     lines.end(failed)
     return failed

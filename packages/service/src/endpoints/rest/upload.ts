@@ -11,6 +11,7 @@ import { errorMessage } from '@quorate/base'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry, FileStat } from '@quorate/ipfs'
+import { confirmAdmitted, senderOf } from '../../http/authenticate.ts'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
 
 /** Limit of the path of a part. */
@@ -77,7 +78,8 @@ function entryType(contentType: string): AddEntry['type'] {
  * incomplete
  */
 export function readUpload(request: IncomingMessage, signal: AbortSignal): AsyncGenerator<AddEntry> {
-  return entriesOf(new Upload(request, createParser(request), signal))
+  const upload = new Upload(request, createParser(request), signal)
+  return entriesOf(upload, () => confirmAdmitted(senderOf(request), signal))
 }
 
 function createParser(request: IncomingMessage): MultipartParser {
@@ -92,7 +94,8 @@ function createParser(request: IncomingMessage): MultipartParser {
   }
 }
 
-async function* entriesOf(upload: Upload): AsyncGenerator<AddEntry> {
+/** @param confirm - is awaited after the last entry, before the caller pins the upload */
+async function* entriesOf(upload: Upload, confirm: () => Promise<void>): AsyncGenerator<AddEntry> {
   upload.open()
   try {
     while (!upload.isComplete) {
@@ -100,6 +103,7 @@ async function* entriesOf(upload: Upload): AsyncGenerator<AddEntry> {
       if (entry !== undefined) yield entry
       else await upload.read()
     }
+    await confirm()
   } finally {
     upload.close()
   }

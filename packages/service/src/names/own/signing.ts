@@ -4,7 +4,7 @@ import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, type NameValue, parseContentPath } from '@quorate/client/api'
 import type { PublishOptions } from '../../ports.ts'
-import type { StoredName } from '../../state/stored-name.ts'
+import { LONGEST_MS, type StoredName } from '../../state/stored-name.ts'
 import { idIn, shown } from './labels.ts'
 
 const DEFAULT_TTL_MS = 60_000
@@ -47,15 +47,20 @@ function checkDuration(what: string, ms: number, minMs: number): number {
 export async function withValue(
   name: StoredName,
   text: string,
-  options: Pick<PublishOptions, 'ttlMs' | 'lifetimeMs'>
+  options: Pick<PublishOptions, 'ttlMs' | 'lifetimeMs' | 'isLimited'>
 ): Promise<StoredName> {
   const value = valueIn(text)
   const [, namespace, root = ''] = value.split('/')
   if (namespace === 'ipns' && idIn(root) === name.id)
     throw new BadRequestError(`the name "${name.label}" cannot point to itself`)
   const last = name.published ?? { ttlMs: DEFAULT_TTL_MS, lifetimeMs: DEFAULT_LIFETIME_MS }
-  const ttlMs = checkDuration('TTL', options.ttlMs ?? last.ttlMs, 0)
-  const lifetimeMs = checkDuration('lifetime', options.lifetimeMs ?? last.lifetimeMs, MIN_LIFETIME_MS)
+  const inherited = (ms: number, longestMs: number): number => (options.isLimited ? Math.min(ms, longestMs) : ms)
+  const ttlMs = checkDuration('TTL', options.ttlMs ?? inherited(last.ttlMs, LONGEST_MS.ttl), 0)
+  const lifetimeMs = checkDuration(
+    'lifetime',
+    options.lifetimeMs ?? inherited(last.lifetimeMs, LONGEST_MS.lifetime),
+    MIN_LIFETIME_MS
+  )
   if (name.highestSequence >= MAX_SEQUENCE)
     throw new BadRequestError(`the name "${name.label}" cannot change: it has the highest possible sequence number`)
   const publishedMs = Date.now()

@@ -10,7 +10,15 @@ import {
   type PinOptions,
   versionLimits
 } from '@quorate/client/api'
-import type { ChangeOptions, OwnName, OwnNames, Switch, VersionStore } from '../../ports.ts'
+import type {
+  ChangeOptions,
+  OwnName,
+  OwnNames,
+  PublishOptions,
+  Switch,
+  SwitchOptions,
+  VersionStore
+} from '../../ports.ts'
 import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
 import { cidsOf, isNamed, pointsInto, type Series } from '../../state/series.ts'
 import type { NameOperation } from '../../state/stored-name.ts'
@@ -23,7 +31,7 @@ const PENDING_MS = 24 * 60 * 60_000
 
 export interface SigningNames extends Pick<OwnNames, 'get'> {
   /** The signed change of a name, which is not committed. */
-  prepare(which: string, value: string, options: AbortOptions): Promise<NameOperation>
+  prepare(which: string, value: string, options: PublishOptions): Promise<NameOperation>
 }
 
 export class LocalVersions implements VersionStore {
@@ -51,7 +59,7 @@ export class LocalVersions implements VersionStore {
     return await this.#writer.pinOf(cid)
   }
 
-  async switchTo(which: string, to: Switch, call: ChangeOptions = {}): Promise<NameVersions> {
+  async switchTo(which: string, to: Switch, call: SwitchOptions = {}): Promise<NameVersions> {
     const { cid } = to
     const name = await this.#names.get(which, call)
     await this.#writer.change(async () => {

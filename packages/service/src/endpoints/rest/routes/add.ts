@@ -18,6 +18,7 @@ import {
   type Route,
   routes
 } from '@quorate/client/api'
+import { refusalOr } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import { type Call, headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'
@@ -88,8 +89,8 @@ async function answerEarly(
       step = steps.next()
     }
   } catch (error) {
-    failed = { error }
-    report(error)
+    failed = { error: refusalOr(error, signal) }
+    report(failed.error)
     await steps.return?.()
   }
   lines.end(failed)

@@ -20,7 +20,7 @@ import {
 } from '@quorate/client/api'
 import { markOnlyUse, returnPiece } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
-import { checkStillAdmitted, type Sender, whileAdmitted } from '../../../http/authenticate.ts'
+import { checkStillAdmitted, confirmAdmitted, type Sender, whileAdmitted } from '../../../http/authenticate.ts'
 import { chunkGroups } from '../../../http/chunk-groups.ts'
 import { codeOf } from '../../../http/error-response.ts'
 import type { BackupApi, ClusterPeer } from '../../../ports.ts'
@@ -78,7 +78,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
 
   server.raw(routes.backupRestore, async ({ sender, query, signal }, request, reply) => {
     async function* outcomes() {
-      yield await peer.backup.restore(() => readRestore(request.raw, sender), query, signal)
+      yield await peer.backup.restore(() => readRestore(request.raw, sender, signal), query, signal)
     }
     try {
       const lines = linesOfPages(routes.backupRestore.answer.codec, outcomes())
@@ -167,7 +167,8 @@ async function readCids<T>(
 /** Reads the pins, which precede the blocks. */
 async function readRestore(
   request: IncomingMessage,
-  sender: Sender | undefined
+  sender: Sender | undefined,
+  signal: AbortSignal
 ): ReturnType<Parameters<BackupApi['restore']>[0]> {
   const frames = readFrames(request, sender)
   const decoder = new TextDecoder()
@@ -189,6 +190,7 @@ async function readRestore(
           throw new BadRequestError('after the first block, each frame must have a CID and content')
         yield { cid: readCid(cid, (binary) => CID.decode(binary)), bytes }
       }
+      await confirmAdmitted(sender, signal)
     } finally {
       await frames.return(undefined)
     }

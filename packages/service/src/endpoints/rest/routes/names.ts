@@ -14,8 +14,8 @@ export function nameRoutes(server: RouteServer, names: OwnNames): void {
   server.object(routes.nameCreate, ({ params, query, signal }) => names.create(params.name, { ...query, signal }))
   server.object(routes.nameRemove, ({ params, signal }) => names.remove(params.name, { signal }))
   server.object(routes.namePublish, ({ params, query: { value, ...times }, sender, signal }) => {
-    checkRecordTimes(sender, times)
-    return names.publish(params.name, value, { ...times, signal })
+    const limit = checkRecordTimes(sender, times)
+    return names.publish(params.name, value, { ...times, ...limit, signal })
   })
   server.object(routes.nameRename, ({ params, query, signal }) => names.rename(params.name, query.to, { signal }))
   server.object(routes.nameImport, ({ params, body, signal }) => names.importKey(params.name, body, { signal }))

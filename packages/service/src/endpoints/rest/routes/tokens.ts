@@ -15,5 +15,8 @@ export function tokenRoutes(server: RouteServer, tokens: AccessTokens): void {
     yield* tokens.list()
   })
   server.object(routes.tokenCreate, ({ body, signal }) => tokens.create(body, { signal }))
-  server.none(routes.tokenRevoke, ({ params, signal }) => tokens.revoke(params.name, { signal }))
+  server.none(routes.tokenRevoke, ({ params, sender, signal }) =>
+    // The signal of a token that revokes itself aborts before the answer.
+    tokens.revoke(params.name, params.name === sender?.tokenId ? {} : { signal })
+  )
 }

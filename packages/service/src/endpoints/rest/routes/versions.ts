@@ -2,6 +2,7 @@
 
 import { routes } from '@quorate/client/api'
 import type { ClusterPeer } from '../../../ports.ts'
+import { checkRecordTimes } from '../../publish-rights.ts'
 import type { RouteServer } from '../route-server.ts'
 import { uploadRoute } from './add.ts'
 
@@ -10,11 +11,11 @@ export function versionRoutes(server: RouteServer, peer: ClusterPeer): void {
   uploadRoute(server, routes.uploadVersion, (entries, { params, query, signal, by }) =>
     peer.versions.upload(params.name, entries, query, { signal, by })
   )
-  server.object(routes.publishVersion, ({ params, query, signal, by }) =>
-    peer.versions.publish(params.name, params.cid, query, { signal, by })
+  server.object(routes.publishVersion, ({ params, query, sender, signal, by }) =>
+    peer.versions.publish(params.name, params.cid, query, { ...checkRecordTimes(sender), signal, by })
   )
-  server.object(routes.rollBack, ({ params, query, signal, by }) =>
-    peer.versions.rollBack(params.name, query.to, { signal, by })
+  server.object(routes.rollBack, ({ params, query, sender, signal, by }) =>
+    peer.versions.rollBack(params.name, query.to, { ...checkRecordTimes(sender), signal, by })
   )
   server.stream(routes.follows, async function* ({ signal }) {
     yield* await peer.follows.list({ signal })
