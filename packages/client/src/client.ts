@@ -11,6 +11,7 @@ import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
 import { routes } from './api/routes.ts'
+import { accessTokenId } from './api/token-text.ts'
 import { BackupCalls } from './backup-calls.ts'
 import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
@@ -250,9 +251,9 @@ export class QuorateClient {
     return await this.#send.object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
   }
 
-  /** Makes an access token invalid. @param id - the `id` of the token, not its text */
+  /** Makes an access token invalid. @param id - the `id` of the token, or its text, of which only the ID is sent */
   async tokenRevoke(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.#send.nothing(routes.tokenRevoke, { name: id }, {}, options)
+    await this.#send.nothing(routes.tokenRevoke, { name: accessTokenId(id) }, {}, options)
   }
 
   /** Yields the log lines of the node that answers, from now on. */

@@ -13,6 +13,7 @@ import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
 import { type Answer, type Route, routeTarget } from './api/route.ts'
 import { routes } from './api/routes.ts'
+import { hideTokenSecrets } from './api/token-text.ts'
 import { jsonPayload, type Payload } from './payloads.ts'
 import { type BodyPart, type Endpoint, RequestTimeoutError, type Transport, TransportError } from './transport.ts'
 
@@ -103,11 +104,12 @@ export class Requester {
     options: AbortOptions,
     payload?: Payload
   ): Promise<Exchange> {
-    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, log, datacenter } = this.#init
+    const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, datacenter } = this.#init
+    const log = this.#init.log && ((line: string): void => this.#init.log?.(hideTokenSecrets(line)))
     const path = withDatacenter(routeTarget(route, params, query), datacenter)
     const headers: Record<string, string> = { ...this.#init.headers }
     if (payload !== undefined) headers['Content-Type'] = payload.contentType
-    const deadline = startDeadline(timeoutMs, `${route.method} ${path}`, options.signal)
+    const deadline = startDeadline(timeoutMs, `${route.method} ${hideTokenSecrets(path)}`, options.signal)
     let bodyTouched = false
     let body: Payload['stream'] | undefined = payload && noteStart(payload.stream, () => (bodyTouched = true))
     const isRepeatable = payload === undefined || payload.again !== undefined

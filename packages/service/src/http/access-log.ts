@@ -1,8 +1,10 @@
 /** Writes the access log of an HTTP endpoint, with one line for each request in Apache's common log format. Created by `http-listener.ts`. */
 
 import { createWriteStream, type WriteStream } from 'node:fs'
-import type { IncomingMessage } from 'node:http'
 import type { Logger } from '@quorate/base'
+import { hideTokenSecrets } from '@quorate/client/api'
+import type { FastifyReply } from 'fastify'
+import { onAnswerEnd } from './answer-end.ts'
 import { clientOf } from './forwarded.ts'
 
 export class AccessLog {
@@ -14,13 +16,21 @@ export class AccessLog {
     this.#stream.on('error', (error) => logger.error({ file, error: error.message }, 'cannot write the access log'))
   }
 
-  /** @param bytes - size of the body, if known */
-  write(request: IncomingMessage, status: number, bytes: number | string = '-'): void {
+  /** Writes the line of a request when it is over. */
+  watch(reply: FastifyReply): void {
+    onAnswerEnd(reply, (status) => this.#write(reply, status))
+  }
+
+  #write(reply: FastifyReply, status: number): void {
+    // A connection that the stop has closed may report this later.
+    if (this.#stream.writableEnded) return
+    const request = reply.request.raw
+    const bytes = String(reply.getHeader('content-length') ?? '-')
     // `Sat, 21 Nov 2026 12:32:44 GMT`
     const [, day, month, year, time] = new Date().toUTCString().split(' ')
     const client = clientOf(request).address || '-'
     this.#stream.write(
-      `${client} - - [${day}/${month}/${year}:${time} +0000] "${request.method} ${request.url} HTTP/${request.httpVersion}" ${status} ${bytes}\n`
+      `${client} - - [${day}/${month}/${year}:${time} +0000] "${request.method} ${hideTokenSecrets(request.url ?? '')} HTTP/${request.httpVersion}" ${status} ${bytes}\n`
     )
   }
 

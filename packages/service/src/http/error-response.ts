@@ -3,7 +3,7 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import { ApiError, type ErrorCode, errorCodeHeader, errorCodes } from '@quorate/client/api'
+import { ApiError, type ErrorCode, errorCodeHeader, errorCodes, hideTokenSecrets } from '@quorate/client/api'
 
 export interface ErrorResponse {
   readonly status: number
@@ -55,7 +55,7 @@ export function errorResponse(error: unknown): ErrorResponse {
     status,
     code,
     headers: { 'Content-Type': 'application/json', [errorCodeHeader]: code, ...retryAfter(error, status) },
-    body: `${JSON.stringify({ code: status, message })}\n`
+    body: `${JSON.stringify({ code: status, message: hideTokenSecrets(message) })}\n`
   }
 }
 
@@ -74,7 +74,7 @@ const MAX_TRAILER_CHARS = 2_000
  * because an empty value means success.
  */
 export function failureTrailer(error: unknown): string {
-  const line = errorMessage(error)
+  const line = hideTokenSecrets(errorMessage(error))
     .replaceAll(/[^\x21-\x7e]+/g, ' ')
     .trim()
     .slice(0, MAX_TRAILER_CHARS)

@@ -14,7 +14,7 @@ import { errorMessage, type Logger, type Startable } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
-  errorCodeHeader,
+  hideTokenSecrets,
   pinLimits,
   RouteNotFoundError,
   UnauthorizedError
@@ -299,20 +299,12 @@ export class HttpListener implements Startable {
       'onRequest',
       atOnce((request, reply) => {
         rememberClient(request.raw, this.#proxies.clientOf(request.raw, options.isUnix))
+        this.#accessLog?.watch(reply)
         for (const [name, values] of ownHeaders) reply.header(name, [...values])
         return this.#admit(policy, checkHost, request, reply)
       })
     )
     if (config.trustedProxies.length > 0) app.addHook('onSend', addPrefix)
-    app.addHook('onResponse', (request, reply, done) => {
-      const bytes = reply.getHeader('content-length')
-      if (this.#auditLog !== undefined && endpoint.roleFor(request) === 'admin') {
-        const error = reply.getHeader(errorCodeHeader)
-        this.#auditLog.write(request.raw, reply.raw.statusCode, error === undefined ? undefined : String(error))
-      }
-      this.#accessLog?.write(request.raw, reply.raw.statusCode, Array.isArray(bytes) ? bytes[0] : bytes)
-      done()
-    })
     app.setNotFoundHandler(() => {
       throw new RouteNotFoundError()
     })
@@ -382,6 +374,7 @@ export class HttpListener implements Startable {
           throw new UnauthorizedError(sender.message)
         }
         if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
+        if (role === 'admin') this.#auditLog?.watch(reply, sender)
         checkRole(sender, role)
         rememberSender(raw, sender)
       }
@@ -408,7 +401,7 @@ export class HttpListener implements Startable {
     return reply
       .code(status)
       .headers({ ...retryAfter(error, status), ...headers })
-      .send(Buffer.from(body))
+      .send(Buffer.from(hideTokenSecrets(body)))
   }
 
   #reportRefusal(): void {
@@ -424,8 +417,9 @@ export class HttpListener implements Startable {
   /** Logs errors without an API code, unless the client has disconnected. */
   #report(request: FastifyRequest, error: unknown): void {
     if (codeOf(error) !== 'internal' || request.raw.destroyed) return
+    const stack = String(error instanceof Error ? error.stack : error)
     this.#logger.error(
-      { method: request.method, url: request.url, error: error instanceof Error ? error.stack : String(error) },
+      { method: request.method, url: hideTokenSecrets(request.url), error: hideTokenSecrets(stack) },
       'a request failed'
     )
   }

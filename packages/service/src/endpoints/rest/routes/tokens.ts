@@ -1,6 +1,6 @@
 /** The access tokens of the cluster, `/tokens`, and the JSON Web Tokens of IPFS Cluster, `/token`. */
 
-import { routes } from '@quorate/client/api'
+import { accessTokenId, routes } from '@quorate/client/api'
 import { userToken } from '../../../http/json-web-token.ts'
 import type { AccessTokens } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
@@ -15,8 +15,9 @@ export function tokenRoutes(server: RouteServer, tokens: AccessTokens): void {
     yield* tokens.list()
   })
   server.object(routes.tokenCreate, ({ body, signal }) => tokens.create(body, { signal }))
-  server.none(routes.tokenRevoke, ({ params, sender, signal }) =>
+  server.none(routes.tokenRevoke, ({ params, sender, signal }) => {
+    const id = accessTokenId(params.name)
     // The signal of a token that revokes itself aborts before the answer.
-    tokens.revoke(params.name, params.name === sender?.tokenId ? {} : { signal })
-  )
+    return tokens.revoke(id, id === sender?.tokenId ? {} : { signal })
+  })
 }
