@@ -20,6 +20,7 @@ import { loadIdentity } from '../data-folder/identity.ts'
 import { saveLastStart } from '../data-folder/last-start.ts'
 import { lockDataFolder } from '../data-folder/markers.ts'
 import { describeIpfsNode } from '../data-folder/new-document.ts'
+import { closeStores } from '../data-folder/permissions.ts'
 import { refuseForeignRaft } from '../data-folder/raft-folder.ts'
 import { StartError } from '../errors.ts'
 import { openApiWarning } from '../http/open-apis.ts'
@@ -82,6 +83,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     const version = packageVersion()
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
+    await closeStores(options.folder, config.consensus.raft.dataFolder, log)
     // A node must also start on a full disk.
     await saveLastStart(config, options.flags).catch((error: unknown) =>
       log.warn(`cannot write last-start.json: ${errorMessage(error)}`)

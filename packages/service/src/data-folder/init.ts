@@ -24,6 +24,7 @@ import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
 import { describeIpfsNode, newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 import { PeerstoreFile } from './peerstore-file.ts'
+import { closeNewFolder } from './permissions.ts'
 
 export interface InitOptions {
   /** Created if it does not exist. */
@@ -71,6 +72,7 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
         : undefined
     const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
 
+    await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
     // The configuration comes last, because scripts repeat an interrupted `init` only if it is missing.
     const isNewIdentity = !(await exists(layout.identity))
     if (isNewIdentity) await saveIdentity(folder, identity)

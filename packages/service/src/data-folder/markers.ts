@@ -49,7 +49,7 @@ export async function writeMarker(folder: string, marker: StoreFormat['marker'])
     if (format.marker === marker) versions[store] = format.version
   }
   if (isDeepStrictEqual(found, versions)) return
-  await mkdir(dirname(path), { recursive: true })
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await replaceFile(path, encodeCheckedJson(versions), { mode: 0o644 })
 }
 

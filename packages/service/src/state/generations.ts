@@ -15,7 +15,7 @@ const NAME = /^gen-(\d{1,15})$/
 
 /** Returns the current folder, and creates it if there is none. Deletes other databases, which interrupted restores left behind. */
 export async function openCurrentGeneration(folder: string): Promise<string> {
-  await mkdir(folder, { recursive: true })
+  await mkdir(folder, { recursive: true, mode: 0o700 })
   const stored = await readCurrent(folder)
   const entries = (await readdir(folder)).filter((entry) => NAME.test(entry))
   if (stored === undefined) {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { spaceOf } from '@quorate/base/disk'
@@ -38,6 +38,22 @@ async function newRun(context: TestContext): Promise<Run> {
 }
 
 describe('init', () => {
+  it('closes a folder that existed, except to its chosen group and to the users of a socket', async (context) => {
+    for (const [before, hasSocket, after] of [
+      [0o755, false, 0o700],
+      [0o755, true, 0o751],
+      [0o750, false, 0o750],
+      [0o2775, false, 0o2770],
+      [0o1777, false, 0o1777]
+    ] as const) {
+      const run = await newRun(context)
+      await mkdir(run.folder, { recursive: true })
+      await chmod(run.folder, before)
+      await run.init({ env: hasSocket ? { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/unix${run.folder}/api` } : {} })
+      assert.equal(((await stat(run.folder)).mode & 0o7777).toString(8), after.toString(8))
+    }
+  })
+
   it('creates a folder that the daemon can use and that only its owner can read', async (context) => {
     const { folder, said, init } = await newRun(context)
     assert.equal(await init(), true)
