@@ -3,10 +3,10 @@
 import type { ServiceConfig } from './schema.ts'
 import { defaultDomains } from './sections/api.ts'
 
-/** Adds these names to `allowed_hosts` of each endpoint. */
-export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string): ServiceConfig['api'] {
+/** These names, as entries of `allowed_hosts`. */
+export function ownHostNames(api: ServiceConfig['api'], datacenter: string): readonly string[] {
   // Without DNS on this node, other nodes still answer for it.
-  const names = (api.dns?.domains ?? defaultDomains).flatMap((text) => {
+  return (api.dns?.domains ?? defaultDomains).flatMap((text) => {
     const domain = text.toLowerCase().replace(/\.$/, '')
     if (defaultDomains.includes(domain)) return [`*.${domain}`]
     // A domain such as `dev` or `example.org` has public names too, and these may belong to an attacker.
@@ -14,6 +14,11 @@ export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string):
       ['', `.${datacenter}`, `.${datacenter}.dc`].map((place) => `*.${kind}${place}.${domain}`)
     )
   })
+}
+
+/** Adds them to `allowed_hosts` of each API. */
+export function withOwnHostNames(api: ServiceConfig['api'], datacenter: string): ServiceConfig['api'] {
+  const names = ownHostNames(api, datacenter)
   const allow = <T extends { readonly allowedHosts: readonly string[] }>(section: T | undefined) =>
     section && { ...section, allowedHosts: [...section.allowedHosts, ...names] }
   return {

@@ -44,7 +44,7 @@ const LOCAL_DOMAINS = '.localhost .local .internal .home.arpa .localdomain .lan 
  *
  * @returns the reason if the request is rejected, otherwise undefined
  */
-export function hostRefusal(policy: WebAccessPolicy, host: string): string | undefined {
+export function hostRefusal(policy: Omit<WebAccessPolicy, 'corsAllowedOrigins'>, host: string): string | undefined {
   const name = URL.parse(`http://${host}`)?.hostname.replace(/\.$/, '')
   if (name === undefined) return `the Host header ${shown(host)} is neither a name nor an address`
   const isKnown =

@@ -1,5 +1,6 @@
 /** Serves the metrics of a server or client, as long as it runs. */
 
+import { ownHostNames } from '../../config/own-host-names.ts'
 import type { MetricsServerComponents } from '../../endpoints/metrics/metrics-server.ts'
 import type { PeerComponents } from './peer.ts'
 
@@ -17,7 +18,12 @@ export async function serveMetrics(
   const { MetricsServer } = await import('../../endpoints/metrics/metrics-server.ts')
   const metrics = new MetricsServer(
     { ...observed, logger: logger('metrics') },
-    { id: network.id, section: config.observations.metrics, diskMetric: config.informer.disk?.metricType }
+    {
+      id: network.id,
+      section: config.observations.metrics,
+      diskMetric: config.informer.disk?.metricType,
+      ownHosts: ownHostNames(config.api, config.cluster.datacenter)
+    }
   )
   await metrics.start()
   logger('metrics').info({ url: metrics.url }, 'serving metrics')

@@ -55,6 +55,11 @@ export const metricsShape = {
     '30s',
     'How often this peer counts its pins by status. All other metrics are read at each request.'
   ),
+  allowedHosts: texts(
+    [],
+    'Host names that callers may use for the metrics, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. If it is empty, an address other than loopback accepts any name.',
+    { omit: true }
+  ),
   ...clientsShape
 } as const
 

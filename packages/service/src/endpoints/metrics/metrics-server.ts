@@ -9,7 +9,9 @@
 
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { Logger, Startable } from '@quorate/base'
+import type { AddressInfo } from 'node:net'
+import { hostname } from 'node:os'
+import { isLoopbackIp, type Logger, type Startable } from '@quorate/base'
 import { backupScheduleIn, backupsMetric } from '@quorate/client'
 import type { TrackerStatus } from '@quorate/client/api'
 import type { Raft, RaftMetrics } from '@quorate/raft'
@@ -19,9 +21,10 @@ import type { MetricsSection } from '../../config/sections/components.ts'
 import { MIRRORS_METRIC, mirrorsIn } from '../../datacenters/mirrors/mirrors-metric.ts'
 import { StartError } from '../../errors.ts'
 import { retryAfter } from '../../http/error-response.ts'
-import { TrustedProxies } from '../../http/forwarded.ts'
+import { type Client, TrustedProxies } from '../../http/forwarded.ts'
 import { limitPipelining } from '../../http/pipelining.ts'
 import { RateLimit } from '../../http/rate-limit.ts'
+import { hostRefusal } from '../../http/web-access.ts'
 import type { ClusterHealth, PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { IpfsCounts } from '../../telemetry/metrics/metered-connector.ts'
@@ -57,6 +60,8 @@ export interface MetricsServerInit {
   readonly section: Pick<MetricsSection, 'prometheusEndpoint' | 'reportingIntervalMs'> & Partial<MetricsSection>
   /** The name of the disk informer's metric, if there is one. */
   readonly diskMetric: string | undefined
+  /** The names of this peer in the DNS of the cluster, which need no entry in `allowed_hosts`. */
+  readonly ownHosts?: readonly string[]
   /** Include metrics of the process. @default true */
   readonly process?: boolean
 }
@@ -72,6 +77,7 @@ export class MetricsServer implements Startable {
   readonly #rateLimit: RateLimit
   readonly #stopping = new AbortController()
   #pinStates: PinStates = { queued: 0, pinning: 0, error: 0 }
+  #isOnLoopback = true
   #timer: NodeJS.Timeout | undefined
   #counting: Promise<void> | undefined
   /** The values for the current request. */
@@ -107,6 +113,7 @@ export class MetricsServer implements Startable {
         { cause: error }
       )
     })
+    this.#isOnLoopback = isLoopbackIp((this.#server.address() as AddressInfo).address)
     this.#server.on('error', (error) => this.#parts.logger.warn({ error: error.message }, 'the metrics server failed'))
     if (this.#init.process ?? true) addProcessMetrics(this.#registry)
     this.#timer = setInterval(() => this.#count(), reportingIntervalMs)
@@ -170,9 +177,25 @@ export class MetricsServer implements Startable {
     return schedule && { ...schedule, ageMs: schedule.good && nowMs - schedule.good.atMs }
   }
 
+  /** Beyond loopback, Prometheus may know this peer by any DNS name, so the check needs `allowed_hosts` there. */
+  #hostRefusal({ headers }: IncomingMessage, client: Client): string | undefined {
+    const { section, ownHosts = [] } = this.#init
+    const { allowedHosts = [] } = section
+    if (allowedHosts.length === 0 && !this.#isOnLoopback) return undefined
+    const policy = {
+      section: 'observations.metrics',
+      allowedHosts: [...allowedHosts, ...ownHosts],
+      hostname: hostname()
+    }
+    return [headers.host, client.host].map((host) => host && hostRefusal(policy, host)).find(Boolean)
+  }
+
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume()
-    const refusal = this.#rateLimit.take(this.#proxies.clientOf(request).address)
+    const client = this.#proxies.clientOf(request)
+    const hostFault = this.#hostRefusal(request, client)
+    if (hostFault !== undefined) return plain(response, 403, `${hostFault}\n`)
+    const refusal = this.#rateLimit.take(client.address)
     if (refusal !== undefined) {
       response.setHeaders(new Map(Object.entries(retryAfter(refusal, refusal.status))))
       return plain(response, refusal.status, `${refusal.message}\n`)

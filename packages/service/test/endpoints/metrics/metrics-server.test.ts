@@ -1,6 +1,8 @@
 /** Tests the metrics server: its responses, the counts of pins, and its shutdown. */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { get } from 'node:http'
 import { describe, it } from 'node:test'
 import type { PinInfo, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -15,7 +17,11 @@ async function* states(...list: TrackerStatus[]): AsyncGenerator<PinInfo> {
   for (const status of list) yield { status } as PinInfo
 }
 
-function serverOf(more: Partial<MetricsServerComponents> = {}, endpoint = section.prometheusEndpoint): MetricsServer {
+function serverOf(
+  more: Partial<MetricsServerComponents> = {},
+  endpoint = section.prometheusEndpoint,
+  allowedHosts: string[] = []
+): MetricsServer {
   return new MetricsServer(
     {
       raft: { metrics: () => raftMetrics },
@@ -31,7 +37,13 @@ function serverOf(more: Partial<MetricsServerComponents> = {}, endpoint = sectio
       logger: silent,
       ...more
     },
-    { id: 'a', section: { ...section, prometheusEndpoint: endpoint }, diskMetric: 'freespace', process: false }
+    {
+      id: 'a',
+      section: { ...section, prometheusEndpoint: endpoint, allowedHosts },
+      ownHosts: ['*.quorate'],
+      diskMetric: 'freespace',
+      process: false
+    }
   )
 }
 
@@ -43,6 +55,26 @@ async function textOf(server: MetricsServer): Promise<string> {
 }
 
 describe('the metrics server', () => {
+  it('refuses unknown host names on loopback, and elsewhere only with allowed_hosts', async (context) => {
+    const hosts = ['localhost:8888', 'a.node.quorate', 'peer.example.org', 'other.example']
+    for (const [ip, allowed, expected] of [
+      ['127.0.0.1', [], [200, 200, 403, 403]],
+      ['127.0.0.1', ['*.example.org'], [200, 200, 200, 403]],
+      ['0.0.0.0', [], [200, 200, 200, 200]],
+      ['0.0.0.0', ['*.example.org'], [200, 200, 200, 403]]
+    ] as const) {
+      const server = serverOf({}, `/ip4/${ip}/tcp/0`, [...allowed])
+      await server.start()
+      context.after(() => server.stop())
+      const statuses: number[] = []
+      for (const host of hosts) {
+        const [response] = await once(get(server.url.replace(ip, '127.0.0.1'), { headers: { host } }), 'response')
+        statuses.push(response.resume().statusCode)
+      }
+      assert.deepEqual(statuses, expected, `${ip} ${allowed.join()}`)
+    }
+  })
+
   it('serves the values of all components, and counts the pins regularly', async () => {
     let counts = 0
     const server = serverOf({
