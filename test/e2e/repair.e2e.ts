@@ -185,6 +185,8 @@ describe('a peer that leaves when it stops', () => {
   it('moves its pins to others first', async () => {
     daemons = await bootstrapCluster(2, { env: { CLUSTER_LEAVEONSHUTDOWN: 'true' } })
     const [first, leaving] = [daemons[0]!, daemons[1]!]
+    for (const metric of ['freespace', 'tag:group'])
+      await until(`both have sent ${metric}`, async () => (await leaving.client.metrics(metric)).length === 2)
     const options = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [leaving.id] }
     let cid = ''
     for await (const added of leaving.client.add([{ path: 'f', content: randomBytes(1000) }], options))
