@@ -49,7 +49,7 @@ const table = {
     status: 403,
     retryable: false,
     meaning:
-      'The request comes from a web page of another origin, contains an unknown host name, or comes from a datacenter without this permission. Nothing was changed.',
+      'The request comes from a web page of another origin, contains an unknown host name, comes from a datacenter without this permission, or has a token of an owner or for some names that may not do this. Nothing was changed.',
     message: 'forbidden'
   },
   'role-missing': {
@@ -86,6 +86,30 @@ const table = {
     meaning: 'No access token has this ID.',
     message: 'no access token has this ID',
     pattern: /^no access token has the ID/
+  },
+  'owner-not-found': {
+    status: 404,
+    retryable: false,
+    meaning: 'No owner has this name.',
+    message: 'there is no such owner'
+  },
+  'owner-exists': {
+    status: 409,
+    retryable: false,
+    meaning: 'An owner has this name already. Nothing was changed.',
+    message: 'the owner exists already'
+  },
+  'owner-in-use': {
+    status: 409,
+    retryable: false,
+    meaning: 'The owner still has claims or names. Nothing was changed.',
+    message: 'the owner still has content'
+  },
+  'over-quota': {
+    status: 413,
+    retryable: false,
+    meaning: 'The content would take an owner past a limit. The message has the usage and the limit.',
+    message: 'the quota is used up'
   },
   'name-not-found': {
     status: 404,

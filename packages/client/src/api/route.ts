@@ -65,6 +65,10 @@ export interface Route<Params, Query, Body, A> {
   readonly answer: A
   /** The role that the caller needs. `none`: everybody may call the route, without credentials. */
   readonly role: AccessRole | 'none'
+  /** The role that a token of an owner needs. The handler then shows only what the owner has. @default such a token is refused */
+  readonly ownerRole?: 'read' | 'pin'
+  /** Whether a token that is limited to some names may call it. The handler then checks the name. @default false */
+  readonly forNames?: boolean
 }
 
 /** The path and the query of a request, percent-encoded. Begins with `/`. */

@@ -5,6 +5,7 @@
 
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import { ownerView } from '../owners/owner-view.ts'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
@@ -30,6 +31,8 @@ export interface ClusterPeerComponents
   readonly trash: TrashApi
   readonly series: SeriesParts
   readonly names: ClusterPeer['names']
+  readonly owners: ClusterPeer['owners']
+  readonly ownerClaims: ClusterPeer['ownerClaims']
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -69,7 +72,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     blocks: (cids, signal) => backup.blocks(cids, signal),
     survey: (call) => status.survey(call)
   })
-  return {
+  const peer: ClusterPeer = {
     id: init.id,
     version: init.version,
     health,
@@ -103,6 +106,10 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       refuseFollower
     }),
     backup,
+    owners: components.owners,
+    ownerClaims: components.ownerClaims,
+    ofOwner: (owner) => ownerView({ peer, connector, copies, refuseFollower }, owner),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
+  return peer
 }

@@ -7,14 +7,23 @@
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { type AccessRole, ApiError, accessRoles, UnauthorizedError } from '@quorate/client/api'
+import {
+  type AccessRole,
+  ApiError,
+  accessRoles,
+  ownerHeader,
+  parseOwnerName,
+  type Route,
+  UnauthorizedError
+} from '@quorate/client/api'
 import type { HttpApiSection } from '../config/sections/api.ts'
-import type { AccessTokens } from '../ports.ts'
+import type { AccessTokens, ClusterPeer } from '../ports.ts'
 import { idOfToken, isTokenOf } from '../state/access-token.ts'
 import { clientOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
 
 const REALM = 'realm="Restricted IPFS Cluster API"'
+const OWNER_HEADER = ownerHeader.toLowerCase()
 
 /** Who sent a request. */
 export interface Sender {
@@ -25,6 +34,10 @@ export interface Sender {
   readonly user?: string
   /** Set if the sender has proved to have this access token. */
   readonly tokenId?: string
+  /** Set if the sender sees and changes only what this owner has. */
+  readonly owner?: string | undefined
+  /** Set if the sender may only publish and roll back the names with these labels. */
+  readonly names?: readonly string[] | undefined
   /** Set if the request comes from this other datacenter. */
   readonly datacenter?: string
   /** Set if the sender has an access token: whether it is valid now. */
@@ -65,6 +78,38 @@ export function checkRole({ name, role }: Sender, needed: AccessRole): void {
   const who = name === '' ? 'requests without credentials have' : `${name} has`
   throw new ApiError('role-missing', `this request needs the role ${needed}, and ${who} the role ${role}`)
 }
+
+/** What a route allows to tokens with a limit. Without a rule it refuses them. */
+export type LimitRule = Pick<Route<never, never, never, never>, 'ownerRole' | 'forNames'>
+
+/** Like {@link checkRole}, also for the token of an owner and for one that is limited to some names. */
+export function checkRights(sender: Sender, needed: AccessRole, rule: () => LimitRule | undefined): void {
+  if (sender.owner === undefined && sender.names === undefined) {
+    checkRole(sender, needed)
+    return
+  }
+  const { ownerRole, forNames } = rule() ?? {}
+  if (sender.names !== undefined && forNames !== true)
+    throw new ApiError('forbidden', `${sender.name} may only publish and roll back ${sender.names.join(', ')}`)
+  if (sender.owner !== undefined && ownerRole === undefined)
+    throw new ApiError(
+      'forbidden',
+      `this request is for the operators of the cluster, not for the owner ${sender.owner}`
+    )
+  checkRole(sender, sender.owner === undefined ? needed : ownerRole!)
+}
+
+/** An admin acts as an owner by naming it in a header. Nobody else may name another one. */
+export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
+  const named = headers[OWNER_HEADER]
+  if (named === undefined || named === sender.owner) return sender
+  checkRole(sender, 'admin')
+  return { ...sender, role: 'pin', owner: parseOwnerName(String(named)) }
+}
+
+/** The peer as the sender may see it. */
+export const peerFor = (peer: ClusterPeer, sender: Sender | undefined): ClusterPeer =>
+  sender?.owner === undefined ? peer : peer.ofOwner(sender.owner)
 
 /** Passes on the items of a request or an answer without an end, until the access token of the client is revoked or expires. */
 export async function* whileAdmitted<T>(sender: Sender | undefined, items: AsyncIterable<T>): AsyncGenerator<T> {

@@ -27,10 +27,12 @@ import type { AccessTokens } from '../ports.ts'
 import { AccessLog } from './access-log.ts'
 import { AuditLog } from './audit-log.ts'
 import {
+  actingAs,
   allowsAnybody,
   authenticate,
-  checkRole,
+  checkRights,
   type Denial,
+  type LimitRule,
   rememberSender,
   type Sender,
   senderOf
@@ -74,6 +76,8 @@ export interface HttpEndpoint {
   readonly closesStalled?: boolean
   /** The role that the sender of a request needs. `none`: the request needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
+  /** What the token of an owner, or one for some names, may do. @default nothing */
+  readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
   /** Creates the answer for an error. */
   readonly errorResponse: (error: unknown) => ErrorResponse
   /** Adds routes, and hooks that run after those of the listener. Called once for each address. */
@@ -375,8 +379,9 @@ export class HttpListener implements Startable {
         }
         if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
         if (role === 'admin') this.#auditLog?.watch(reply, sender)
-        checkRole(sender, role)
-        rememberSender(raw, sender)
+        const acting = actingAs(sender, raw)
+        checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
+        rememberSender(raw, acting)
       }
       reply.headers(corsHeaders(this.#config, cors))
     }

@@ -7,6 +7,7 @@ import type { ContentApi } from './content.ts'
 import type { PeersApi } from './members.ts'
 import type { ClusterHealth } from './monitor.ts'
 import type { OwnNames } from './names.ts'
+import type { OwnerClaims, OwnersApi } from './owners.ts'
 import type { PinsApi, SizesApi } from './pins.ts'
 import type { TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
@@ -25,6 +26,10 @@ export interface ClusterPeer {
   readonly content: ContentApi
   readonly backup: BackupApi
   readonly health: ClusterHealth
+  readonly owners: OwnersApi
+  readonly ownerClaims: OwnerClaims
+  /** The same peer as one owner sees it (`owners/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
+  ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }

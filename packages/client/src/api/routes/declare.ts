@@ -32,7 +32,7 @@ export interface RouteNotes {
 }
 
 interface Declaration<Params, Query, Body, A>
-  extends Pick<Route<Params, Query, Body, A>, 'role' | 'answer' | 'maxBodyBytes'>,
+  extends Pick<Route<Params, Query, Body, A>, 'role' | 'ownerRole' | 'forNames' | 'answer' | 'maxBodyBytes'>,
     Pick<RouteNotes, 'meaning'> {
   readonly params?: ParamsCodec<Params>
   readonly query?: QueryCodec<Query>

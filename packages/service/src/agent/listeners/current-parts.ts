@@ -30,6 +30,8 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       versions: forwardTo(() => role().peer.versions),
       follows: forwardTo(() => role().peer.follows),
       content: forwardTo(() => role().peer.content),
+      owners: forwardTo(() => role().peer.owners),
+      ownerClaims: forwardTo(() => role().peer.ownerClaims),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {
         info,

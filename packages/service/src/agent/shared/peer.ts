@@ -310,6 +310,8 @@ function createApi(
   )
   return createClusterPeer(
     {
+      owners: {} as ClusterPeer['owners'], // TODO(store): from `sources`
+      ownerClaims: {} as ClusterPeer['ownerClaims'],
       ...sources,
       health,
       tracker,

@@ -15,7 +15,7 @@ import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/h
 import { type Gated, holdDuringStart, markIfStale, type Need } from '../../http/start-gate.ts'
 import type { AccessTokens, ClusterEvents, ClusterPeer, OwnNames } from '../../ports.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
-import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute } from './route-server.ts'
+import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backup.ts'
@@ -82,6 +82,7 @@ export function createRestApi(parts: RestApiComponents, config: RestApiSection, 
     section: 'api.restapi',
     tokens: parts.tokens,
     roleFor: roleOfRoute,
+    ruleFor: ruleOfRoute,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, config)
   }

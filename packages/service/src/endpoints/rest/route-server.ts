@@ -16,7 +16,14 @@ import {
   type StreamAnswer
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { abortWithToken, nameOfSender, refusalOr, type Sender, senderOf } from '../../http/authenticate.ts'
+import {
+  abortWithToken,
+  type LimitRule,
+  nameOfSender,
+  refusalOr,
+  type Sender,
+  senderOf
+} from '../../http/authenticate.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import type { StartGate } from '../../http/start-gate.ts'
 import { answerLines, linesOfItems, linesOfPages } from './stream-answer.ts'
@@ -40,12 +47,14 @@ export const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTION
 
 interface RouteConfig {
   readonly role?: AccessRole | 'none'
+  readonly rule?: LimitRule
   readonly readsJson?: boolean
 }
 const configOf = (request: FastifyRequest): RouteConfig => request.routeOptions.config as RouteConfig
 
 /** The role that the route of a request needs. For unknown paths and methods the lowest one. */
 export const roleOfRoute = (request: FastifyRequest): AccessRole | 'none' => configOf(request).role ?? 'read'
+export const ruleOfRoute = (request: FastifyRequest): LimitRule | undefined => configOf(request).rule
 export const readsJson = (request: FastifyRequest): boolean => configOf(request).readsJson === true
 
 type AnyRoute<A> = Route<unknown, unknown, unknown, A>
@@ -203,7 +212,11 @@ export class RouteServer {
       url: route.path,
       handler,
       ...(route.maxBodyBytes !== undefined && { bodyLimit: route.maxBodyBytes }),
-      config: { role: route.role, readsJson: route.body === 'json' } satisfies RouteConfig
+      config: {
+        role: route.role,
+        rule: { ownerRole: route.ownerRole, forNames: route.forNames } as LimitRule,
+        readsJson: route.body === 'json'
+      } satisfies RouteConfig
     })
   }
 

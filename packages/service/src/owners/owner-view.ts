@@ -1,0 +1,46 @@
+/** The peer as one owner sees it. It is built from what is allowed, so a part that is added to the peer is closed to owners. */
+
+import { ApiError } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import type { Copies } from '../pins/upload/copies.ts'
+import type { ClusterPeer } from '../ports.ts'
+
+export interface OwnerViewComponents {
+  /** As the operators see it. */
+  readonly peer: ClusterPeer
+  readonly connector: IpfsConnector
+  readonly copies: Copies
+  /** @throws {ApiError} `read-only` if this peer must not change the cluster */
+  readonly refuseFollower: () => void
+}
+
+/** An object with these members. Each other method throws. */
+export function only<T extends object>(owner: string, allowed: Partial<T> = {}): T {
+  const refuse = (): never => {
+    throw new ApiError('forbidden', `this request is for the operators of the cluster, not for the owner ${owner}`)
+  }
+  return new Proxy(allowed as T, { get: (own, key) => (key in own ? Reflect.get(own, key) : refuse) })
+}
+
+export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPeer {
+  const { peer } = parts
+  return only<ClusterPeer>(owner, {
+    id: peer.id,
+    version: peer.version,
+    pins: only(owner),
+    sizes: only(owner),
+    trash: only(owner),
+
+    content: only(owner),
+
+    names: only(owner),
+    versions: only(owner),
+    follows: only(owner),
+
+    peers: only(owner),
+    backup: only(owner),
+    health: only(owner),
+    owners: only(owner),
+    ownerClaims: only(owner)
+  })
+}

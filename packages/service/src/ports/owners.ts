@@ -1,0 +1,92 @@
+/** Other people who use the cluster: their limits, and their claims (decision 0068). */
+
+import type { AbortOptions } from '@quorate/base'
+import type {
+  CidString,
+  Owner,
+  OwnerChanges,
+  OwnerLimits,
+  Pin,
+  PinRequest,
+  TrashOutcome,
+  TrashSelection
+} from '@quorate/client/api'
+import type { PageOptions, PinsetChange, ReadConsistency } from './pins.ts'
+import type { RemovalOptions, TrashEntry } from './trash.ts'
+
+/** Calls reject with an `ApiError`: `owner-not-found`, `owner-exists`, `owner-in-use`, or `not-ready` while a server is too old. */
+export interface OwnersApi {
+  /** Sorted by name, many at a time. */
+  list(call?: AbortOptions): AsyncIterable<readonly Owner[]>
+  get(name: string, call?: AbortOptions): Promise<Owner>
+  create(name: string, limits: OwnerLimits, call?: AbortOptions): Promise<Owner>
+  /** Removes nothing, even if the owner has more than the new limits allow. */
+  set(name: string, changes: OwnerChanges, call?: AbortOptions): Promise<Owner>
+  /** Fails while the owner has claims or names. Also ends its tokens, and empties its trash. */
+  remove(name: string, call?: AbortOptions): Promise<void>
+}
+
+/** What one owner has of a CID. It says nothing of other holders. */
+export interface OwnedPin {
+  /** The owner's own claims, merged. Its allocations are those of the cluster's pin, but no more than the owner has asked for. */
+  readonly pin: Pin
+  /** `pending`: the leader has yet to fetch and measure it. `failed`: that has failed. Neither is in the pinset. */
+  readonly state: 'pending' | 'failed' | 'pinned'
+  /** The measured size of its distinct blocks. 0 unless it is pinned. */
+  readonly bytes: number
+  /** Why it has failed; otherwise empty. */
+  readonly error: string
+}
+
+export interface OwnerRequest extends PinRequest {
+  /** The size that a member has measured. Without it the pin is pending, unless the owner has that content already. */
+  readonly bytes?: number | undefined
+  /** The owner has stored these blocks without a pin. They count until the claim expires, and are in no list. It needs `bytes` and an expiry. */
+  readonly isUnpinned?: boolean | undefined
+}
+
+/** `index`: of the log entry that made the change. The change has the owner's own pin, and no `claims`. */
+export interface OwnedChange {
+  readonly change: PinsetChange
+  readonly index: number
+}
+
+/**
+ * The claims of each owner. The log checks the limits, so a claim beyond them is the `ApiError` `over-quota`. A client asks a server.
+ * A write resolves once this peer can read it.
+ */
+export interface OwnerClaims {
+  /** @returns undefined unless the owner has a pin or a version of it */
+  get(owner: string, cid: CidString, call?: AbortOptions): Promise<OwnedPin | undefined>
+  /** In the order of the CIDs' bytes, many at a time. Its cost does not depend on the claims of others. */
+  pages(
+    owner: string,
+    call?: PageOptions & { readonly consistency?: ReadConsistency }
+  ): AsyncIterable<readonly OwnedPin[]>
+  /**
+   * Validates, allocates and commits. Applies `maxCopies`, and refuses `userAllocations`. `pinUpdate` and `stated` refer to the owner's own pins.
+   *
+   * @returns the result of each request, in their order
+   */
+  claim(owner: string, requests: readonly OwnerRequest[], call?: AbortOptions): Promise<readonly (OwnedPin | Error)[]>
+  /** Ends the owner's pin and versions of a CID, into its trash. @returns the owner's pin as it was @throws {PinNotFoundError} */
+  release(owner: string, cid: CidString, call?: RemovalOptions): Promise<Pin>
+  /** These three are as in `TrashApi`. Content that the trash keeps counts for the quota. */
+  trashed(owner: string, selection: TrashSelection, call?: PageOptions): AsyncIterable<readonly TrashEntry[]>
+  restore(owner: string, selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashOutcome[]>
+  purge(owner: string, selection: TrashSelection, call?: AbortOptions): AsyncIterable<readonly TrashEntry[]>
+  /** The changes of the owner's pins, from now on or after a log index, until the signal aborts. A slow reader gets `restored`. */
+  changes(owner: string, after: number | undefined, signal: AbortSignal): AsyncIterable<readonly OwnedChange[]>
+}
+
+/** The pins that wait to be measured, on a server. `owners/fetch-worker.ts` works through them. */
+export interface PendingClaims {
+  /** The owners that have some. Answers from memory. */
+  owners(): readonly string[]
+  /** Some of them, without reading the owner's other claims. */
+  of(owner: string, limit: number, call?: AbortOptions): Promise<readonly Pin[]>
+  /** Makes it pinned or failed, unless the owner has changed or removed it since. A size beyond the quota makes it failed. */
+  settle(owner: string, pin: Pin, result: { bytes: number } | { error: string }, call?: AbortOptions): Promise<void>
+  /** @param listener - is called when a pending pin is added, changed or removed @returns stops the calls */
+  onChange(listener: (owner: string, cid: CidString) => void): () => void
+}
