@@ -165,6 +165,8 @@ function setUp({
       ipfsNodeOf,
       logger: silent,
       trash: {} as ReturnType<typeof createClusterPeer>['trash'],
+      owners: {} as ReturnType<typeof createClusterPeer>['owners'],
+      ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],
       series: {} as Parameters<typeof createClusterPeer>[0]['series'],
       mover: () => assert.fail('not used'),

@@ -122,6 +122,9 @@ export type PeerOverrides = Partial<FlatPeer>
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
     names: {} as ClusterPeer['names'],
+    owners: {} as ClusterPeer['owners'],
+    ownerClaims: {} as ClusterPeer['ownerClaims'],
+    ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],
     follows: {} as ClusterPeer['follows'],
     sizes: {
@@ -236,6 +239,9 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     versions,
     follows,
     sizes,
+    owners: flat.owners,
+    ownerClaims: flat.ownerClaims,
+    ofOwner: flat.ofOwner,
     pins: flat,
     content: flat,
     peers
