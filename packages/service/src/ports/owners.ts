@@ -43,6 +43,11 @@ export interface OwnerRequest extends PinRequest {
   readonly bytes?: number | undefined
   /** The owner has stored these blocks without a pin. They count until the claim expires, and are in no list. It needs `bytes` and an expiry. */
   readonly isUnpinned?: boolean | undefined
+  /**
+   * Another pin of the owner. The command that makes this one pinned also releases that one, which stays while this one is pending or failed.
+   * Until then the owner may have one pin more than `maxPins`.
+   */
+  readonly replaces?: CidString | undefined
 }
 
 /** `index`: of the log entry that made the change. The change has the owner's own pin, and no `claims`. */

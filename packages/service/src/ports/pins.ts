@@ -135,10 +135,15 @@ export interface Pins extends PinsetReader {
   follow(listener: PinsetListener, after?: number): () => void
 }
 
+export interface PinCall extends AbortOptions {
+  /** Only for the peer of an owner: see `OwnerRequest`. */
+  readonly replaces?: CidString | undefined
+}
+
 /** The pinset and the status of its copies (`api/pins.ts`). */
 export interface PinsApi {
   /** Validates, allocates and commits. Returns the pin. */
-  pin(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<Pin>
+  pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
   /** Pins many CIDs while their lines arrive. Yields the answers in the order of the lines. */
   pinMany(lines: AsyncIterable<readonly PinLine[]>, call?: AbortOptions): AsyncIterable<readonly PinAnswer[]>
   pinPath(path: string, options: PinOptions, call?: AbortOptions): Promise<Pin>
