@@ -7,6 +7,7 @@ import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './ap
 import type * as api from './api/index.ts'
 import { DecodeError } from './api/json.ts'
 import { ndjsonType } from './api/ndjson.ts'
+import { parseOwnerName } from './api/owner-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { defaultPinSearch } from './api/pin-search.ts'
 import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/route.ts'
@@ -254,6 +255,41 @@ export class QuorateClient {
   /** Makes an access token invalid. @param id - the `id` of the token, or its text, of which only the ID is sent */
   async tokenRevoke(id: string, options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.tokenRevoke, { name: accessTokenId(id) }, {}, options)
+  }
+
+  /** Lists the owners, by name. */
+  owners(options: AbortOptions = {}): AsyncGenerator<api.Owner> {
+    return this.#send.stream(routes.owners, {}, {}, options)
+  }
+
+  async owner(name: string, options: AbortOptions = {}): Promise<api.Owner> {
+    return await this.#send.object(routes.ownerGet, { name }, {}, options)
+  }
+
+  /** Returns the owner whose token this client has. @throws {ApiError} `owner-not-found` for the operators */
+  async ownOwner(options: AbortOptions = {}): Promise<api.Owner> {
+    return await this.#send.object(routes.ownOwner, {}, {}, options)
+  }
+
+  /** @param limits - by default none */
+  async ownerCreate(name: string, limits: api.OwnerChanges = {}, options: AbortOptions = {}): Promise<api.Owner> {
+    const { quotaBytes = 0, maxPins = 0, maxCopies = 0 } = limits
+    return await this.#send.object(routes.ownerCreate, {}, {}, options, {
+      name: parseOwnerName(name),
+      quotaBytes,
+      maxPins,
+      maxCopies
+    })
+  }
+
+  /** Changes limits. It removes no content. */
+  async ownerSet(name: string, changes: api.OwnerChanges, options: AbortOptions = {}): Promise<api.Owner> {
+    return await this.#send.object(routes.ownerSet, { name }, {}, options, changes)
+  }
+
+  /** Also ends its tokens. @throws {ApiError} `owner-in-use` while it has content or names */
+  async ownerRemove(name: string, options: AbortOptions = {}): Promise<void> {
+    await this.#send.nothing(routes.ownerRemove, { name }, {}, options)
   }
 
   /** Yields the log lines of the node that answers, from now on. */

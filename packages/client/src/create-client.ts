@@ -3,6 +3,7 @@
  */
 
 import { createDefaultTransport } from '#transport'
+import { ownerHeader, parseOwnerName } from './api/owner-codec.ts'
 import { QuorateClient } from './client.ts'
 import { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 import { createFetchTransport } from './fetch-transport.ts'
@@ -16,6 +17,8 @@ export interface ClientOptions {
   readonly basicAuth?: string | { readonly user: string; readonly password: string }
   /** An access token of the cluster. Used instead of `basicAuth`. */
   readonly token?: string
+  /** An admin acts as this owner. A peer of a release without owners is sent nothing. */
+  readonly owner?: string
   /** Asks this datacenter, through the peer. @default that of the peer */
   readonly datacenter?: string
   /** Time limit for a whole request, including streams and uploads. @default 0, no limit */
@@ -55,6 +58,7 @@ export function createClient(options: ClientOptions): QuorateClient {
   const headers: Record<string, string> = {}
   if (options.basicAuth !== undefined) headers.Authorization = `Basic ${encodeCredentials(options.basicAuth)}`
   if (options.token !== undefined) headers.Authorization = `Bearer ${options.token}`
+  if (options.owner !== undefined) headers[ownerHeader] = parseOwnerName(options.owner)
   const timeoutMs = options.timeoutMs ?? 0
   // Node fires a timer with a longer delay at once.
   if (!(timeoutMs >= 0 && timeoutMs < 2 ** 31)) {

@@ -11,6 +11,7 @@ import {
 import { errorCodes } from './api/error-codes.ts'
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
+import { ownerHeader } from './api/owner-codec.ts'
 import { type Answer, type Route, routeTarget } from './api/route.ts'
 import { routes } from './api/routes.ts'
 import { hideTokenSecrets } from './api/token-text.ts'
@@ -42,6 +43,8 @@ export class Requester {
   readonly #init: QuorateClientInit
   /** Index of the endpoint that answered last. Less than `endpoints.length`. */
   #current = 0
+  /** The endpoints that have shown that they know owners. */
+  readonly #withOwners = new Set<Endpoint>()
 
   constructor(init: QuorateClientInit) {
     this.#init = init
@@ -122,6 +125,7 @@ export class Requester {
         const target = (endpoint.prefix ?? '') + path
         log?.(`${route.method} ${endpoint.origin}${target}`)
         try {
+          if (ownerHeader in headers) await this.#confirmOwner(endpoint, deadline.signal)
           const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
           const response = await transport(body === undefined ? request : { ...request, body, onSent: payload?.onSent })
           log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
@@ -149,6 +153,21 @@ export class Requester {
       deadline.close()
       throw error
     }
+  }
+
+  /** An earlier release would ignore the header, and apply the request to what the operators have. */
+  async #confirmOwner(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
+    if (this.#withOwners.has(endpoint)) return
+    const { transport, headers } = this.#init
+    const target = (endpoint.prefix ?? '') + routes.ownOwner.path
+    const response = await transport({ method: 'GET', endpoint, target, headers, signal })
+    if (response.status !== 200) {
+      const error = await readErrorAnswer(response)
+      if (error.code !== 'route-not-found') throw error
+      throw new ApiError('route-not-found', `${endpoint.origin} runs a release that has no owners`)
+    }
+    await readText(response, maxErrorBytes)
+    this.#withOwners.add(endpoint)
   }
 }
 

@@ -13,6 +13,8 @@ export interface Command {
   readonly operands?: { readonly usage: string; readonly min: number; readonly max: number }
   /** Whether `--dc` may name several datacenters. The results are kept in memory until they are printed. */
   readonly inSeveralDatacenters?: boolean
+  /** Whether the command reads `--owner` itself. Otherwise its requests act as that owner. */
+  readonly readsOwner?: boolean
   /** Runs the command. `reportFailure` prints the error if it throws. */
   run(args: Arguments, context: Context): Promise<void>
 }
@@ -74,6 +76,11 @@ const table: readonly (Subject | CommandEntry)[] = [
     group: 'token',
     describe: 'Access tokens, with which others use the APIs of the cluster.',
     file: () => import('./commands/token.ts')
+  },
+  {
+    group: 'owner',
+    describe: 'Other people who use the cluster, within limits.',
+    file: () => import('./commands/owner.ts')
   },
   {
     group: 'health',

@@ -2,7 +2,7 @@
  * What each command receives: a client for the peer that the global options select, and functions to print results.
  */
 
-import { type Codec, createClient, encodeJson, type QuorateClient } from '@quorate/client'
+import { type Codec, createClient, encodeJson, parseOwnerName, type QuorateClient } from '@quorate/client'
 import type { Arguments } from './arguments.ts'
 import { defaultHost } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
@@ -24,14 +24,15 @@ export const jsonIndentSpaces = 4
 
 /**
  * @param datacenter - the one to ask; empty for that of the peer
+ * @param actsAsOwner - whether the requests act as the owner of `--owner`
  * @throws {CtlError} if a global option is invalid
  */
-export function createContext(args: Arguments, io: Io, datacenter = args.text('dc')): Context {
+export function createContext(args: Arguments, io: Io, datacenter = args.text('dc'), actsAsOwner = true): Context {
   const json = args.choice('encoding', ['text', 'json']) === 'json'
   const print: Context['print'] = async (codec, value, layout) =>
     await io.writeOut(`${json ? encodeJson(codec.encode(value), jsonIndentSpaces) : layout(value)}\n`)
   return {
-    client: connect(args, io, datacenter),
+    client: connect(args, io, datacenter, actsAsOwner),
     io,
     json,
     signal: io.signal,
@@ -53,7 +54,7 @@ const isOnThisMachine = (host: string): boolean =>
     host
   )
 
-function connect(args: Arguments, io: Io, datacenter: string): QuorateClient {
+function connect(args: Arguments, io: Io, datacenter: string, actsAsOwner: boolean): QuorateClient {
   const hosts = (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
   const urls = hosts.filter((host) => /^https?:\/\//.test(host))
   if (urls.length > 0 && urls.length < hosts.length) {
@@ -67,8 +68,10 @@ function connect(args: Arguments, io: Io, datacenter: string): QuorateClient {
   // A file of variables with Windows line breaks leaves a carriage return at the end.
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
   const isSecret = basicAuth !== '' || (token !== '' && !hosts.every(isOnThisMachine))
+  const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
   try {
     return createClient({
+      ...(actsAsOwner && owner !== undefined && { owner }),
       ...(urls.length > 0 ? { baseUrl: urls } : { multiaddr: hosts }),
       ...(basicAuth === '' ? {} : { basicAuth }),
       ...(token === '' ? {} : { token }),

@@ -47,6 +47,7 @@ const globals: Readonly<Record<string, GlobalOption>> = {
     describe:
       'An access token of the cluster. Enables HTTPS, unless the peer is on this machine [environment: QUORATE_TOKEN]'
   },
+  owner: { type: 'string', describe: 'As an admin, act as this owner. A new token or upload URL belongs to it' },
   'force-http': { alias: ['f'], type: 'boolean', describe: 'Send credentials without HTTPS' },
   help: { alias: ['h'], type: 'boolean', describe: 'Show help' },
   version: { alias: ['v'], type: 'boolean', describe: 'Show the version of this program' }

@@ -76,6 +76,8 @@ const agentInfo = {
   joinErrors: s.optional(s.list(s.object('agent.join_errors', { address: s.text, error: s.text, wan: s.boolean }))),
   /** Set if other machines can write through an API of this node without credentials: which APIs, and how to close them. */
   openApis: s.optional(s.object('agent.open_apis', { message: s.text, advice: s.text })),
+  /** The sections of the APIs in which a caller without credentials sees or changes the pins of all owners. */
+  anonymousApis: s.optional(s.strings()),
   /** The number of members by status, including this node. */
   members: s.integer,
   failed: s.integer,

@@ -44,7 +44,9 @@ const nodeCheck = {
   /** Why the node has checked nothing. */
   error: s.omitEmpty(s.text),
   ports: s.list(portCheckCodec),
-  stalledPins: s.list(stalledPinCodec)
+  stalledPins: s.list(stalledPinCodec),
+  /** As in `AgentInfo`. */
+  anonymousApis: s.optional(s.strings())
 }
 /** What one node has observed. */
 export interface NodeCheck extends s.Shape<typeof nodeCheck> {}

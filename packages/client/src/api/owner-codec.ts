@@ -29,7 +29,10 @@ const limits = {
 }
 /** 0: no limit. */
 export interface OwnerLimits extends s.Shape<typeof limits> {}
-export const ownerLimitsCodec: Codec<OwnerLimits> = s.object('limits', limits)
+export const ownerRequestCodec: Codec<OwnerLimits & { readonly name: string }> = s.object('owner', {
+  name: ownerName,
+  ...limits
+})
 
 const limitChanges = {
   quotaBytes: s.named('quota', s.optional(limit)),

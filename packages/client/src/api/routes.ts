@@ -10,6 +10,7 @@ import { contentRoutes } from './routes/content.ts'
 import { healthRoutes } from './routes/health.ts'
 import { nameRoutes } from './routes/names.ts'
 import { nodeRoutes } from './routes/node.ts'
+import { ownerRoutes } from './routes/owners.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinRoutes } from './routes/pins.ts'
 import { tokenRoutes } from './routes/tokens.ts'
@@ -22,6 +23,7 @@ export const routes = {
   ...pinRoutes,
   ...healthRoutes,
   ...tokenRoutes,
+  ...ownerRoutes,
   ...nameRoutes,
   ...backupRoutes,
   ...contentRoutes

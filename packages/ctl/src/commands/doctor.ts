@@ -79,7 +79,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
-    ...openApis(agent)
+    ...openApis(facts)
   ]
 }
 

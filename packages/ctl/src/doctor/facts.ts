@@ -50,6 +50,8 @@ export interface Facts {
   readonly count?: GlobalStatusCount | undefined
   /** The first pins with a failed copy, and only those copies. */
   readonly failedPins?: readonly GlobalPinInfo[]
+  /** False also if the caller may not list them. */
+  readonly hasOwners?: boolean
   readonly names?: readonly ClusterName[]
   /** Of this peer. Undefined if it does not tell. */
   readonly workers?: readonly WorkerStatus[] | undefined
@@ -113,6 +115,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     failedPins,
     names,
     [workers],
+    owners,
     closed
   ] = await Promise.all([
     ask('peers', (options) => collect(client.peers(options))),
@@ -131,6 +134,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     ),
     ask('names', (options) => client.names.list(options)),
     ask(undefined, async (options) => [await collect(client.workers(options))]),
+    ask(undefined, (options) => collect(client.owners(options), 1)),
     // A client may be behind a router.
     Promise.all(
       members
@@ -160,6 +164,7 @@ export async function gather({ client, signal }: Context): Promise<Facts> {
     count,
     failedPins,
     names,
+    hasOwners: owners.length > 0,
     workers
   }
   return { ...observed, ...(checks.length > 0 && { checks }), closedPorts: closed.flat(), failures }

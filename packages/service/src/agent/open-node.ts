@@ -12,7 +12,7 @@ import { peerIdOf } from '../config/addresses/peer-address.ts'
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import type { ServiceConfig } from '../config/schema.ts'
 import { PeerstoreFile } from '../data-folder/peerstore-file.ts'
-import { openApiWarning } from '../http/open-apis.ts'
+import { anonymousApis, openApiWarning } from '../http/open-apis.ts'
 import { autoJoin } from '../members/auto-join.ts'
 import { type Joining, keepJoined } from '../members/keep-joined.ts'
 import { Pool } from '../members/pool.ts'
@@ -129,6 +129,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
       invite: (validMs, terms) => network.invitations.create(validMs, terms),
       reload,
       openApis: openApiWarning(config.api),
+      anonymousApis: anonymousApis(config.api),
       stop: () => stopping.abort(new DOMException('this node has left the cluster', 'AbortError'))
     },
     mode

@@ -51,6 +51,7 @@ export async function startRole(
       tracker: peer.tracker,
       monitor,
       report: role.sources.report,
+      ...(role.raft && { owners: peer.api.owners }),
       ipfsCounts: ipfs.counts,
       members: () => members.ids(),
       connected: () => network.connected()

@@ -9,6 +9,7 @@ import { isAbsolute, join } from 'node:path'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '@quorate/base'
+import { parseSize } from '@quorate/base/format-bytes'
 import { type AccessRole, accessRoles, formatDuration, parseDuration } from '@quorate/client/api'
 import * as z from 'zod'
 import { isHost, joinAddressFault } from './addresses/join-address.ts'
@@ -333,28 +334,6 @@ export function textListMap(
     schema: z.record(z.string(), z.array(z.string()).readonly()).readonly(),
     allowed: 'lists of texts by name, {"name": ["text"]}'
   })
-}
-
-const sizeUnits: ReadonlyMap<string, number> = new Map([
-  ['', 1],
-  ['B', 1],
-  ['KB', 1e3],
-  ['MB', 1e6],
-  ['GB', 1e9],
-  ['TB', 1e12],
-  ['KIB', 2 ** 10],
-  ['MIB', 2 ** 20],
-  ['GIB', 2 ** 30],
-  ['TIB', 2 ** 40]
-])
-
-/** Parses a size such as `10GB`, `512 MiB` or `1000`. Returns undefined if it is invalid or less than one byte. */
-export function parseSize(value: string | number): number | undefined {
-  const [, digits, unit] = /^(\d+(?:\.\d+)?)\s*([A-Za-z]*)$/.exec(String(value).trim()) ?? []
-  const factor = sizeUnits.get((unit ?? '').toUpperCase())
-  if (digits === undefined || factor === undefined) return undefined
-  const bytes = Math.floor(Number(digits) * factor)
-  return bytes >= 1 && Number.isSafeInteger(bytes) ? bytes : undefined
 }
 
 /** A size in bytes, written as Kubo writes `StorageMax`. */

@@ -31,6 +31,21 @@ export function openApiWarning(api: ServiceConfig['api']): { message: string; ad
   }
 }
 
+/** The sections of the APIs that give a caller without credentials more than an owner may have, also on loopback. */
+export const anonymousApis = (api: ServiceConfig['api']): string[] =>
+  (Object.keys(NAMES) as ApiName[]).flatMap((name) => {
+    const section = api[name]
+    if (section === undefined || addressesOf(section).length === 0) return []
+    const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
+    // Consul's API shows no pins.
+    return role === 'none' || (name === 'consul' && role !== 'admin') ? [] : [`api.${name}`]
+  })
+
+const addressesOf = (section: NonNullable<ServiceConfig['api'][ApiName]>): readonly string[] =>
+  'listenMultiaddress' in section
+    ? section.listenMultiaddress
+    : [...section.httpListenMultiaddress, ...section.libp2pListenMultiaddress]
+
 /** Where other machines can write to an API. */
 function openAt(api: ServiceConfig['api'], name: ApiName): string | undefined {
   const section = api[name]
@@ -38,10 +53,7 @@ function openAt(api: ServiceConfig['api'], name: ApiName): string | undefined {
   const role = anonymousRole({ basicAuthCredentials: undefined, ...section })
   // In Consul's API, every change needs the role `admin`.
   if (role !== 'admin' && (role !== 'pin' || name === 'consul')) return undefined
-  const addresses =
-    'listenMultiaddress' in section
-      ? section.listenMultiaddress
-      : [...section.httpListenMultiaddress, ...section.libp2pListenMultiaddress]
+  const addresses = addressesOf(section)
   const isBehindProxy = addresses.length > 0 && section.trustedProxies.length > 0
   return addresses.find((address) => !isLocal(address)) ?? (isBehindProxy ? 'behind a reverse proxy' : undefined)
 }

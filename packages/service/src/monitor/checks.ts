@@ -34,9 +34,10 @@ export interface ChecksComponents {
   readonly ports: Pick<PortChecks, 'members' | 'datacenters' | 'own'>
   readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client'> | undefined
   readonly stalledPins: () => readonly StalledPin[]
+  readonly anonymousApis?: readonly string[]
 }
 
-type Observed = Pick<NodeCheck, 'ports' | 'stalledPins'>
+type Observed = Pick<NodeCheck, 'ports' | 'stalledPins' | 'anonymousApis'>
 
 export class Checks {
   readonly #parts: ChecksComponents
@@ -49,7 +50,8 @@ export class Checks {
       const { ports, stalledPins } = await this.#observe(peers, withDatacenters, signal)
       return {
         ports: ports.map((port) => ({ ...port, addresses: [...port.addresses] })),
-        stalledPins: [...stalledPins]
+        stalledPins: [...stalledPins],
+        anonymousApis: [...(components.anonymousApis ?? [])]
       }
     })
   }
@@ -105,9 +107,13 @@ export class Checks {
   }
 
   async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
-    const { ports, stalledPins } = this.#parts
+    const { ports, stalledPins, anonymousApis } = this.#parts
     const found = await Promise.all([ports.members(peers, signal), withDatacenters ? ports.datacenters() : []])
-    return { ports: found.flat(), stalledPins: stalledPins().slice(0, MAX_STALLED_PINS) }
+    return {
+      ports: found.flat(),
+      stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
+      ...(anonymousApis && { anonymousApis })
+    }
   }
 
   async #checkAt({ id, status }: Member, peers: PeerIdString[], signal: AbortSignal): Promise<NodeCheck> {
@@ -137,7 +143,13 @@ export class Checks {
     const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, { signal, timeoutMs: LINKS_TIMEOUT_MS })
     if (hasChecks !== true) return undefined
     const options = { signal, timeoutMs: CHECK_TIMEOUT_MS }
-    return await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
+    const { anonymousApis = [], ...found } = await rpc.call(
+      peer,
+      rpcMethods.health.check,
+      { peers, withDatacenters },
+      options
+    )
+    return { ...found, ...(anonymousApis.length > 0 && { anonymousApis }) }
   }
 
   /** Asks each other datacenter whether it reaches the servers of this one. */
@@ -148,8 +160,10 @@ export class Checks {
     const ask = async (name: string): Promise<NodeCheck> => {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)])
       for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
+        // Its APIs give no access to the owners of this datacenter.
+        const { anonymousApis: _theirs, ...own } = node
         const ports = node.ports.filter(({ peer }) => ours.has(peer))
-        return { ...node, name: `${node.name}.${name}`, ports, stalledPins: [] }
+        return { ...own, name: `${node.name}.${name}`, ports, stalledPins: [] }
       }
       throw new Error('its answer is empty')
     }

@@ -233,7 +233,8 @@ export const rpcMethods = {
       { peers: z.array(peerId).max(MAX_CHECKED_PEERS), withDatacenters: z.boolean() },
       {
         ports: z.array(portCheck).max(256),
-        stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS)
+        stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS),
+        anonymousApis: z.array(z.string().max(32)).max(8).optional()
       }
     ),
     /** For clients: the alerts, the names of all metrics, and the latest values of one. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { parseSize } from '@quorate/base/format-bytes'
 import { defaultDocument } from '../../src/config/document.ts'
 import { variablesOf } from '../../src/config/environment.ts'
 import { isObject, type JsonObject, type JsonValue, jsonKey, type Shape } from '../../src/config/field.ts'
-import { parseSize } from '../../src/config/field-types.ts'
 import { objectAt, type SectionSpec, sections } from '../../src/config/schema.ts'
 import { ipfsClusterDocument } from './ipfs-cluster-folder.ts'
 

@@ -29,6 +29,7 @@ export interface LocalAgentComponents {
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
   readonly invite: (validMs: number, terms: InvitationTerms) => Invitation
   readonly openApis?: AgentInfo['openApis']
+  readonly anonymousApis?: readonly string[]
   /** Stops the process after it has left. */
   readonly stop: () => void
 }
@@ -80,6 +81,7 @@ export class LocalAgent implements HttpAgent {
       bootstrapMode: this.#mode,
       waitingFor: pool.waitingFor(),
       ...(this.#parts.openApis && { openApis: this.#parts.openApis }),
+      ...(this.#parts.anonymousApis && { anonymousApis: this.#parts.anonymousApis }),
       ...(joinErrors.length > 0 && { joinErrors }),
       members: members.length,
       failed: count('failed'),

@@ -1,5 +1,6 @@
 /** Creates the checks that a node makes for `doctor` and `add`. */
 
+import { anonymousApis } from '../../http/open-apis.ts'
 import { Checks } from '../../monitor/checks.ts'
 import { PortChecks } from '../../monitor/port-checks.ts'
 import { PortProbe } from '../../network/port-probe.ts'
@@ -9,7 +10,7 @@ import type { IpfsNode } from './ipfs-node.ts'
 import type { PeerComponents, PeerSources } from './peer.ts'
 
 export function createChecks(
-  { network: { id, rpc }, agent }: PeerComponents,
+  { network: { id, rpc }, agent, config }: PeerComponents,
   { swarm, connector }: IpfsNode,
   { members, monitor }: PeerSources,
   tracker: Pick<LocalPinTracker, 'stalledPins'>
@@ -25,5 +26,13 @@ export function createChecks(
     probe: new PortProbe()
   })
   const stalledPins = () => tracker.stalledPins()
-  return new Checks({ id, members, rpc, ports, datacenters: agent?.datacenters, stalledPins })
+  return new Checks({
+    id,
+    members,
+    rpc,
+    ports,
+    datacenters: agent?.datacenters,
+    stalledPins,
+    anonymousApis: anonymousApis(config.api)
+  })
 }

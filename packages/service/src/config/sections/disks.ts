@@ -1,10 +1,10 @@
 /** The key `ipfs_connector.embedded.disks`: the folders in which the embedded IPFS node stores content. Read by `ipfs-connector.ts`. */
 
 import { resolve } from 'node:path'
+import { parseSize } from '@quorate/base/format-bytes'
 import type { DiskInit } from '@quorate/ipfs'
 import * as z from 'zod'
 import type { Field } from '../field.ts'
-import { parseSize } from '../field-types.ts'
 
 const MAX_DISKS = 200
 

@@ -13,7 +13,7 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { isLoopbackIp, type Logger, type Startable } from '@quorate/base'
 import { backupScheduleIn, backupsMetric } from '@quorate/client'
-import type { TrackerStatus } from '@quorate/client/api'
+import type { Owner, TrackerStatus } from '@quorate/client/api'
 import type { Raft, RaftMetrics } from '@quorate/raft'
 import type { Registry } from 'prom-client'
 import { listenOptions } from '../../config/addresses/listen-options.ts'
@@ -25,7 +25,7 @@ import { type Client, TrustedProxies } from '../../http/forwarded.ts'
 import { limitPipelining } from '../../http/pipelining.ts'
 import { RateLimit } from '../../http/rate-limit.ts'
 import { hostRefusal } from '../../http/web-access.ts'
-import type { ClusterHealth, PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
+import type { ClusterHealth, OwnersApi, PeerMonitor, PinsetReader, PinTracker } from '../../ports.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { IpfsCounts } from '../../telemetry/metrics/metered-connector.ts'
 import { addProcessMetrics, createRegistry } from '../../telemetry/metrics/registry.ts'
@@ -46,6 +46,8 @@ export interface MetricsServerComponents {
   readonly monitor: Pick<PeerMonitor, 'lastOf' | 'latest'>
   /** On a client, this asks a server. */
   readonly report?: ClusterHealth['report']
+  /** Undefined on a client. */
+  readonly owners?: Pick<OwnersApi, 'list'>
   readonly ipfsCounts: () => IpfsCounts
   /** The IDs of all members. */
   readonly members: () => readonly string[]
@@ -177,6 +179,12 @@ export class MetricsServer implements Startable {
     return schedule && { ...schedule, ageMs: schedule.good && nowMs - schedule.good.atMs }
   }
 
+  /** A server without a quorum must still serve its other metrics. */
+  async #owners(): Promise<readonly Owner[]> {
+    const pages = this.#parts.owners?.list({ signal: AbortSignal.timeout(REPORT_TIMEOUT_MS) }) ?? []
+    return (await Array.fromAsync(pages).catch(() => [])).flat()
+  }
+
   /** Beyond loopback, Prometheus may know this peer by any DNS name, so the check needs `allowed_hosts` there. */
   #hostRefusal({ headers }: IncomingMessage, client: Client): string | undefined {
     const { section, ownHosts = [] } = this.#init
@@ -207,8 +215,8 @@ export class MetricsServer implements Startable {
       return plain(response, 405, 'Use GET to read the metrics.\n')
     }
     try {
-      const backups = await this.#backups()
-      this.#observed = { ...this.#observe(), backups }
+      const [backups, owners] = await Promise.all([this.#backups(), this.#owners()])
+      this.#observed = { ...this.#observe(), backups, owners }
       const text = await this.#registry.metrics()
       response.writeHead(200, { 'Content-Type': this.#registry.contentType })
       response.end(request.method === 'HEAD' ? undefined : text)

@@ -23,6 +23,7 @@ import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
 import { nameRoutes } from './routes/names.ts'
+import { ownerRoutes } from './routes/owners.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinManyRoute } from './routes/pin-many.ts'
 import { pinRoutes } from './routes/pins.ts'
@@ -153,6 +154,7 @@ function register(
   ipfsRoutes(server, parts.peer)
   backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
+  ownerRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
   if (parts.ownNames !== undefined) nameRoutes(server, parts.ownNames)

@@ -5,7 +5,7 @@
  */
 
 import type { BackupSchedule } from '@quorate/client'
-import type { MirrorStatus } from '@quorate/client/api'
+import type { MirrorStatus, Owner } from '@quorate/client/api'
 import { type HistogramSnapshot, peerOf, type RaftMetrics } from '@quorate/raft'
 import { deprecatedMetrics } from './deprecated.ts'
 import type { IpfsCounts } from './metered-connector.ts'
@@ -25,6 +25,8 @@ export interface Observed {
   readonly diskWeight: number | undefined
   /** Empty on a peer that does not lead. */
   readonly mirrors: readonly MirrorStatus[]
+  /** Empty on a client. */
+  readonly owners?: readonly Owner[]
   /** Undefined if no server has a schedule. */
   readonly backups?:
     | (Pick<BackupSchedule, 'isOverdue' | 'failures' | 'damage' | 'leftOut'> & { readonly ageMs: number | undefined })
@@ -117,6 +119,11 @@ const followers =
   ({ raft }: Observed): [string, number][] =>
     raft.followers.map((follower) => [peerOf(follower.id), value(follower)])
 
+const ofOwners = (name: string, help: string, read: (owner: Owner) => number): MetricSpec =>
+  labelled('gauge', name, `${help} Only servers have this metric.`, 'owner', ({ owners = [] }) =>
+    owners.map((owner) => [owner.name, read(owner)])
+  )
+
 export const metricTable: readonly MetricSpec[] = [
   gauge('ipfscluster_pins', 'Pins in the pinset of the cluster.', ({ pins }) => pins),
   gauge('ipfscluster_pins_pin_queued', 'Pins in the queue of this peer.', ({ pinStates }) => pinStates.queued),
@@ -189,6 +196,15 @@ export const metricTable: readonly MetricSpec[] = [
     'from',
     ({ mirrors }) => mirrors.map(({ from, refused }) => [from, refused])
   ),
+
+  ofOwners(
+    'quorate_owner_bytes',
+    'The size of the content that counts for the quota of an owner.',
+    ({ bytes }) => bytes
+  ),
+  ofOwners('quorate_owner_quota_bytes', 'The quota of an owner. 0: no limit.', ({ quotaBytes }) => quotaBytes),
+  ofOwners('quorate_owner_pins', 'The pins of an owner.', ({ pins }) => pins),
+  ofOwners('quorate_owner_max_pins', 'The most pins of an owner. 0: no limit.', ({ maxPins }) => maxPins),
 
   gauge(
     'quorate_backup_age_seconds',

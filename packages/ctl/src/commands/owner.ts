@@ -1,0 +1,89 @@
+/** The commands for owners: other people who use the cluster. Not commands of `ipfs-cluster-ctl`. */
+
+import { formatBytes, parseSize } from '@quorate/base/format-bytes'
+import { type Owner, type OwnerChanges, ownerCodec } from '@quorate/client'
+import type { Arguments } from '../arguments.ts'
+import type { CommandEntry } from '../command-table.ts'
+import { openToAll } from '../doctor/access.ts'
+import { CtlError } from '../io.ts'
+
+const operands = { usage: '<name>', min: 1, max: 1 }
+
+const options = {
+  quota: { type: 'string', describe: 'The most content, such as 10GB. Copies do not count. 0: no limit' },
+  'max-pins': { type: 'string', describe: 'The most pins. 0: no limit' },
+  'max-copies': { type: 'string', describe: 'The most copies of a pin. 0: no limit' }
+} as const
+
+function readQuota(text: string): number {
+  const bytes = text === '0' ? 0 : parseSize(text)
+  if (bytes !== undefined) return bytes
+  throw new CtlError(`option --quota must be a size such as 10GB or 512MiB, or 0, not ${JSON.stringify(text)}`)
+}
+
+function readLimits(args: Arguments): OwnerChanges {
+  const count = (name: string): number => {
+    const value = args.integer(name)
+    if (value >= 0 && args.text(name) !== '') return value
+    throw new CtlError(`option --${name} must be a number, or 0 for no limit, not ${JSON.stringify(args.text(name))}`)
+  }
+  return {
+    ...(args.has('quota') && { quotaBytes: readQuota(args.text('quota')) }),
+    ...(args.has('max-pins') && { maxPins: count('max-pins') }),
+    ...(args.has('max-copies') && { maxCopies: count('max-copies') })
+  }
+}
+
+function layoutOwner({ name, pins, maxPins, bytes, quotaBytes, maxCopies }: Owner): string {
+  return [
+    name,
+    `pins: ${pins}${maxPins === 0 ? '' : ` of ${maxPins}`}`,
+    `size: ${formatBytes(bytes)}${quotaBytes === 0 ? '' : ` of ${formatBytes(quotaBytes)}`}`,
+    `copies: ${maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`}`
+  ].join(' | ')
+}
+
+export const commands: readonly CommandEntry[] = [
+  {
+    name: 'owner create',
+    describe: 'Create an owner, whose tokens see and change only its own content',
+    operands,
+    options,
+    run: async (args, { client, signal, print, warn }) => {
+      const limits = readLimits(args)
+      await print(ownerCodec, await client.ownerCreate(args.operands[0]!, limits, { signal }), layoutOwner)
+      // The owner exists, even if the peer cannot say this.
+      const agent = await client.agent({ signal }).catch(() => undefined)
+      for (const { message, advice } of openToAll(agent?.name ?? '', agent?.anonymousApis))
+        await warn(`${message}. To close them, ${advice}. quorate-ctl doctor checks all peers`)
+    }
+  },
+  {
+    name: 'owner ls',
+    describe: 'List the owners with their usage and limits. An owner sees itself',
+    run: async (_args, { client, signal, print, printEach }) => {
+      const own = await client.ownOwner({ signal }).catch((error: { code?: string }) => {
+        if (error.code !== 'owner-not-found') throw error
+      })
+      if (own === undefined) await printEach(ownerCodec, client.owners({ signal }), layoutOwner)
+      else await print(ownerCodec, own, layoutOwner)
+    }
+  },
+  {
+    name: 'owner set',
+    describe: 'Change the limits of an owner. This removes no content',
+    operands,
+    options,
+    run: async (args, { client, signal, print }) => {
+      const changes = readLimits(args)
+      if (Object.keys(changes).length === 0) throw new CtlError('"owner set" needs --quota, --max-pins or --max-copies')
+      await print(ownerCodec, await client.ownerSet(args.operands[0]!, changes, { signal }), layoutOwner)
+    }
+  },
+  {
+    name: 'owner rm',
+    describe: 'Remove an owner that has no content, and end its tokens',
+    operands,
+    run: async (args, { client, signal }) => await client.ownerRemove(args.operands[0]!, { signal })
+  }
+]
