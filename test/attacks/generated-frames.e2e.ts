@@ -117,6 +117,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trash.kept': null,
     'Ipfs.checkContent': { roots: [{ cid, mode: 'recursive' }] },
     'Tracker.removals': null,
+    'Tracker.statuses': { cids: [cid] },
     'Tracker.statusPages': { filter: ['pinned'] },
     'Tracker.check': { cid, mode: 'recursive', reason: 'move', withinMs: 1 },
     'Tracker.recover': { cid },

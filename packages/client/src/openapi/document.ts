@@ -64,7 +64,7 @@ const bodies = {
 } as const
 
 function operationOf(name: keyof Routes): Json {
-  const { path, query, body, bodyCodec, answer, role, meaning, parameters } = routes[name]
+  const { path, query, body, bodyCodec, answer, role, ownerRole, meaning, parameters } = routes[name]
   const typeOf = (parameter: string): string => typesOf(query)[parameter] ?? parameterTypes[parameter] ?? 'string'
   const inPath = [...path.matchAll(/:(\w+)|\*/g)].map(([, parameter = 'path']) => ({
     name: parameter,
@@ -78,10 +78,14 @@ function operationOf(name: keyof Routes): Json {
       : { name: parameter, in: 'query', schema: { type: typeOf(parameter) } }
   )
   const type = bodies[body]
+  const forOwners =
+    ownerRole === undefined
+      ? 'Refuses the token of an owner.'
+      : `The token of an owner needs the role \`${ownerRole}\`, and reaches only what the owner has.`
   return {
     operationId: name,
     summary: plainText(meaning),
-    description: role === 'none' ? 'Needs no credentials.' : `Needs the role \`${role}\`.`,
+    description: role === 'none' ? 'Needs no credentials.' : `Needs the role \`${role}\`. ${forOwners}`,
     ...(role === 'none' && { security: [] }),
     ...(inPath.length + inQuery.length > 0 && { parameters: [...inPath, ...inQuery] }),
     ...(type !== undefined && { requestBody: { required: true, content: { [type]: { schema: bodyCodec?.schema } } } }),

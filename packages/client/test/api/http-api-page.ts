@@ -21,15 +21,16 @@ export function routeTable(): string {
     return list.map((name) => `\`${name}\``).join(', ')
   }
   const rows = names.map((name) => {
-    const { method, path, answer, role } = routes[name]
+    const { method, path, answer, role, ownerRole = '' } = routes[name]
     return [
       `\`${method}\``,
       `\`${path}\``,
       parametersOf(notes[name].parameters),
       answers[answer.kind],
       role === 'none' ? '' : role,
+      ownerRole,
       notes[name].meaning
     ]
   })
-  return table(['Method', 'Path', 'Parameters', 'Response', 'Role', 'Description'], rows)
+  return table(['Method', 'Path', 'Parameters', 'Response', 'Role', 'Owner', 'Description'], rows)
 }

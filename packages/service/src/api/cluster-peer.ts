@@ -3,9 +3,12 @@
  * so they work on a server and on a client.
  */
 
+import { Semaphore } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { ownerView } from '../owners/owner-view.ts'
+import { MAX_BATCHES } from '../pins/requests/pin-lines.ts'
+import { chosenCopies } from '../pins/status/chosen-copies.ts'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
@@ -72,6 +75,12 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     blocks: (cids, signal) => backup.blocks(cids, signal),
     survey: (call) => status.survey(call)
   })
+  const forOwners = {
+    pins,
+    members,
+    askCopies: chosenCopies(components, init.id),
+    batchSlots: new Semaphore(MAX_BATCHES)
+  }
   const peer: ClusterPeer = {
     id: init.id,
     version: init.version,
@@ -108,7 +117,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     backup,
     owners: components.owners,
     ownerClaims: components.ownerClaims,
-    ofOwner: (owner) => ownerView({ peer, connector, copies, refuseFollower }, owner),
+    ofOwner: (owner) => ownerView({ ...forOwners, peer, connector, copies, refuseFollower }, owner),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
   return peer

@@ -17,8 +17,10 @@ const SEARCH_STATUS_MS = 250
 const PINS_PER_TURN = 32
 
 export interface PinOperationsComponents {
-  readonly pins: Pins
-  readonly status: ClusterStatus
+  readonly pins: Pick<Pins, 'pin' | 'pinMany' | 'unpin' | 'protect' | 'get' | 'list' | 'search' | 'claims' | 'refresh'>
+  readonly status: Pick<ClusterStatus, 'one' | 'all' | 'count' | 'recover' | 'recoverAll'>
+  /** As in `pinLines`. @default its own */
+  readonly batchSlots?: Semaphore
   readonly connector: Pick<IpfsConnector, 'resolve'>
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
@@ -27,8 +29,7 @@ export interface PinOperationsComponents {
 }
 
 export function pinOperations(components: PinOperationsComponents): PinsApi {
-  const { pins, status, connector, refuseFollower, advised } = components
-  const batchSlots = new Semaphore(MAX_BATCHES)
+  const { pins, status, connector, refuseFollower, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
   const api: PinsApi = {
     async pin(cid, options, call = {}) {
       refuseFollower()

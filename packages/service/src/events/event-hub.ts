@@ -6,23 +6,24 @@
  */
 
 import { Wakeup } from '@quorate/base'
-import { ApiError, type ClusterEvent, clusterEventCodec, type EventsQuery, encodeJson } from '@quorate/client/api'
-import type { ClusterEvents, PinsetChange, PinsetListener, SentEvent } from '../ports.ts'
+import { ApiError, type ClusterEvent, type EventsQuery } from '@quorate/client/api'
+import type { ClusterEvents, PinsetListener, SentEvent } from '../ports.ts'
 import type { LocalPinTracker } from '../tracker/tracker.ts'
 import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
 import { EventLog } from './event-log.ts'
+import { OwnerEvents, type OwnerEventsComponents } from './owner-events.ts'
+import { eventOf, SILENCE_MS, sent } from './sent-event.ts'
 
 /** Each reader has a connection, which takes a file descriptor. */
 const MAX_READERS = 256
 /** Events that come within this time are sent together. */
 const COLLECT_MS = 20
-/** A reader that hears nothing for this time gets an empty block, so that both sides notice a broken connection. */
-const SILENCE_MS = 15_000
 /** Approximate size of a block. */
 const BLOCK_CHARACTERS = 64 * 1024
 const BLOCK_EVENTS = 1_000
 
 export interface EventHubComponents extends ClusterWatchComponents {
+  readonly peer: ClusterWatchComponents['peer'] & OwnerEventsComponents['peer']
   readonly tracker: Pick<LocalPinTracker, 'follow'>
   /**
    * Calls the listener with the changes of the whole pinset, also those after a log index, as far as they are known. Resolves when it has begun.
@@ -42,6 +43,7 @@ interface Source {
 export class EventHub implements ClusterEvents {
   readonly #parts: EventHubComponents
   readonly #id: string
+  readonly #ofOwners: OwnerEvents
   readonly #readers = new Set<EventsQuery>()
   readonly #waiting = new Set<Wakeup>()
   #source: Promise<Source> | undefined
@@ -51,9 +53,11 @@ export class EventHub implements ClusterEvents {
   constructor(components: EventHubComponents, id: string) {
     this.#parts = components
     this.#id = id
+    this.#ofOwners = new OwnerEvents(components)
   }
 
-  async *follow(query: EventsQuery, signal: AbortSignal): AsyncGenerator<readonly SentEvent[]> {
+  async *follow(query: EventsQuery, signal: AbortSignal, owner?: string): AsyncGenerator<readonly SentEvent[]> {
+    if (owner !== undefined) return yield* this.#ofOwners.follow(owner, query, signal)
     if (this.#readers.size >= MAX_READERS)
       throw new ApiError('too-many-streams', `this peer already sends events to ${MAX_READERS} clients`)
     // A copy, because the same query may be used twice.
@@ -159,14 +163,3 @@ export class EventHub implements ClusterEvents {
     )
   }
 }
-
-function eventOf(change: PinsetChange): ClusterEvent {
-  if (change.type === 'pin') return { type: 'pin', pin: change.pin }
-  return change.type === 'unpin' ? { type: 'unpin', cid: change.cid, name: change.pin.name } : change
-}
-
-const sent = (event: ClusterEvent, index: number | undefined): SentEvent => ({
-  type: event.type,
-  data: encodeJson(clusterEventCodec.encode(event)),
-  index
-})

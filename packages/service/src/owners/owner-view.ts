@@ -1,13 +1,21 @@
 /** The peer as one owner sees it. It is built from what is allowed, so a part that is added to the peer is closed to owners. */
 
+import type { Semaphore } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { AskCopies } from '../pins/status/chosen-copies.ts'
 import type { Copies } from '../pins/upload/copies.ts'
-import type { ClusterPeer } from '../ports.ts'
+import type { ClusterPeer, Members, Pins } from '../ports.ts'
+import { ownerPins, ownerSizes, ownerTrash } from './view-pins.ts'
 
 export interface OwnerViewComponents {
   /** As the operators see it. */
   readonly peer: ClusterPeer
+  readonly pins: Pick<Pins, 'refresh'>
+  readonly members: Members
+  readonly askCopies: AskCopies
+  /** For the bulk requests of all owners, so that those of the operators do not wait for them. */
+  readonly batchSlots: Semaphore
   readonly connector: IpfsConnector
   readonly copies: Copies
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -27,9 +35,9 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
   return only<ClusterPeer>(owner, {
     id: peer.id,
     version: peer.version,
-    pins: only(owner),
-    sizes: only(owner),
-    trash: only(owner),
+    pins: ownerPins(parts, owner),
+    sizes: ownerSizes(parts, owner),
+    trash: ownerTrash(parts, owner),
 
     content: only(owner),
 

@@ -17,7 +17,8 @@ export interface ClusterEvents {
    * Yields the events as they come, some at a time, and nothing now and then while there are none. A slow reader gets `restored` instead of those that
    * it has missed.
    *
+   * @param owner - only the events of this owner's pins
    * @throws {ApiError} `too-many-streams`
    */
-  follow(query: EventsQuery, signal: AbortSignal): AsyncIterable<readonly SentEvent[]>
+  follow(query: EventsQuery, signal: AbortSignal, owner?: string): AsyncIterable<readonly SentEvent[]>
 }

@@ -187,6 +187,13 @@ export const rpcMethods = {
   },
   tracker: {
     status: unary('Tracker.status', 'member', { cid, isAwaited: z.boolean().optional() }, pinInfo),
+    /** Only the statuses of some copies, in their order. */
+    statuses: unary(
+      'Tracker.statuses',
+      'member',
+      { cids: z.array(cid).min(1).max(MAX_CIDS) },
+      { statuses: z.array(status), ipfsPeerId: z.string().optional(), ipfsPeerAddresses: z.array(z.string()) }
+    ),
     statusAll: stream('Tracker.statusAll', 'member', { filter: z.array(status).optional() }, listedPinInfo),
     /** The number of copies in each state. */
     count: unary('Tracker.count', 'member', nothing, z.partialRecord(status, count)),

@@ -208,6 +208,7 @@ export const agentRoutes = {
   }),
   events: route('GET', '/events', {
     role: 'read',
+    ownerRole: 'read',
     query: eventsQuery,
     answer: eventsOf(clusterEventCodec),
     meaning: '[What happens in the cluster](#events), as server-sent events. Not part of IPFS Cluster’s API.'

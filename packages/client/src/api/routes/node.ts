@@ -15,6 +15,7 @@ export const nodeRoutes = {
   }),
   version: route('GET', '/version', {
     role: 'read',
+    ownerRole: 'read',
     answer: objectOf(versionCodec),
     meaning: 'The version of the peer.'
   }),

@@ -86,6 +86,7 @@ type Namespace = 'ipfs' | 'ipns' | 'ipld'
 const pinPath = (namespace: Namespace, meaning: string) =>
   route('POST', `/pins/${namespace}/*`, {
     role: 'pin',
+    ownerRole: 'pin',
     params: pathParams(namespace),
     query: pinOptionsQuery,
     parameters: pinParameters,
@@ -96,6 +97,7 @@ const pinPath = (namespace: Namespace, meaning: string) =>
 const unpinPath = (namespace: Namespace, meaning: string) =>
   route('DELETE', `/pins/${namespace}/*`, {
     role: 'pin',
+    ownerRole: 'pin',
     params: pathParams(namespace),
     answer: objectOf(pinCodec),
     meaning
@@ -112,6 +114,7 @@ export const pinRoutes = {
   }),
   allocations: route('GET', '/allocations', {
     role: 'read',
+    ownerRole: 'read',
     query: allocationsQuery,
     parameters: ['filter', 'consistency'],
     answer: streamOf(pinCodec),
@@ -119,6 +122,7 @@ export const pinRoutes = {
   }),
   allocation: route('GET', '/allocations/:cid', {
     role: 'read',
+    ownerRole: 'read',
     params: cidParams,
     query: consistencyQuery,
     answer: objectOf(pinCodec),
@@ -126,6 +130,7 @@ export const pinRoutes = {
   }),
   statusAll: route('GET', '/pins', {
     role: 'read',
+    ownerRole: 'read',
     query: statusQuery,
     parameters: ['filter', 'cids', 'local'],
     answer: streamOf(globalPinInfoCodec),
@@ -133,12 +138,14 @@ export const pinRoutes = {
   }),
   statusCount: route('GET', '/pins/count', {
     role: 'read',
+    ownerRole: 'read',
     query: localQuery,
     answer: objectOf(globalStatusCountCodec),
     meaning: 'The number of copies in each state. Fast even with many pins. Not part of IPFS Cluster’s API.'
   }),
   search: route('GET', '/pins/search', {
     role: 'read',
+    ownerRole: 'read',
     query: pinSearchQuery,
     parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after'],
     answer: objectOf(pinPageCodec),
@@ -147,6 +154,7 @@ export const pinRoutes = {
   ...sizeRoutes,
   status: route('GET', '/pins/:cid', {
     role: 'read',
+    ownerRole: 'read',
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
@@ -154,6 +162,7 @@ export const pinRoutes = {
   }),
   pin: route('POST', '/pins/:cid', {
     role: 'pin',
+    ownerRole: 'pin',
     params: cidParams,
     query: pinOptionsQuery,
     parameters: pinParameters,
@@ -162,6 +171,7 @@ export const pinRoutes = {
   }),
   pinMany: route('POST', '/pins', {
     role: 'pin',
+    ownerRole: 'pin',
     query: pinManyQuery,
     body: 'ndjson',
     answer: streamOf(pinAnswerCodec),
@@ -173,12 +183,14 @@ export const pinRoutes = {
   pinIpld: pinPath('ipld', 'The same for a path below `/ipld/`.'),
   unpin: route('DELETE', '/pins/:cid', {
     role: 'pin',
+    ownerRole: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
     meaning: 'Unpins a CID and returns the removed pin.'
   }),
   pinClaims: route('GET', '/pins/:cid/claims', {
     role: 'read',
+    ownerRole: 'read',
     params: cidParams,
     answer: objectOf(pinClaimsCodec),
     meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
@@ -202,6 +214,7 @@ export const pinRoutes = {
   unpinIpld: unpinPath('ipld', 'The same for a path below `/ipld/`.'),
   recover: route('POST', '/pins/:cid/recover', {
     role: 'pin',
+    ownerRole: 'pin',
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
@@ -209,6 +222,7 @@ export const pinRoutes = {
   }),
   recoverAll: route('POST', '/pins/recover', {
     role: 'pin',
+    ownerRole: 'pin',
     query: localQuery,
     answer: streamOf(globalPinInfoCodec),
     meaning: 'Retries all failed pins and unpins immediately.'

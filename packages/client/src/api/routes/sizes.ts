@@ -77,6 +77,7 @@ const largestPinsCodec: Codec<LargestPins> = s.object('largest pins', {
 export const sizeRoutes = {
   sizes: route('GET', '/sizes', {
     role: 'read',
+    ownerRole: 'read',
     query: sizesQuery,
     parameters: ['cids', 'filter'],
     answer: streamOf(sizedPinCodec),
@@ -84,6 +85,7 @@ export const sizeRoutes = {
   }),
   largestPins: route('GET', '/sizes/largest', {
     role: 'read',
+    ownerRole: 'read',
     query: largestQuery,
     answer: objectOf(largestPinsCodec),
     meaning: 'The [largest pins](#sizes). Not part of IPFS Cluster’s API.'

@@ -6,6 +6,7 @@ import { route, streamOf } from './declare.ts'
 export const trashRoutes = {
   removedPins: route('GET', '/trash', {
     role: 'read',
+    ownerRole: 'read',
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
@@ -13,6 +14,7 @@ export const trashRoutes = {
   }),
   restorePins: route('POST', '/trash/restore', {
     role: 'pin',
+    ownerRole: 'pin',
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(trashOutcomeCodec),
@@ -20,6 +22,7 @@ export const trashRoutes = {
   }),
   purgePins: route('DELETE', '/trash', {
     role: 'admin',
+    ownerRole: 'pin',
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),

@@ -9,6 +9,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
 import { askDatacenter, otherDatacenter } from '../../datacenters/pass-on.ts'
+import { senderOf } from '../../http/authenticate.ts'
 import { cleanLocation } from '../../http/clean-path.ts'
 import { errorResponse } from '../../http/error-response.ts'
 import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
@@ -166,6 +167,10 @@ function register(
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   const name = request.is404 ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
+  const sender = senderOf(request.raw)
+  // The other datacenter would know only the role.
+  if (sender?.owner !== undefined || sender?.names !== undefined)
+    throw new ApiError('forbidden', `${sender.name || 'an owner'} can use only this datacenter, and not ${name}`)
   const send = await askDatacenter(datacenters, name, request.raw, reply.raw)
   reply.hijack()
   // The other datacenter says whether its answer is stale.

@@ -28,6 +28,7 @@ import { holdersIn } from '../upload/copies.ts'
 import { askAgain, listAgain } from './ask-again.ts'
 import { CopySurvey } from './copy-survey.ts'
 import {
+  FAILED_TIMEOUT_MS,
   globalOf,
   globalOfInfo,
   type MergeOptions,
@@ -44,9 +45,6 @@ import { chainOf, type Gap } from './shard-chain.ts'
 import { ShardedRoots } from './sharded-roots.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
 import { checkedList } from './storing-lists.ts'
-
-/** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
-const FAILED_TIMEOUT_MS = 1_000
 
 /** The statuses of sharded content that is not known to be whole. */
 const gapStatuses: readonly Gap['status'][] = ['pin_error', 'pinning', 'cluster_error']

@@ -25,6 +25,8 @@ import type { Gap } from './shard-chain.ts'
 
 /** A peer that does not answer within this time is shown as unreachable. */
 export const STATUS_TIMEOUT_MS = 5_000
+/** For a peer that has failed. Enough to connect if it has just returned, and short, because each status waits for it as long as it is down. */
+export const FAILED_TIMEOUT_MS = 1_000
 
 const noAddresses: readonly string[] = []
 

@@ -14,7 +14,7 @@ const STUCK_MS = 30_000
 export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
   server.raw(routes.events, async ({ query, sender, signal }, request, reply) => {
     const response = reply.raw
-    const followed = events.follow({ ...query, after: lastSeen(request) ?? query.after }, signal)
+    const followed = events.follow({ ...query, after: lastSeen(request) ?? query.after }, signal, sender?.owner)
     const blocks = threadTurns.pace(whileAdmitted(sender, followed))
     try {
       let step = await blocks.next()

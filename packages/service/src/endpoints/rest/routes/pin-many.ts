@@ -16,7 +16,7 @@ import {
   splitLines,
   statedOptions
 } from '@quorate/client/api'
-import { whileAdmitted } from '../../../http/authenticate.ts'
+import { peerFor, whileAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer, PinLine } from '../../../ports.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines } from '../stream-answer.ts'
@@ -34,9 +34,12 @@ export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
     }
     try {
       // The client may send lines for days.
-      const answers = peer.pins.pinMany(whileAdmitted(sender, readPinLines(request.raw, query.merge === true)), {
-        signal
-      })
+      const answers = peerFor(peer, sender).pins.pinMany(
+        whileAdmitted(sender, readPinLines(request.raw, query.merge === true)),
+        {
+          signal
+        }
+      )
       const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
       if (failed !== undefined) server.report(request, failed.error)
     } finally {

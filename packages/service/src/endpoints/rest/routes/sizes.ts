@@ -1,10 +1,13 @@
 /** The sizes of pins: `/sizes`. */
 
 import { routes } from '@quorate/client/api'
+import { peerFor } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
-export function sizeRoutes(server: RouteServer, { sizes }: ClusterPeer): void {
-  server.pages(routes.sizes, ({ query, signal }) => sizes.list(query, { signal }))
-  server.object(routes.largestPins, ({ query, signal }) => sizes.largest(query.limit, { signal }))
+export function sizeRoutes(server: RouteServer, peer: ClusterPeer): void {
+  server.pages(routes.sizes, ({ query, sender, signal }) => peerFor(peer, sender).sizes.list(query, { signal }))
+  server.object(routes.largestPins, ({ query, sender, signal }) =>
+    peerFor(peer, sender).sizes.largest(query.limit, { signal })
+  )
 }

@@ -1,17 +1,17 @@
 /** The removed pins: `/trash`. */
 
 import { BadRequestError, routes, type TrashSelection } from '@quorate/client/api'
-import { whileAdmitted } from '../../../http/authenticate.ts'
+import { peerFor, whileAdmitted } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
-export function trashRoutes(server: RouteServer, { trash }: ClusterPeer): void {
-  server.pages(routes.removedPins, ({ query, signal }) => trash.list(query, { signal }))
+export function trashRoutes(server: RouteServer, peer: ClusterPeer): void {
+  server.pages(routes.removedPins, ({ query, sender, signal }) => peerFor(peer, sender).trash.list(query, { signal }))
   server.pages(routes.restorePins, ({ query, sender, signal }) =>
-    whileAdmitted(sender, trash.restore(stated(query), { signal }))
+    whileAdmitted(sender, peerFor(peer, sender).trash.restore(stated(query), { signal }))
   )
   server.pages(routes.purgePins, ({ query, sender, signal }) =>
-    whileAdmitted(sender, trash.purge(stated(query), { signal }))
+    whileAdmitted(sender, peerFor(peer, sender).trash.purge(stated(query), { signal }))
   )
 }
 
