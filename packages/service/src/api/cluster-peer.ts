@@ -117,7 +117,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     backup,
     owners: components.owners,
     ownerClaims: components.ownerClaims,
-    ofOwner: (owner) => ownerView({ ...forOwners, peer, connector, copies, refuseFollower }, owner),
+    ofOwner: (owner) => ownerView({ ...forOwners, peer, nameContents, connector, copies, refuseFollower }, owner),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
   return peer

@@ -6,13 +6,13 @@
  * searched for a short time.
  */
 
-import { type AbortOptions, each, errorMessage } from '@quorate/base'
+import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../pins/status/copy-survey.ts'
-import type { BackupApi, ListedName, Members, PinsetReader, TrashApi, VersionStore } from '../ports.ts'
+import type { BackupApi, ListedName, Members, OwnerClaims, PinsetReader, TrashApi, VersionStore } from '../ports.ts'
 
 const NAMES_AT_ONCE = 16
 /** For all names together. `doctor` waits six seconds for the list. */
@@ -21,6 +21,7 @@ const CHECK_MS = 4_000
 const STEP_MS = 1_500
 const MAX_SEARCHED_BLOCKS = 10_000
 const BLOCKS_AT_ONCE = 64
+const REMEMBERED_OWNERS = 256
 
 const kept: NameContent = { state: 'kept', reason: '', advice: '' }
 const unknown = (reason: string, advice = ''): NameContent => ({ state: 'unknown', reason, advice })
@@ -48,9 +49,29 @@ export class NameContents {
   readonly #parts: NameContentComponents
   /** Callers share a check, so that many of them cannot flood the members. */
   #running: { readonly key: string; readonly result: Promise<ReadonlyMap<string, NameContent>> } | undefined
+  readonly #ofOwners = new BoundedMap<string, NameContents>(REMEMBERED_OWNERS)
 
   constructor(components: NameContentComponents) {
     this.#parts = components
+  }
+
+  /** A check that knows only the pins and the trash of an owner. It does not wait for the checks of others. */
+  ofOwner(owner: string, claims: OwnerClaims): NameContents {
+    const contents =
+      this.#ofOwners.get(owner) ??
+      new NameContents({
+        ...this.#parts,
+        pins: {
+          get: (cid) => claims.get(owner, cid).then((owned) => (owned?.state === 'pinned' ? owned.pin : undefined)),
+          async *list(call) {
+            for await (const page of claims.pages(owner, call))
+              for (const { pin, state } of page) if (state === 'pinned') yield pin
+          }
+        },
+        trash: { list: (selection, call) => claims.trashed(owner, selection, call) }
+      })
+    this.#ofOwners.set(owner, contents)
+    return contents
   }
 
   /** Adds `content` to each name that has a value. */

@@ -6,6 +6,7 @@
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { checkKeyFileSize } from '../names/own/key-files.ts'
+import { ownedId } from '../names/own/labels.ts'
 import { NETWORK_LOOKUP_MS } from '../names/own/network-record.ts'
 import type { OwnName, OwnNames } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -66,15 +67,17 @@ export function remoteNames({ rpc, link, received }: RemoteNamesComponents, writ
       return await arrived(await link.call('publish a name', methods.publish, request, options, terms))
     },
     async rename(which, label, options = {}) {
-      const { id } = await get(which, options)
+      const id = ownedId(await get(which, options))
       return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, terms))
     },
     async remove(which, options = {}) {
       // By its ID, so that a repeated call cannot remove a new name with the same label.
       const name = await get(which, options)
-      await link.call('remove a name', methods.remove, { which: name.id }, options, terms).catch((error: unknown) => {
-        if (errorCode(error) !== 'name-not-found') throw error
-      })
+      await link
+        .call('remove a name', methods.remove, { which: ownedId(name) }, options, terms)
+        .catch((error: unknown) => {
+          if (errorCode(error) !== 'name-not-found') throw error
+        })
       await received.arrival(name.id, undefined)
       return name
     },

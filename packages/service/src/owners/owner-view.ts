@@ -3,9 +3,11 @@
 import type { Semaphore } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { NameContents } from '../api/name-content.ts'
 import type { AskCopies } from '../pins/status/chosen-copies.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import type { ClusterPeer, Members, Pins } from '../ports.ts'
+import { viewNames } from './view-names.ts'
 import { ownerPins, ownerSizes, ownerTrash } from './view-pins.ts'
 
 export interface OwnerViewComponents {
@@ -18,6 +20,7 @@ export interface OwnerViewComponents {
   readonly batchSlots: Semaphore
   readonly connector: IpfsConnector
   readonly copies: Copies
+  readonly nameContents: NameContents
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
 }
@@ -41,7 +44,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
 
     content: only(owner),
 
-    names: only(owner),
+    names: viewNames(peer.names, owner, () => parts.nameContents.ofOwner(owner, peer.ownerClaims)),
     versions: only(owner),
     follows: only(owner),
 

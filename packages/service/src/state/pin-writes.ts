@@ -240,7 +240,7 @@ export class PinWrites {
       .filter((stored) => claimOf(stored, holder) !== undefined)
     const retired = unneeded
       .map(({ pin }) => pin.cid)
-      .filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid))
+      .filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
     this.#setSeries(step, { ...series, retired })
     for (const stored of unneeded) {
       const { cid } = stored.pin
@@ -260,7 +260,7 @@ export class PinWrites {
     const unneeded = [...new Set(series.retired)]
       .flatMap((cid) => this.#read(step, cidToBytes(cid)) ?? [])
       .filter(({ pin }) => !isNeeded(pin.cid) && pin.protected !== true && isManaged(pin))
-    const retired = unneeded.map(({ pin }) => pin.cid).filter((cid) => isNamed(this.#batch.names(), cid))
+    const retired = unneeded.map(({ pin }) => pin.cid).filter((cid) => isNamed(this.#batch.names(), cid, series))
     this.#setSeries(step, { ...series, retired })
     for (const stored of unneeded) if (!retired.includes(stored.pin.cid)) this.#release(step, stored, undefined)
   }

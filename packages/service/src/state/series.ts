@@ -12,10 +12,10 @@ import { CID } from 'multiformats/cid'
 import * as z from 'zod'
 import type { Holder } from '../ports.ts'
 import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
-import { decodeName, encodeName, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
+import { decodeName, encodeName, ownerIn, type StoredName, type StoredNames, withoutKey } from './stored-name.ts'
 
 export interface Series {
-  /** The key of a name of the cluster, or the canonical `/ipns/…` path that is followed. */
+  /** The key of a name of the cluster, or the canonical `/ipns/…` path that is followed. That of an owner begins with `<owner>/`. */
   readonly id: string
   /** The log index of the last change. 0 if the series is not stored. */
   readonly revision: number
@@ -113,7 +113,11 @@ export const listedBy = (series: Series): CidString[] => [...cidsOf(series), ...
 export const isEmpty = (series: Series): boolean => listedBy(series).length === 0
 
 /** A hash, because the path of a follow may be long, and each of its claims names the holder. */
-export const holderOf = ({ id }: Pick<Series, 'id'>): Holder => `series:${hash('sha256', id).slice(0, 32)}`
+export function holderOf({ id }: Pick<Series, 'id'>): Holder {
+  const owner = ownerIn(id)
+  const holder = `series:${hash('sha256', id).slice(0, 32)}` as const
+  return owner === undefined ? holder : (`owner:${owner}/${holder}` as Holder)
+}
 
 const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString, readonly Series[]>>()
 
@@ -154,8 +158,9 @@ export function pointsInto(value: string | undefined, cid: CidString): boolean {
   }
 }
 
-export const isNamed = (names: StoredNames, cid: CidString): boolean =>
-  names.values().some(({ published }) => pointsInto(published?.value, cid))
+/** Only the names of the series' own owner count, because nobody may keep content at the cost of another. */
+export const isNamed = (names: StoredNames, cid: CidString, { id }: Pick<Series, 'id'>): boolean =>
+  names.values().some(({ label, published }) => ownerIn(label) === ownerIn(id) && pointsInto(published?.value, cid))
 
 /** Only for groups of feature level 7. All of it is applied, or nothing. */
 export interface SeriesWrite {

@@ -9,6 +9,8 @@ import type { KeyType } from '../ports.ts'
 
 /** Limits the memory that names use on all peers. */
 export const MAX_NAMES = 1000
+/** Of these, for one owner and for all owners together. The rest is kept for the operators. */
+export const MAX_OWNER_NAMES = { each: 20, all: 800 } as const
 export const MAX_LABEL_CHARACTERS = 128
 /** The limit of the IPNS specification. */
 export const MAX_RECORD_BYTES = 10 * 1024
@@ -52,6 +54,17 @@ export type NameOperation =
 
 export type NameErrorCode = 'NAME_EXISTS' | 'NAME_NOT_FOUND' | 'NAME_CHANGED' | 'TOO_MANY_NAMES'
 
+/** The owner in a label, or in the ID of a series. Both begin with `<owner>/`, unless they are the operators'. */
+export function ownerIn(text: string): string | undefined {
+  const end = text.indexOf('/')
+  return end > 0 ? text.slice(0, end) : undefined
+}
+
+export const withOwner = (owner: string | undefined, text: string): string =>
+  owner === undefined ? text : `${owner}/${text}`
+
+export const withoutOwner = (text: string): string => text.slice((ownerIn(text)?.length ?? -1) + 1)
+
 export const withoutKey = (name: StoredName): StoredName => ({ ...name, key: new Uint8Array(0) })
 
 /** What a command at `index` makes of its name; `name` is undefined if it removes it. */
@@ -66,16 +79,41 @@ export function nextName(
     return { code: 'NAME_NOT_FOUND', message: `the cluster has no name ${id}` }
   if (operation.kind === 'name-remove') return { id, name: undefined }
   const { name } = operation
+  const owner = ownerIn(name.label)
   if (operation.kind === 'name-update') {
     if (before?.revision !== name.revision)
       return { code: 'NAME_CHANGED', message: `the name "${before?.label}" was changed at the same time` }
-  } else if (before !== undefined)
-    return { code: 'NAME_EXISTS', message: `the cluster has this key already, with the label "${before.label}"` }
-  else if (names.size >= MAX_NAMES)
+  } else if (before !== undefined) {
+    const isVisible = owner === undefined || owner === ownerIn(before.label)
+    const label = isVisible ? `, with the label "${before.label}"` : ''
+    return { code: 'NAME_EXISTS', message: `the cluster has this key already${label}` }
+  } else if (names.size >= MAX_NAMES)
     return { code: 'TOO_MANY_NAMES', message: `there are already ${MAX_NAMES} names. Remove some first` }
   if (names.values().some((other) => other.label === name.label && other.id !== id))
     return { code: 'NAME_EXISTS', message: `a name with the label "${name.label}" exists already` }
+  if (owner !== undefined && owner !== ownerIn(before?.label ?? '')) {
+    const message = lackOfRoom(
+      Array.from(names.values(), ({ label }) => label),
+      owner,
+      MAX_OWNER_NAMES,
+      'names'
+    )
+    if (message !== undefined) return { code: 'TOO_MANY_NAMES', message }
+  }
   return { id, name: { ...name, key: before?.key ?? name.key, revision: index } }
+}
+
+/** Why an owner cannot have one more; undefined if it can. @param present - the labels or IDs of all that exist */
+export function lackOfRoom(
+  present: readonly string[],
+  owner: string,
+  { each, all }: { readonly each: number; readonly all: number },
+  what: string
+): string | undefined {
+  const owners = present.flatMap((text) => ownerIn(text) ?? [])
+  if (owners.filter((other) => other === owner).length >= each)
+    return `the owner ${owner} has ${each} ${what}, which is its limit. Remove some first`
+  return owners.length < all ? undefined : `the cluster has no room for more ${what} of owners. Ask its operators`
 }
 
 export function encodeName(name: StoredName): Uint8Array {

@@ -18,11 +18,14 @@ import { nameParams } from './parameters.ts'
 export const nameRoutes = {
   names: route('GET', '/names', {
     role: 'read',
+    ownerRole: 'read',
+    forNames: true,
     answer: streamOf(clusterNameCodec),
     meaning: 'The [IPNS names](names.md) of the cluster, without their keys.'
   }),
   nameCreate: route('POST', '/names/:name', {
     role: 'admin',
+    ownerRole: 'pin',
     params: nameParams,
     query: newKeyQuery,
     parameters: ['type', 'size'],
@@ -31,6 +34,7 @@ export const nameRoutes = {
   }),
   nameRemove: route('DELETE', '/names/:name', {
     role: 'admin',
+    ownerRole: 'pin',
     params: nameParams,
     answer: objectOf(clusterNameCodec),
     meaning: 'Removes a name and deletes its key. This cannot be undone.'
@@ -38,6 +42,8 @@ export const nameRoutes = {
   // A job that deploys a site needs no more. An admin can undo it, because the key stays.
   namePublish: route('POST', '/names/:name/publish', {
     role: 'pin',
+    ownerRole: 'pin',
+    forNames: true,
     params: nameParams,
     query: namePublishQuery,
     parameters: ['value', 'ttl', 'lifetime'],
@@ -46,6 +52,7 @@ export const nameRoutes = {
   }),
   nameRename: route('POST', '/names/:name/rename', {
     role: 'admin',
+    ownerRole: 'pin',
     params: nameParams,
     query: nameRenameQuery,
     parameters: ['to'],
@@ -54,6 +61,7 @@ export const nameRoutes = {
   }),
   nameImport: route('POST', '/names/:name/import', {
     role: 'admin',
+    ownerRole: 'pin',
     params: nameParams,
     body: keyFileCodec,
     answer: objectOf(clusterNameCodec),

@@ -24,12 +24,16 @@ const versionParams: ParamsCodec<NameParams & CidParams> = {
 export const versionRoutes = {
   nameVersions: route('GET', '/versions/:name', {
     role: 'read',
+    ownerRole: 'read',
+    forNames: true,
     params: nameParams,
     answer: objectOf(nameVersionsCodec),
     meaning: 'The [versions](../start/website.md#versions) of a name.'
   }),
   uploadVersion: route('POST', '/versions/:name/upload', {
     role: 'pin',
+    ownerRole: 'pin',
+    forNames: true,
     params: nameParams,
     query: addOptionsQuery,
     parameters: addParameters.filter((name) => !/^(?:expire-|protected|no-pin|only-hash|shard|format)/.test(name)),
@@ -39,6 +43,8 @@ export const versionRoutes = {
   }),
   publishVersion: route('POST', '/versions/:name/:cid', {
     role: 'pin',
+    ownerRole: 'pin',
+    forNames: true,
     params: versionParams,
     query: publishVersionQuery,
     parameters: ['keep', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
@@ -47,6 +53,8 @@ export const versionRoutes = {
   }),
   rollBack: route('POST', '/versions/:name/rollback', {
     role: 'pin',
+    ownerRole: 'pin',
+    forNames: true,
     params: nameParams,
     query: rollBackQuery,
     parameters: ['to'],
@@ -55,11 +63,13 @@ export const versionRoutes = {
   }),
   follows: route('GET', '/follows', {
     role: 'read',
+    ownerRole: 'read',
     answer: streamOf(followCodec),
     meaning: 'The pins that [follow a name](../start/website.md#keep-a-copy-of-another-site).'
   }),
   follow: route('POST', '/follows/ipns/*', {
     role: 'pin',
+    ownerRole: 'pin',
     params: pathParams('ipns'),
     query: pinOptionsQuery,
     parameters: pinParameters.filter((name) => name !== 'protected' && name !== 'pin-update'),
@@ -68,6 +78,7 @@ export const versionRoutes = {
   }),
   unfollow: route('DELETE', '/follows/ipns/*', {
     role: 'pin',
+    ownerRole: 'pin',
     params: pathParams('ipns'),
     answer: nothing,
     meaning: 'Stops following a path. Its pin stays.'

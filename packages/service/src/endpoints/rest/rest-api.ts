@@ -158,7 +158,7 @@ function register(
   ownerRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
-  if (parts.ownNames !== undefined) nameRoutes(server, parts.ownNames)
+  if (parts.ownNames !== undefined) nameRoutes(server, parts.peer, parts.ownNames)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
   server.refuseOtherMethods()
 }

@@ -40,23 +40,46 @@ export function checkKeyFileSize({ length }: Uint8Array): void {
     throw unreadable(`the file has ${length} bytes, and a key has at most ${MAX_KEY_FILE_BYTES}`)
 }
 
-/** @throws {BadRequestError} unless the file has a private key whose signatures Kubo accepts */
-export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
+// The cause is dropped, because a parser may quote its input.
+const noKey = (): Error =>
+  unreadable('it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext')
+
+/** Undefined for a key of another type. */
+function parseKeyFile(file: Uint8Array): PrivateKey | undefined {
   checkKeyFileSize(file)
   // Without its zero bytes, PEM in UTF-16 is ASCII too.
   const text = Buffer.from(file).toString('latin1').replaceAll('\0', '')
   if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text))
     throw unreadable('it is encrypted. Decrypt it first: openssl pkey -in FILE')
-  let key: PrivateKey | undefined
-  let isWhole = false
   try {
     const start = text.indexOf('-----BEGIN ')
-    key = start < 0 ? privateKeyFromProtobuf(file) : fromPem(text.slice(start).replace(/\r\n?/g, '\n'))
+    return start < 0 ? privateKeyFromProtobuf(file) : fromPem(text.slice(start).replace(/\r\n?/g, '\n'))
+  } catch {
+    throw noKey()
+  }
+}
+
+/** For the keys of owners, because signing blocks the thread. It signs nothing itself. @throws {BadRequestError} */
+export function checkCheapKey(file: Uint8Array): void {
+  const key = parseKeyFile(file)
+  if (key?.type !== 'RSA') return
+  const { n, d, p, q, dp, dq, qi, e } = key.jwk
+  const fit = (bytes: number, ...parts: (string | undefined)[]): boolean =>
+    parts.every((part = '') => Buffer.from(part, 'base64url').length <= bytes)
+  // A number may have a leading zero.
+  if (!fit(513, n, d) || !fit(257, p, q, dp, dq, qi) || !fit(8, e))
+    throw unreadable('the RSA key of an owner may have at most 4096 bits')
+}
+
+/** @throws {BadRequestError} unless the file has a private key whose signatures Kubo accepts */
+export async function readKeyFile(file: Uint8Array): Promise<NameKey> {
+  const key = parseKeyFile(file)
+  let isWhole = false
+  try {
     const probe = Buffer.from('probe')
     isWhole = key !== undefined && (await key.publicKey.verify(probe, await key.sign(probe)))
   } catch {
-    // The cause is dropped, because a parser may quote its input.
-    throw unreadable('it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext')
+    throw noKey()
   }
   // The library signs with ECDSA in another encoding than Kubo verifies.
   if (key === undefined || key.type === 'ECDSA')

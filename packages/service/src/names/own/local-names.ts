@@ -20,10 +20,10 @@ import type {
 } from '../../ports.ts'
 import type { OpErrorCode } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import type { NameOperation, StoredName } from '../../state/stored-name.ts'
+import { type NameOperation, ownerIn, type StoredName } from '../../state/stored-name.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'
 import { generateKey, type NameKey, readKeyFile, writeKeyFile } from './key-files.ts'
-import { checkLabel, describeName, findName } from './labels.ts'
+import { checkLabel, describeName, findName, ownedId } from './labels.ts'
 import { signMessage } from './messages.ts'
 import { networkRecord } from './network-record.ts'
 import { higherOf, signed, valueIn, withValue } from './signing.ts'
@@ -40,7 +40,7 @@ const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
 }
 
 export interface LocalNamesComponents {
-  readonly state: Pick<PinsetState, 'names'>
+  readonly state: Pick<PinsetState, 'names' | 'series'>
   readonly consensus: Pick<RaftConsensus, 'commit'>
   /** Whether all servers know names. */
   readonly isSupported: () => boolean
@@ -98,7 +98,15 @@ export class LocalNames implements OwnNames {
 
   async rename(which: string, label: string, options: AbortOptions = {}): Promise<OwnName> {
     checkLabel(label)
-    return await this.#update(which, options, async (name) => ({ ...name, label }))
+    return await this.#update(which, options, async (name) => {
+      // Their claims would stay with the former holder.
+      if (ownerIn(label) !== ownerIn(name.label) && this.#parts.state.series().has(ownedId(name)))
+        throw new ApiError(
+          'bad-request',
+          `the name "${name.label}" cannot change its owner while it has versions. Pin what it needs for the new owner, and remove the versions with: quorate-ctl pin rm`
+        )
+      return { ...name, label }
+    })
   }
 
   async remove(which: string, options: AbortOptions = {}): Promise<OwnName> {
@@ -216,15 +224,15 @@ export class LocalNames implements OwnNames {
     change: (name: StoredName) => Promise<StoredName>
   ): Promise<OwnName> {
     await this.#beforeChange(options)
-    const { id, label } = this.#find(which)
+    const found = this.#find(which)
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const name = await change(this.#find(id))
+      const name = await change(this.#find(ownedId(found)))
       const revision = await this.#commit({ kind: 'name-update', name }, options)
       if (revision !== undefined) return describeName({ ...name, revision })
     }
     throw new ApiError(
       'name-changed',
-      `other requests have changed the name "${label}" ${MAX_ATTEMPTS} times meanwhile`
+      `other requests have changed the name "${found.label}" ${MAX_ATTEMPTS} times meanwhile`
     )
   }
 

@@ -101,7 +101,7 @@ export class LocalVersions implements VersionStore {
       const pending = series.pending.filter(({ atMs }) => Date.now() < atMs + PENDING_MS)
       if (pending.length < series.pending.length) return replaced(series, { pending })
     }
-    return series.retired.every((cid) => isNamed(names, cid)) ? undefined : series
+    return series.retired.every((cid) => isNamed(names, cid, series)) ? undefined : series
   }
 
   #seriesOf(id: string): Series {

@@ -2,26 +2,37 @@
 
 import { ApiError, routes } from '@quorate/client/api'
 import { restoreNames, saveNames } from '../../../api/backup/names.ts'
-import type { Sender } from '../../../http/authenticate.ts'
-import type { OwnNames } from '../../../ports.ts'
-import { checkRecordTimes } from '../../publish-rights.ts'
+import { peerFor, type Sender } from '../../../http/authenticate.ts'
+import type { ClusterPeer, OwnNames } from '../../../ports.ts'
+import { allowedName, checkRecordTimes, mayUseName } from '../../publish-rights.ts'
 import type { RouteServer } from '../route-server.ts'
 
-export function nameRoutes(server: RouteServer, names: OwnNames): void {
-  server.stream(routes.names, async function* ({ signal }) {
-    yield* await names.list({ signal, withContent: true })
+export function nameRoutes(server: RouteServer, peer: ClusterPeer, names: OwnNames): void {
+  const namesOf = (sender: Sender | undefined): OwnNames =>
+    sender?.owner === undefined ? names : peerFor(peer, sender).names
+  server.stream(routes.names, async function* ({ sender, signal }) {
+    // The check of the content would tell a limited token what is pinned.
+    const listed = await namesOf(sender).list({ signal, withContent: sender?.names === undefined })
+    yield* listed.filter(({ label }) => mayUseName(sender, label))
   })
-  server.object(routes.nameCreate, ({ params, query, signal }) => names.create(params.name, { ...query, signal }))
-  server.object(routes.nameRemove, ({ params, signal }) => names.remove(params.name, { signal }))
-  server.object(routes.namePublish, ({ params, query: { value, ...times }, sender, signal }) => {
+  server.object(routes.nameCreate, ({ params, query, sender, signal }) =>
+    namesOf(sender).create(params.name, { ...query, signal })
+  )
+  server.object(routes.nameRemove, ({ params, sender, signal }) => namesOf(sender).remove(params.name, { signal }))
+  server.object(routes.namePublish, async ({ params, query: { value, ...times }, sender, signal }) => {
     const limit = checkRecordTimes(sender, times)
-    return names.publish(params.name, value, { ...times, ...limit, signal })
+    const which = await allowedName(namesOf(sender), sender, params.name, { signal })
+    return await namesOf(sender).publish(which, value, { ...times, ...limit, signal })
   })
-  server.object(routes.nameRename, ({ params, query, signal }) => names.rename(params.name, query.to, { signal }))
-  server.object(routes.nameImport, ({ params, body, signal }) => names.importKey(params.name, body, { signal }))
+  server.object(routes.nameRename, ({ params, query, sender, signal }) =>
+    namesOf(sender).rename(params.name, query.to, { signal })
+  )
+  server.object(routes.nameImport, ({ params, body, sender, signal }) =>
+    namesOf(sender).importKey(params.name, body, { signal })
+  )
   server.object(routes.nameExport, ({ params, query, sender, signal }) => {
     refuseOtherDatacenter(sender)
-    return names.exportKey(params.name, query.format, { signal })
+    return namesOf(sender).exportKey(params.name, query.format, { signal })
   })
   server.object(routes.backupNames, ({ sender, signal }) => {
     refuseOtherDatacenter(sender)

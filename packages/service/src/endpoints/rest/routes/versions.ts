@@ -1,25 +1,47 @@
 /** The versions of a name and the pins that follow one: `/versions`, `/follows`. */
 
 import { routes } from '@quorate/client/api'
-import type { ClusterPeer } from '../../../ports.ts'
-import { checkRecordTimes } from '../../publish-rights.ts'
-import type { RouteServer } from '../route-server.ts'
+import { peerFor } from '../../../http/authenticate.ts'
+import type { ClusterPeer, VersionsApi } from '../../../ports.ts'
+import { allowedName, checkRecordTimes } from '../../publish-rights.ts'
+import type { Call, RouteServer } from '../route-server.ts'
 import { uploadRoute } from './add.ts'
 
 export function versionRoutes(server: RouteServer, peer: ClusterPeer): void {
-  server.object(routes.nameVersions, ({ params, signal }) => peer.versions.list(params.name, { signal }))
-  uploadRoute(server, routes.uploadVersion, (entries, { params, query, signal, by }) =>
-    peer.versions.upload(params.name, entries, query, { signal, by })
-  )
-  server.object(routes.publishVersion, ({ params, query, sender, signal, by }) =>
-    peer.versions.publish(params.name, params.cid, query, { ...checkRecordTimes(sender), signal, by })
-  )
-  server.object(routes.rollBack, ({ params, query, sender, signal, by }) =>
-    peer.versions.rollBack(params.name, query.to, { ...checkRecordTimes(sender), signal, by })
-  )
-  server.stream(routes.follows, async function* ({ signal }) {
-    yield* await peer.follows.list({ signal })
+  /** The versions as the sender sees them, and the name of the request if the sender may use it. */
+  async function allowed({
+    params,
+    sender,
+    signal
+  }: Call<{ readonly name: string }, unknown, unknown>): Promise<[VersionsApi, string]> {
+    const { names, versions } = peerFor(peer, sender)
+    return [versions, await allowedName(names, sender, params.name, { signal })]
+  }
+  server.object(routes.nameVersions, async (call) => {
+    const [versions, which] = await allowed(call)
+    return await versions.list(which, { signal: call.signal })
   })
-  server.object(routes.follow, ({ params, query, signal, by }) => peer.follows.add(params.path, query, { signal, by }))
-  server.none(routes.unfollow, ({ params, signal, by }) => peer.follows.end(params.path, { signal, by }))
+  uploadRoute(server, routes.uploadVersion, async function* (entries, call) {
+    const [versions, which] = await allowed(call)
+    yield* versions.upload(which, entries, call.query, { signal: call.signal, by: call.by })
+  })
+  server.object(routes.publishVersion, async (call) => {
+    const { params, query, sender, signal, by } = call
+    const [versions, which] = await allowed(call)
+    return await versions.publish(which, params.cid, query, { ...checkRecordTimes(sender), signal, by })
+  })
+  server.object(routes.rollBack, async (call) => {
+    const { query, sender, signal, by } = call
+    const [versions, which] = await allowed(call)
+    return await versions.rollBack(which, query.to, { ...checkRecordTimes(sender), signal, by })
+  })
+  server.stream(routes.follows, async function* ({ sender, signal }) {
+    yield* await peerFor(peer, sender).follows.list({ signal })
+  })
+  server.object(routes.follow, ({ params, query, sender, signal, by }) =>
+    peerFor(peer, sender).follows.add(params.path, query, { signal, by })
+  )
+  server.none(routes.unfollow, ({ params, sender, signal, by }) =>
+    peerFor(peer, sender).follows.end(params.path, { signal, by })
+  )
 }
