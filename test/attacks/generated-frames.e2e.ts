@@ -83,6 +83,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Servers.status': null,
     'Servers.rebalance': null,
     'Tokens.create': { record: token },
+    'Tokens.createLimited': { record: token },
+    'Tokens.spend': { text: `quorate_123456789abc_${'a'.repeat(43)}` },
     'Tokens.revoke': { id: '123456789abc' },
     'Names.list': null,
     'Names.get': { which: 'blog' },

@@ -14,6 +14,7 @@ import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/
 import { routes } from './api/routes.ts'
 import { accessTokenId } from './api/token-text.ts'
 import { BackupCalls } from './backup-calls.ts'
+import { createToken } from './create-token.ts'
 import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
@@ -244,12 +245,12 @@ export class QuorateClient {
     return this.#send.stream(routes.tokens, {}, {}, options)
   }
 
-  /** Creates an access token. Its `token` is not stored anywhere, and cannot be read again. */
+  /** Creates an access token. Its `token` is not stored anywhere, and cannot be read again. @throws {ApiError} `not-ready` if the peer is too old for `owner` or `names` */
   async tokenCreate(
     request: Pick<api.AccessTokenRequest, 'role'> & Partial<api.AccessTokenRequest>,
     options: AbortOptions = {}
   ): Promise<api.CreatedAccessToken> {
-    return await this.#send.object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
+    return await createToken(this.#send, { name: '', expireAtMs: undefined, ...request }, options)
   }
 
   /** Makes an access token invalid. @param id - the `id` of the token, or its text, of which only the ID is sent */

@@ -5,6 +5,7 @@
 
 import { BadRequestError } from './errors.ts'
 import { type Codec, DecodeError } from './json.ts'
+import { ownerName } from './owner-codec.ts'
 import * as s from './shape.ts'
 import { formatTime, parseTime } from './times.ts'
 
@@ -23,6 +24,13 @@ export function parseAccessRole(text: string): AccessRole {
 
 const role: s.Field<AccessRole> = s.parsed(parseAccessRole)
 
+const limits = {
+  /** The token sees and changes only what this owner has. */
+  owner: s.optional(ownerName),
+  /** The token may only publish and roll back the names with these labels. */
+  names: s.optional(s.strings())
+}
+
 const accessToken = {
   id: s.text,
   /** What the token is for, as its creator describes it. */
@@ -30,7 +38,8 @@ const accessToken = {
   role,
   createdMs: s.named('created', s.givenTime),
   /** The token is invalid from this time on. Undefined: it does not expire. */
-  expireAtMs: s.named('expire_at', s.converted(s.text, parseTime, formatTime))
+  expireAtMs: s.named('expire_at', s.converted(s.text, parseTime, formatTime)),
+  ...limits
 }
 /** A token without its secret part. */
 export interface AccessToken extends s.Shape<typeof accessToken> {}
@@ -42,7 +51,7 @@ function refuseEmpty(found: string, at: string): string {
 }
 
 const secret = {
-  /** The text that the owner of the token sends. The cluster does not store it. */
+  /** The text that the holder of the token sends. The cluster does not store it. */
   token: s.converted(s.text, refuseEmpty)
 }
 export interface CreatedAccessToken extends AccessToken, s.Shape<typeof secret> {}
@@ -63,7 +72,8 @@ const accessTokenRequest = {
   expireAtMs: s.named(
     'expire_at',
     s.converted(s.text, (at) => (at === '' ? undefined : parseTime(at)), formatTime)
-  )
+  ),
+  ...limits
 }
 export interface AccessTokenRequest extends s.Shape<typeof accessTokenRequest> {}
 export const accessTokenRequestCodec: Codec<AccessTokenRequest> = s.object('token', accessTokenRequest)

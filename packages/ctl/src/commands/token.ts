@@ -5,33 +5,43 @@ import {
   accessTokenCodec,
   createdAccessTokenCodec,
   formatTime,
-  parseAccessRole
+  parseAccessRole,
+  parseOwnerName
 } from '@quorate/client'
 import { readExpiry } from '../arguments.ts'
 import type { CommandEntry } from '../command-table.ts'
 import { printable } from '../layout.ts'
 
-function layoutToken({ id, name, role, createdMs, expireAtMs }: AccessToken): string {
+function layoutToken({ id, name, role, createdMs, expireAtMs, owner, names }: AccessToken): string {
   const end = expireAtMs === undefined ? 'does not expire' : `expires ${formatTime(expireAtMs)}`
-  return `${id} | ${printable(name)} | ${role} | created ${formatTime(createdMs)} | ${end}`
+  const limits = `${owner ? ` | owner ${owner}` : ''}${names ? ` | names ${printable(names.join(','))}` : ''}`
+  return `${id} | ${printable(name)} | ${role} | created ${formatTime(createdMs)} | ${end}${limits}`
 }
 
 export const commands: readonly CommandEntry[] = [
   {
     name: 'token create',
-    describe: 'Create an access token for the APIs of the cluster',
+    describe:
+      'Create an access token for the APIs of the cluster. With --owner it sees and changes only what that owner has',
+    readsOwner: true,
     options: {
       role: {
         type: 'string',
-        default: 'read',
+        defaultDescription: 'read, or pin with --names',
         describe: 'What the token allows: read, pin (also add, pin and unpin) or admin (everything)'
       },
       name: { alias: 'n', type: 'string', default: '', describe: 'What the token is for' },
+      names: { type: 'string', describe: 'The token may only publish and roll back these names, such as www,docs' },
       'expire-in': { type: 'string', describe: 'The token becomes invalid after this time, such as 72h' }
     },
     run: async (args, context) => {
+      const names = args.all('names').flatMap((list) => list.split(',').map((label) => label.trim()))
+      const usualRole = args.has('names') ? 'pin' : 'read'
       const request = {
-        role: args.parsed('role', parseAccessRole),
+        role: args.has('role') ? args.parsed('role', parseAccessRole) : usualRole,
+        // An empty value is refused, because an unset variable of a script must not give a token without the limit.
+        ...(args.has('owner') && { owner: args.parsed('owner', parseOwnerName) }),
+        ...(args.has('names') && { names }),
         name: args.text('name'),
         expireAtMs: readExpiry(args)
       }

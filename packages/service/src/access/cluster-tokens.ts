@@ -5,15 +5,21 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
+import { checkLabel } from '../names/own/labels.ts'
 import type { AccessTokens, StoredToken } from '../ports.ts'
-import { createToken } from '../state/access-token.ts'
+import { createToken, idOfToken, isTokenOf } from '../state/access-token.ts'
+import type { TokenTable } from '../state/token-table.ts'
+
+type Records = Pick<TokenTable, 'get' | 'has'> & { values(): Iterable<StoredToken> }
 
 export interface TokenStore {
   /** By ID. Undefined while this node does not know them yet. */
-  readonly records: () => ReadonlyMap<string, StoredToken> | undefined
+  readonly records: () => Records | undefined
   /** Resolves once this node can read the token. */
   readonly create: (record: StoredToken, options: AbortOptions) => Promise<void>
   readonly revoke: (id: string, options: AbortOptions) => Promise<void>
+  /** As in `AccessTokens`. @default there are no upload URLs */
+  readonly spend?: (text: string, options: AbortOptions) => Promise<StoredToken | undefined>
   /** Brings the record of a token up to date. @default the records are never behind */
   readonly refresh?: (id: string, options: AbortOptions) => Promise<unknown>
 }
@@ -29,7 +35,7 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
     for (const { id, listener } of watchers) if (store.records()?.has(id) === false) listener()
   }
   /** A client of this API would take another error for the answer that its token is invalid, and not try again. */
-  const records = (): ReadonlyMap<string, StoredToken> => {
+  const records = (): Records => {
     const known = store.records()
     if (known === undefined)
       throw new ApiError('not-ready', 'this peer does not know the access tokens yet: it has no connection to a server')
@@ -37,12 +43,16 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
   }
   return {
     get: (id) => records().get(id),
-    list: () => [...records().values()].sort((a, b) => a.createdMs - b.createdMs),
+    list: () =>
+      [...records().values()].filter(({ upload }) => upload === undefined).sort((a, b) => a.createdMs - b.createdMs),
     async create(request, options = {}) {
+      for (const label of request.names ?? []) checkLabel(label)
       const { text, record } = createToken(request, Date.now())
       await store.create(record, options)
       return { ...record, token: text }
     },
+    spend: async (text, options = {}) =>
+      idOfToken(text) === undefined ? undefined : await store.spend?.(text, options),
     async revoke(id, options = {}) {
       if (!records().has(id)) throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
       await store.revoke(id, options)
@@ -59,4 +69,27 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
     },
     changed
   }
+}
+
+export interface SpendComponents {
+  readonly tokens: () => Records
+  readonly consensus: {
+    readBarrier(options: AbortOptions): Promise<unknown>
+    spendUpload(id: string, options: AbortOptions): Promise<boolean>
+  }
+}
+
+/** `AccessTokens.spend` on a server. A wrong secret writes nothing to the log. */
+export async function spendOnServer(
+  { tokens, consensus }: SpendComponents,
+  text: string,
+  options: AbortOptions
+): Promise<StoredToken | undefined> {
+  const id = idOfToken(text) ?? ''
+  // Another server may just have created it.
+  if (!tokens().has(id)) await consensus.readBarrier(options)
+  const record = tokens().get(id)
+  if (record?.upload === undefined || !isTokenOf(text, record) || (record.expireAtMs ?? 0) <= Date.now())
+    return undefined
+  return (await consensus.spendUpload(id, options)) ? record : undefined
 }

@@ -9,6 +9,7 @@
 import { errorCode } from '@quorate/base'
 import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
+import { spendOnServer } from '../access/cluster-tokens.ts'
 import type { Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
 import type { Membership } from '../consensus/membership.ts'
@@ -20,7 +21,7 @@ import type { LocalPins } from '../pins/requests/local-pins.ts'
 import type { BackupState, ClusterPeer, OwnNames, Servers, Trash } from '../ports.ts'
 import { rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
 import type { CallContext, Handler, PeerRpc } from '../rpc/peer-rpc.ts'
-import { decodeTokenRecord } from '../state/access-token.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { UPLOAD } from '../state/claims.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
@@ -152,9 +153,9 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Checks
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
     rpcMethods.cluster.follow,
-    async function* ({ after, knowsStoring }, context) {
+    async function* ({ after, knowsStoring, takesTokenChanges }, context) {
       await caughtUp(after ?? 0, context.signal)
-      for await (const row of followOwn(after, context)) {
+      for await (const row of followOwn(after, context, takesTokenChanges)) {
         // A client of an older release would give all rights to the storing members in the list.
         if (row.inviteOnly === true && knowsStoring !== true)
           throw new ApiError('bad-request', 'this cluster may have members that only store. Upgrade this client')
@@ -240,10 +241,13 @@ function answerPins(components: AnswerClientsComponents, { caughtUp, checkSessio
 }
 
 /** Lets clients create and revoke access tokens. */
-function answerTokens({ rpc, consensus }: AnswerClientsComponents): void {
-  rpc.handle(rpcMethods.tokens.create, ({ record }, { signal }) =>
-    consensus.createToken(decodeTokenRecord(record), { signal })
-  )
+function answerTokens({ rpc, consensus, tokens }: AnswerClientsComponents): void {
+  for (const method of [rpcMethods.tokens.create, rpcMethods.tokens.createLimited])
+    rpc.handle(method, ({ record }, { signal }) => consensus.createToken(decodeTokenRecord(record), { signal }))
+  rpc.handle(rpcMethods.tokens.spend, async ({ text }, { signal }) => {
+    const record = await spendOnServer({ tokens, consensus }, text, { signal })
+    return { record: record && encodeTokenRecord(record) }
+  })
   rpc.handle(rpcMethods.tokens.revoke, ({ id }, { signal }) => consensus.revokeToken(id, { signal }))
 }
 

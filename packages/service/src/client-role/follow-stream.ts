@@ -12,14 +12,15 @@ import { ipfsAddressesIn } from '../monitor/informers/ping.ts'
 import type { Members, PeerMonitor, Pins, PinsetChange } from '../ports.ts'
 import type { RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { CallContext } from '../rpc/peer-rpc.ts'
-import { encodeTokenRecord } from '../state/access-token.ts'
 import type { OpResult } from '../state/ops.ts'
 import { encodePin } from '../state/pin-codec.ts'
 import type { PeerRecords, PinsetState } from '../state/pinset-state.ts'
 import { approximateBytes } from '../state/recent-list.ts'
+import { TokenTable } from '../state/token-table.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../swarm/remote-metrics.ts'
 import { concerns } from '../tracker/decide.ts'
 import { NameSender } from './followed-names.ts'
+import { TokenSender } from './followed-tokens.ts'
 
 /** How often a client hears from its server. Without it, the client changes to another server. */
 const FOLLOW_INTERVAL_MS = 1_000
@@ -35,8 +36,6 @@ const MAX_REMOTE_ADDRESSES = 192
 
 type Row = RpcResponse<typeof rpcMethods.cluster.follow>[number]
 type RowMembers = NonNullable<Row['members']>
-
-const NO_TOKENS: ReturnType<PinsetState['tokens']> = new Map()
 
 /** A member as those that only store get it: without the addresses of the wide-area pool and of other datacenters. */
 const withoutDatacenters = ({ farAddresses = [], ...member }: RowMembers[number]): RowMembers[number] => ({
@@ -63,11 +62,11 @@ export interface FollowComponents {
 export function createFollow(
   components: FollowComponents,
   which: 'own' | 'all'
-): (after: number | undefined, context: CallContext) => AsyncGenerator<Row> {
+): (after: number | undefined, context: CallContext, takesTokenChanges?: boolean) => AsyncGenerator<Row> {
   const directory = createDirectory(components)
   /** One stream for each client, so that a client cannot fill the memory with queues. */
   const streams = new Map<PeerIdString, AbortController>()
-  return async function* (after, { peer, signal }) {
+  return async function* (after, { peer, signal }, takesTokenChanges = false) {
     const replaced = new AbortController()
     streams.get(peer)?.abort()
     streams.set(peer, replaced)
@@ -75,7 +74,7 @@ export function createFollow(
       yield* follow(
         components,
         directory,
-        { after, which },
+        { after, which, takesTokenChanges },
         { peer, signal: AbortSignal.any([signal, replaced.signal]) }
       )
     } finally {
@@ -87,7 +86,11 @@ export function createFollow(
 async function* follow(
   { raft, consensus, pins, records, tokens: readTokens, storedNames }: FollowComponents,
   directory: () => RowMembers,
-  { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
+  {
+    after,
+    which,
+    takesTokenChanges
+  }: { readonly after: number | undefined; readonly which: 'own' | 'all'; readonly takesTokenChanges: boolean },
   { peer, signal }: CallContext
 ): AsyncGenerator<Row> {
   const news = new Wakeup()
@@ -104,7 +107,7 @@ async function* follow(
   const unwatch = storedNames.watchNames(() => news.wake())
   const unwatchTokens = storedNames.watchTokens(() => news.wake())
   let told: RowMembers | undefined
-  let toldTokens: ReturnType<typeof readTokens> | undefined
+  const tokenSender = new TokenSender(takesTokenChanges)
   try {
     while (!signal.aborted) {
       if (records.get(peer)?.session === undefined) throw new ApiError('forbidden', `${peer} is not a client any more`)
@@ -114,7 +117,7 @@ async function* follow(
       const members = directory()
       const leader = consensus.leader()
       const isStoring = records.get(peer)?.storing !== undefined
-      const tokens = isStoring ? NO_TOKENS : readTokens()
+      const tokens = (): TokenTable => (isStoring ? TokenTable.empty : readTokens())
       yield {
         // The state publishes its changes a moment before the raft package counts them as applied.
         index: Math.max(lastIndex, nextIndex === undefined ? appliedIndex : Math.min(appliedIndex, nextIndex - 1)),
@@ -123,13 +126,12 @@ async function* follow(
         ...(isInviteOnlyIn(records) && { inviteOnly: true }),
         changes,
         ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
-        ...(tokens === toldTokens ? {} : { tokens: [...tokens.values()].map(encodeTokenRecord) }),
+        ...tokenSender.take(tokens()),
         ...(hasNames() && { names: nameSender.take(storedNames.names()) })
       }
       told = members
-      toldTokens = tokens
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
-      const hasTokens = !isStoring && readTokens() !== toldTokens
+      const hasTokens = tokenSender.hasNews(tokens())
       if (queue.length === 0 && !hasNames() && !hasTokens) await news.wait(FOLLOW_INTERVAL_MS, signal)
     }
   } finally {

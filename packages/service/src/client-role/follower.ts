@@ -6,14 +6,14 @@
 
 import { backoffMs, errorCode, errorMessage, type Logger, pause, Tasks } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { PinsetListener, StoredToken } from '../ports.ts'
+import type { PinsetListener } from '../ports.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import { decodeTokenRecord } from '../state/access-token.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { decodePin } from '../state/pin-codec.ts'
 import type { FollowedMember } from './client-members.ts'
 import type { NameReceiver } from './followed-names.ts'
+import type { TokenNews } from './followed-tokens.ts'
 import type { Seen } from './remote-pins.ts'
 import type { ServerLink } from './server-link.ts'
 
@@ -32,7 +32,7 @@ export interface FollowerComponents {
   readonly onMembers: (members: readonly FollowedMember[]) => void
   /** The cluster admits by invitation only. Called after `onMembers`. */
   readonly onInviteOnly: () => void
-  readonly onTokens: (tokens: readonly StoredToken[]) => void
+  readonly onTokens: (news: TokenNews) => void
   readonly names: Pick<NameReceiver, 'receive'>
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
@@ -87,7 +87,11 @@ export class Follower {
 
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
     const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
-    const request = { knowsStoring: true, ...(this.#after !== undefined && { after: this.#after }) }
+    const request = {
+      knowsStoring: true,
+      takesTokenChanges: true,
+      ...(this.#after !== undefined && { after: this.#after })
+    }
     let isFirst = true
     try {
       for await (const row of rpc.stream(server, rpcMethods.cluster.follow, request, {
@@ -101,7 +105,7 @@ export class Follower {
         seen.through(row.index)
         if (row.members !== undefined) onMembers(row.members)
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
-        if (row.tokens !== undefined) onTokens(row.tokens.map(decodeTokenRecord))
+        if ((row.tokens ?? row.tokenChanges) !== undefined) onTokens(row)
         if (row.names !== undefined) this.#parts.names.receive(row.names)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount

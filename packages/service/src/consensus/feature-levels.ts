@@ -11,10 +11,11 @@ export const FEATURE_LEVELS = {
   trash: 6,
   revokedTokens: 6,
   names: 7,
-  claims: 8
+  claims: 8,
+  owners: 9
 } as const
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
 
 /** The highest level that this version knows. */
-export const SUPPORTED_LEVEL = 8
+export const SUPPORTED_LEVEL = 9

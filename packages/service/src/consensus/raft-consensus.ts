@@ -32,6 +32,7 @@ import type { Removal, RemovalOptions, StoredToken } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
+import { isLimited } from '../state/access-token.ts'
 import { OPERATORS } from '../state/claims.ts'
 import {
   batchLimits,
@@ -350,8 +351,22 @@ export class RaftConsensus {
 
   /** Resolves once this peer can read the token. */
   async createToken(record: StoredToken, options: AbortOptions = {}): Promise<void> {
+    this.#checkLevelFor(record)
     const { result } = await this.commit({ kind: 'token-create', record }, options)
-    if (!result.ok && result.code !== 'RESULT_GONE') throw new ApiError('bad-request', result.message)
+    if (result.ok || result.code === 'RESULT_GONE') return
+    if (result.code === 'TOKEN_WITHOUT_OWNER') throw new ApiError('owner-not-found', result.message)
+    throw new ApiError(result.code === 'TOKEN_REVOKED' ? 'unauthorized' : 'bad-request', result.message)
+  }
+
+  #checkLevelFor(record: StoredToken): void {
+    if (!isLimited(record) || this.#knows('owners')) return
+    const what = record.upload === undefined ? 'tokens for an owner or for some names' : 'upload URLs'
+    throw new ApiError('not-ready', `there are no ${what} yet: upgrade all servers, and start those that are down`)
+  }
+
+  /** @returns whether this call has used up the upload URL */
+  async spendUpload(id: string, options: AbortOptions = {}): Promise<boolean> {
+    return (await this.commit({ kind: 'upload-spend', id }, options)).result.ok
   }
 
   async revokeToken(id: string, options: AbortOptions = {}): Promise<void> {
@@ -359,7 +374,11 @@ export class RaftConsensus {
   }
 
   /** Creates a token of a backup, unless it exists or was revoked. @throws {ApiError} */
-  async restoreToken(record: StoredToken, options: AbortOptions = {}): Promise<'restored' | 'present' | 'revoked'> {
+  async restoreToken(
+    record: StoredToken,
+    options: AbortOptions = {}
+  ): Promise<'restored' | 'present' | 'revoked' | 'no-owner'> {
+    this.#checkLevelFor(record)
     if (!this.#knows('revokedTokens'))
       throw new ApiError(
         'not-ready',
@@ -369,6 +388,7 @@ export class RaftConsensus {
     if (result.ok) return 'restored'
     if (result.code === 'TOKEN_PRESENT') return 'present'
     if (result.code === 'TOKEN_REVOKED') return 'revoked'
+    if (result.code === 'TOKEN_WITHOUT_OWNER') return 'no-owner'
     throw new ApiError('bad-request', result.message)
   }
 

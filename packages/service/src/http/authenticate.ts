@@ -27,7 +27,7 @@ const OWNER_HEADER = ownerHeader.toLowerCase()
 
 /** Who sent a request. */
 export interface Sender {
-  /** The user, or `token <name>`. Empty if the sender is unknown. */
+  /** The user, `token <name>` or `token <name> of <owner>`. Empty if the sender is unknown. */
   readonly name: string
   readonly role: AccessRole
   /** Set if the sender has proved to be this user of `basic_auth_credentials`. */
@@ -220,11 +220,13 @@ const invalidToken: Denial = {
 function senderWithToken(text: string, id: string, tokens: KnownTokens | undefined): Sender | Denial {
   if (tokens === undefined) return { ...invalidToken, message: 'unauthorized: this peer does not know the tokens yet' }
   const token = tokens.get(id)
-  if (token === undefined || !isTokenOf(text, token)) return invalidToken
+  if (token === undefined || token.upload !== undefined || !isTokenOf(text, token)) return invalidToken
   if (token.expireAtMs === undefined || Date.now() < token.expireAtMs)
     return {
-      name: `token ${token.name || token.id}`,
+      name: `token ${token.name || token.id}${token.owner === undefined ? '' : ` of ${token.owner}`}`,
       role: token.role,
+      ...(token.owner !== undefined && { owner: token.owner }),
+      ...(token.names !== undefined && { names: token.names }),
       tokenId: token.id,
       token: { id, tokens, expireAtMs: token.expireAtMs },
       hasValidToken: () => 'role' in senderWithToken(text, id, tokens)

@@ -1,5 +1,5 @@
 /**
- * Limits the rate of requests to one HTTP endpoint, for each access token, user or address. Called by `http-listener.ts` and the metrics server.
+ * Limits the rate of requests to one HTTP endpoint, for each owner, other access token, user or address. Called by `http-listener.ts` and the metrics server.
  *
  * This is a token bucket that needs one number for each client: the time at which its bucket is full again (the generic cell rate algorithm).
  */
@@ -41,9 +41,14 @@ export class RateLimit {
    * @param nowMs - any clock that does not go back
    * @returns the answer if the request is refused
    */
-  take(address: string, sender?: Pick<Sender, 'user' | 'tokenId'>, nowMs = performance.now()): ApiError | undefined {
+  take(
+    address: string,
+    sender?: Pick<Sender, 'user' | 'tokenId' | 'owner'>,
+    nowMs = performance.now()
+  ): ApiError | undefined {
     if (this.#perSecond === 0) return undefined
     const now = Math.floor((nowMs * this.#perSecond) / 1000)
+    if (sender?.owner !== undefined) return this.#take(this.#accounts, `owner ${sender.owner}`, now)
     if (sender?.tokenId !== undefined) return this.#take(this.#accounts, `token ${sender.tokenId}`, now)
     const network = `address ${networkOf(address)}`
     if (sender?.user === undefined) return this.#take(this.#addresses, network, now)

@@ -17,7 +17,7 @@ export interface BackupState {
   /** Allocates and commits the pins that are missing. @returns for each the pin that the cluster has, or why it was refused */
   restorePins(pins: readonly Pin[], signal: AbortSignal): Promise<readonly ({ pin: Pin; isNew: boolean } | Error)[]>
   tokens(signal: AbortSignal): Promise<readonly StoredToken[]>
-  restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked'>
+  restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked' | 'no-owner'>
   /** JSON for each list of versions and each follow. */
   series(signal: AbortSignal): AsyncIterable<string>
   /** Lists its restored pins again. @param isPartial - only some pins were restored. @returns a sentence for each thing that was left out */

@@ -170,6 +170,9 @@ export const clientMethods = {
   /** The access tokens, for clients. */
   tokens: {
     create: unary('Tokens.create', 'member', { record: tokenRecord }, nothing),
+    /** For a record that servers up to 0.9.0 cannot read. */
+    createLimited: unary('Tokens.createLimited', 'member', { record: tokenRecord }, nothing),
+    spend: unary('Tokens.spend', 'member', { text: z.string().max(128) }, { record: tokenRecord.optional() }),
     revoke: unary('Tokens.revoke', 'member', { id: z.string().max(64) }, nothing)
   },
   /** `OwnNames`, for clients (`client-role/remote-names.ts`). */
@@ -227,7 +230,7 @@ export const clientMethods = {
       'Backup.restoreToken',
       'member',
       { record: tokenRecord },
-      z.enum(['restored', 'present', 'revoked'])
+      z.enum(['restored', 'present', 'revoked', 'no-owner'])
     ),
     series: stream('Backup.series', 'member', nothing, z.string()),
     restoreSeries: unary(

@@ -149,7 +149,7 @@ export const rpcMethods = {
     follow: stream(
       'Cluster.follow',
       'member',
-      { after: count.optional(), knowsStoring: z.boolean().optional() },
+      { after: count.optional(), knowsStoring: z.boolean().optional(), takesTokenChanges: z.boolean().optional() },
       followed
     )
   },

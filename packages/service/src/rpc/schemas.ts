@@ -306,8 +306,12 @@ export const followed = z.object({
   ),
   /** All members, if one has changed. */
   members: z.array(memberState).max(8192).optional(),
-  /** All access tokens, if one has changed. */
+  /** All access tokens without limits, if one has changed. */
   tokens: z.array(tokenRecord).max(MAX_TOKENS).optional(),
+  /** In place of `tokens`, for callers that ask for it. From a row with `isFirst` to the next with `isLast`, they replace all tokens. */
+  tokenChanges: z
+    .object({ isFirst: z.boolean(), added: z.array(tokenRecord), removed: z.array(z.string()), isLast: z.boolean() })
+    .optional(),
   names: followedNames.optional()
 })
 

@@ -2,16 +2,24 @@
  * Access tokens: their text, and the record that the cluster stores. The record has a hash of the text and not the text, so nobody can use what a peer or
  * a backup contains. `ops.ts` puts records into the log, and `http/authenticate.ts` checks tokens.
  *
- * A text is `quorate_<id>_<secret>`. The secret has 256 random bits, so a fast hash is enough, and guesses are hopeless.
+ * A text is `quorate_<id>_<secret>`. The secret has 256 random bits, so a fast hash is enough, and guesses are hopeless. The secret of an upload URL has the
+ * same form, so whatever hides tokens also hides it.
+ *
+ * The limits of a token follow its record, which releases up to 0.9.0 then cannot read. They are also part of the hash, so a record that has lost them
+ * matches no text.
  */
 
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto'
-import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import { type AccessTokenRequest, accessRoles, BadRequestError } from '@quorate/client/api'
-import type { StoredToken } from '../ports.ts'
+import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
+import { accessRoles, BadRequestError, parseOwnerName } from '@quorate/client/api'
+import type { StoredToken, TokenRequest } from '../ports.ts'
+import { MAX_LABEL_CHARACTERS } from './stored-name.ts'
 
 /** Far above what a cluster needs. Limits the memory that tokens use on all peers. */
 export const MAX_TOKENS = 1000
+/** Of tokens without limits, of those with an owner or names, and of upload URLs. Part of the rules of the log. */
+export const tokenLimits = { plain: MAX_TOKENS, limited: 30_000, uploads: 50_000 } as const
+const MAX_LABELS = 32
 const MAX_NAME_CHARACTERS = 128
 const HASH_BYTES = 32
 const TEXT = /^quorate_([0-9a-f]{12})_[A-Za-z0-9_-]{43}$/
@@ -19,21 +27,45 @@ const TEXT = /^quorate_([0-9a-f]{12})_[A-Za-z0-9_-]{43}$/
 /** The ID of a token; undefined if the text has not the form of one. */
 export const idOfToken = (text: string): string | undefined => TEXT.exec(text)?.[1]
 
-const hashOf = (text: string): Buffer => createHash('sha256').update(text).digest()
+type Limits = Pick<StoredToken, 'owner' | 'names' | 'upload'>
+
+export const isLimited = ({ owner, names, upload }: Limits): boolean => (owner ?? names ?? upload) !== undefined
+
+function hashOf(text: string, limits: Limits): Buffer {
+  const hash = createHash('sha256')
+  if (isLimited(limits)) hash.update(JSON.stringify([limits.owner, limits.names, limits.upload !== undefined]))
+  return hash.update(text).digest()
+}
 
 /** Whether the record is that of the token. The duration reveals nothing about the secret. */
-export const isTokenOf = (text: string, { hash }: StoredToken): boolean => timingSafeEqual(hashOf(text), hash)
+export const isTokenOf = (text: string, record: StoredToken): boolean =>
+  timingSafeEqual(hashOf(text, record), record.hash)
 
-/** @throws {BadRequestError} if the name is too long or the time has passed */
-export function createToken(request: AccessTokenRequest, nowMs: number): { text: string; record: StoredToken } {
-  const { name, role, expireAtMs } = request
+/** @throws {BadRequestError} */
+function checkLimits({ role, owner, names, upload }: Limits & Pick<StoredToken, 'role'>): void {
+  if (role === 'admin' && (owner ?? names ?? upload) !== undefined)
+    throw new BadRequestError('a token for an owner or for some names cannot have the role admin')
+  if (owner !== undefined) parseOwnerName(owner)
+  if (names === undefined) return
+  if (role !== 'pin') throw new BadRequestError(`a token that publishes names needs the role pin, not ${role}`)
+  if (names.length === 0 || names.length > MAX_LABELS)
+    throw new BadRequestError(`a token may be limited to between 1 and ${MAX_LABELS} names, not ${names.length}`)
+  if (names.some((label) => label.length > MAX_LABEL_CHARACTERS))
+    throw new BadRequestError(`the label of a name has at most ${MAX_LABEL_CHARACTERS} characters`)
+}
+
+/** @throws {BadRequestError} if the name is too long, the time has passed, or the limits do not fit the role */
+export function createToken(request: TokenRequest, nowMs: number): { text: string; record: StoredToken } {
+  const { name, role, expireAtMs, owner, names, upload } = request
+  const limits = { ...(owner !== undefined && { owner }), ...(names && { names }), ...(upload && { upload }) }
+  checkLimits(request)
   if (name.length > MAX_NAME_CHARACTERS)
     throw new BadRequestError(`the name of a token may have ${MAX_NAME_CHARACTERS} characters, not ${name.length}`)
   if (expireAtMs !== undefined && expireAtMs <= nowMs)
     throw new BadRequestError(`a token cannot expire in the past, at ${new Date(expireAtMs).toISOString()}`)
   const id = randomBytes(6).toString('hex')
   const text = `quorate_${id}_${randomBytes(32).toString('base64url')}`
-  return { text, record: { id, name, role, createdMs: nowMs, expireAtMs, hash: hashOf(text) } }
+  return { text, record: { id, name, role, createdMs: nowMs, expireAtMs, ...limits, hash: hashOf(text, limits) } }
 }
 
 export function encodeTokenRecord(record: StoredToken): Uint8Array {
@@ -44,6 +76,11 @@ export function encodeTokenRecord(record: StoredToken): Uint8Array {
   writer.varint(record.createdMs)
   writer.varint(record.expireAtMs ?? 0)
   writer.bytes(record.hash)
+  if (!isLimited(record)) return writer.finish()
+  const { owner = '', names = [], upload } = record
+  writer.string(owner).varint(names.length)
+  for (const label of names) writer.string(label)
+  if (upload !== undefined) writer.varint(upload.maxBytes).string(upload.issuer ?? '')
   return writer.finish()
 }
 
@@ -55,11 +92,28 @@ export function decodeTokenRecord(bytes: Uint8Array): StoredToken {
   const roleName = reader.string()
   const createdMs = reader.varint()
   const expireAtMs = reader.varint() || undefined
-  const hash = reader.bytes()
+  // A copy, because the bytes may be a part of a larger buffer.
+  const hash = new Uint8Array(reader.bytes())
+  const limits = reader.remaining === 0 ? {} : readLimits(reader)
   reader.end()
   const role = accessRoles.find((known) => known === roleName)
   if (!/^[0-9a-f]{12}$/.test(id) || role === undefined || hash.length !== HASH_BYTES)
     throw new MalformedError('it is not the record of an access token')
   if (name.length > MAX_NAME_CHARACTERS) throw new MalformedError('the name of an access token is too long')
-  return { id, name, role, createdMs, expireAtMs, hash }
+  const record = { id, name, role, createdMs, expireAtMs, ...limits, hash }
+  try {
+    checkLimits(record)
+  } catch (cause) {
+    throw new MalformedError(errorMessage(cause), { cause })
+  }
+  return record
+}
+
+function readLimits(reader: ByteReader): Limits {
+  const owner = reader.string()
+  const names = Array.from({ length: reader.count(1) }, () => reader.string())
+  const upload = reader.remaining > 0 && { maxBytes: reader.varint(), issuer: reader.string() || undefined }
+  const limits = { ...(owner !== '' && { owner }), ...(names.length > 0 && { names }), ...(upload && { upload }) }
+  if (!isLimited(limits)) throw new MalformedError('the limits of an access token are empty')
+  return limits
 }

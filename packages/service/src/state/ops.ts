@@ -92,6 +92,8 @@ export type Operation =
   | { readonly kind: 'token-restore'; readonly record: StoredToken }
   /** Does nothing if there is no such token. `isRemembered`: it cannot be restored. Only for groups of feature level 6. */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
+  /** Removes an upload URL, and fails unless it was valid. Only for groups of feature level 9. */
+  | { readonly kind: 'upload-spend'; readonly id: string }
   | NameOperation
   | (SeriesWrite & WithRemoval)
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
@@ -154,8 +156,10 @@ export type OpErrorCode =
   | 'TOO_MANY_TOKENS'
   /** The token to restore exists. */
   | 'TOKEN_PRESENT'
-  /** The token to restore was revoked. */
+  /** The token to restore, the upload URL or its issuer has ended. */
   | 'TOKEN_REVOKED'
+  /** The owner of the token does not exist. */
+  | 'TOKEN_WITHOUT_OWNER'
   | NameErrorCode
   /** The series is no longer as the command expects it. */
   | 'SERIES_CHANGED'
@@ -198,6 +202,7 @@ const KIND = {
   purge: 18,
   tokenRevokeRemembered: 19,
   tokenRestore: 20,
+  uploadSpend: 36,
   nameCreate: 21,
   nameUpdate: 22,
   nameRemove: 23,
@@ -244,6 +249,7 @@ type DecodedKind =
   | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
   | { readonly kind: 'token-create' | 'token-restore'; readonly record: StoredToken }
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: true }
+  | { readonly kind: 'upload-spend'; readonly id: string }
   | { readonly kind: 'session-open' }
   | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
@@ -307,6 +313,8 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
       return writer.u8(KIND.tokenCreate).raw(encodeTokenRecord(operation.record))
     case 'token-restore':
       return writer.u8(KIND.tokenRestore).raw(encodeTokenRecord(operation.record))
+    case 'upload-spend':
+      return writer.u8(KIND.uploadSpend).string(operation.id)
     case 'token-revoke':
       return writer
         .u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
@@ -457,6 +465,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       return { kind: 'token-create', record: decodeTokenRecord(reader.raw(reader.remaining)) }
     case KIND.tokenRestore:
       return { kind: 'token-restore', record: decodeTokenRecord(reader.raw(reader.remaining)) }
+    case KIND.uploadSpend:
+      return ended(reader, { kind: 'upload-spend', id: reader.string() })
     case KIND.tokenRevoke:
       return ended(reader, { kind: 'token-revoke', id: reader.string() })
     case KIND.tokenRevokeRemembered:

@@ -10,7 +10,7 @@ import { crc32 } from 'node:zlib'
 import type { PeerIdString } from '@quorate/client/api'
 import type { SessionTable } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
-import { encodeTokenRecord, MAX_TOKENS } from './access-token.ts'
+import { encodeTokenRecord } from './access-token.ts'
 import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
 import { type DecodedOperation, DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
@@ -28,6 +28,7 @@ import {
   type Totals
 } from './state-store.ts'
 import { encodeName, type NameOperation, nextName, type StoredNames, withoutKey } from './stored-name.ts'
+import { addToken, spendUpload, type TokenTable } from './token-table.ts'
 
 const NOTHING = new Uint8Array(0)
 
@@ -43,13 +44,13 @@ export class PinBatch {
   readonly pins: PinWrites
   digest: number | undefined
   peers: Map<PeerIdString, PeerRecord>
-  tokens: ReadonlyMap<string, StoredToken>
+  tokens: TokenTable
   names: StoredNames
   /** The current value of each pin, entry of the trash and revoked token that a command names; undefined if there is none. `load` reads them. */
   readonly #values = new Map<string, Uint8Array | undefined>()
   readonly #touched = new Set<string>()
   readonly #touchedPeers = new Set<PeerIdString>()
-  readonly #touchedTokens = new Set<string>()
+  readonly #tokensBefore: TokenTable
 
   readonly #sessions: SessionTable
   readonly #digestHead = Buffer.alloc(7)
@@ -58,7 +59,7 @@ export class PinBatch {
   constructor(
     { pinCount, digest }: Totals,
     peers: Map<PeerIdString, PeerRecord>,
-    tokens: ReadonlyMap<string, StoredToken>,
+    tokens: TokenTable,
     sessions: SessionTable,
     names: StoredNames = new Map(),
     series: ReadonlyMap<string, Series> = new Map()
@@ -74,6 +75,7 @@ export class PinBatch {
     this.digest = digest
     this.peers = peers
     this.tokens = tokens
+    this.#tokensBefore = tokens
     this.names = names
     this.#sessions = sessions
   }
@@ -82,6 +84,8 @@ export class PinBatch {
     const keys = new Set<string>()
     for (const operation of operations) {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
+      if ((operation.kind === 'token-create' || operation.kind === 'token-restore') && operation.record.owner)
+        keys.add(`/o/${operation.record.owner}`)
       this.pins.addKeys(operation, keys)
     }
     const list = [...keys]
@@ -160,6 +164,8 @@ export class PinBatch {
         return this.#createToken(index, operation.record)
       case 'token-restore':
         return this.#restoreToken(index, operation.record)
+      case 'upload-spend':
+        return this.#setTokens(index, spendUpload(this.tokens, operation.id), Buffer.from(operation.id))
       case 'token-revoke':
         return this.#revokeToken(index, operation.id, operation.isRemembered === true)
       case 'name-create':
@@ -212,14 +218,23 @@ export class PinBatch {
   }
 
   #createToken(index: number, record: StoredToken): Performed {
-    if (this.tokens.size >= MAX_TOKENS) {
-      const message = `cannot create a token: there are already ${MAX_TOKENS}. Revoke some first`
-      return this.#refused(index, 'TOO_MANY_TOKENS', message)
+    if (record.owner !== undefined && this.#values.get(`/o/${record.owner}`) === undefined)
+      return this.#refused(index, 'TOKEN_WITHOUT_OWNER', `there is no owner ${JSON.stringify(record.owner)}`)
+    return this.#setTokens(index, addToken(this.tokens, record), encodeTokenRecord(record))
+  }
+
+  #setTokens(index: number, next: ReturnType<typeof addToken>, effect: Uint8Array): Performed {
+    if ('code' in next) return this.#refused(index, next.code, next.message)
+    this.tokens = next
+    return this.#done(index, { ok: true, kind: 'token' }, effect)
+  }
+
+  /** For an owner that is removed. No backup brings its tokens back for a later owner of the same name. */
+  endTokensOf(owner: string): void {
+    for (const { id, upload } of [...this.tokens.group('limited', owner), ...this.tokens.group('uploads', owner)]) {
+      this.tokens = this.tokens.without(id)
+      if (upload === undefined) this.#set(REVOKED_PREFIX + id, Buffer.from(id))
     }
-    // Readers use the old map until the batch is written.
-    this.tokens = new Map(this.tokens).set(record.id, record)
-    this.#touchedTokens.add(record.id)
-    return this.#done(index, { ok: true, kind: 'token' }, encodeTokenRecord(record))
   }
 
   #restoreToken(index: number, record: StoredToken): Performed {
@@ -231,8 +246,7 @@ export class PinBatch {
 
   #revokeToken(index: number, id: string, isRemembered: boolean): Performed {
     if (this.tokens.has(id)) {
-      this.tokens = new Map([...this.tokens].filter(([other]) => other !== id))
-      this.#touchedTokens.add(id)
+      this.tokens = this.tokens.without(id)
       if (isRemembered) {
         this.#set(REVOKED_PREFIX + id, Buffer.from(id))
         this.#chain(index, OUTCOME.revoked)
@@ -266,8 +280,7 @@ export class PinBatch {
       const record = this.peers.get(peerId)
       yield { key: PEER_PREFIX + peerId, value: record === undefined ? undefined : encodePeerRecord(record) }
     }
-    for (const id of this.#touchedTokens) {
-      const record = this.tokens.get(id)
+    for (const [id, record] of this.tokens.changesSince(this.#tokensBefore)) {
       yield { key: TOKEN_PREFIX + id, value: record === undefined ? undefined : encodeTokenRecord(record) }
     }
     for (const { key, value } of this.#sessions.takeChanges()) yield { key: SESSION_PREFIX + key, value }

@@ -17,15 +17,7 @@ import { type AbortOptions, Lock, MalformedError } from '@quorate/base'
 import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
-import type {
-  PageOptions,
-  PinRecord,
-  PinRecordReader,
-  PinsetListener,
-  PinsetView,
-  StoredToken,
-  TrashEntry
-} from '../ports.ts'
+import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import type { ClaimedPin } from './claims.ts'
 import { SnapshotUnreadableError } from './errors.ts'
@@ -55,6 +47,7 @@ import {
 } from './state-store.ts'
 import { decodeClaims, hasClaims, recordIn } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
+import { TokenTable } from './token-table.ts'
 
 /** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
 const RESTORE_BATCH_ENTRIES = 2000
@@ -86,8 +79,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   /** All entries of the trash, also those that a pin hides, in the order of `list`. */
   trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
   readonly peerRecords: PeerRecords
-  /** The access tokens by ID. Another map after each change. */
-  tokens(): ReadonlyMap<string, StoredToken>
+  /** The access tokens and upload URLs. Another table after each change. */
+  tokens(): TokenTable
   /** The cluster's own IPNS names, with their keys. Another map after each change, in which unchanged names are the same objects. */
   names(): StoredNames
   /** The versions of names and the follows, by ID. Another map after each change. */
@@ -168,7 +161,7 @@ class LevelPinsetState implements PinsetState {
   /** A copy of all peer records in memory, because each dial reads them. There are at most a few hundred. */
   #peers = new Map<PeerIdString, PeerRecord>()
   #sortedPeers: { readonly of: ReadonlyMap<PeerIdString, PeerRecord>; readonly list: readonly PeerRecord[] } | undefined
-  #tokens: ReadonlyMap<string, StoredToken> = new Map()
+  #tokens = TokenTable.empty
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
   readonly #nameListeners = new Set<() => void>()
@@ -185,7 +178,7 @@ class LevelPinsetState implements PinsetState {
     this.#onChange = onChange
   }
 
-  tokens(): ReadonlyMap<string, StoredToken> {
+  tokens(): TokenTable {
     return this.#tokens
   }
 
@@ -207,7 +200,7 @@ class LevelPinsetState implements PinsetState {
     return () => void this.#tokenListeners.delete(listener)
   }
 
-  #setTokens(tokens: ReadonlyMap<string, StoredToken>): void {
+  #setTokens(tokens: TokenTable): void {
     if (tokens === this.#tokens) return
     this.#tokens = tokens
     for (const listener of this.#tokenListeners) listener()
@@ -227,12 +220,8 @@ class LevelPinsetState implements PinsetState {
       peers.set(record.peerId, record)
     }
     this.#peers = peers
-    const tokens = new Map<string, StoredToken>()
-    for await (const [, value] of scan(this.#store.store, TOKEN_PREFIX)) {
-      const record = decodeTokenRecord(value)
-      tokens.set(record.id, record)
-    }
-    this.#setTokens(tokens)
+    const tokens = await Array.fromAsync(scan(this.#store.store, TOKEN_PREFIX), ([, value]) => decodeTokenRecord(value))
+    this.#setTokens(TokenTable.of(tokens))
     const names = new Map<PeerIdString, StoredName>()
     for await (const [, value] of scan(this.#store.store, NAME_PREFIX)) {
       const name = decodeName(value)

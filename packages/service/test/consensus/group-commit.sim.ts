@@ -15,6 +15,7 @@ import type { Membership } from '../../src/consensus/membership.ts'
 import { RaftConsensus } from '../../src/consensus/raft-consensus.ts'
 import { decodeOperation, type OpResult } from '../../src/state/ops.ts'
 import { PinBatch } from '../../src/state/pin-batch.ts'
+import { TokenTable } from '../../src/state/token-table.ts'
 import { testPin } from '../state/fixtures.ts'
 import { FakeRaft, FakeRpc, hang, named, silent, turn } from './fakes.ts'
 
@@ -35,7 +36,12 @@ interface Server {
 class Cluster {
   readonly #prng: Prng
   readonly #servers = new Map(voters.map((id) => [id, this.#createServer(id)]))
-  readonly #state = new PinBatch({ appliedIndex: 0, pinCount: 0, digest: 0 }, new Map(), new Map(), new SessionTable())
+  readonly #state = new PinBatch(
+    { appliedIndex: 0, pinCount: 0, digest: 0 },
+    new Map(),
+    TokenTable.empty,
+    new SessionTable()
+  )
   /** Messages and disk writes in progress. They end in any order. */
   readonly #pending: (() => void)[] = []
   readonly #clients = new Set<AbortController>()

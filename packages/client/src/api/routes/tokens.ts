@@ -19,7 +19,8 @@ export const tokenRoutes = {
     role: 'admin',
     body: accessTokenRequestCodec,
     answer: objectOf(createdAccessTokenCodec),
-    meaning: 'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`.'
+    meaning:
+      'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`, and may have `"owner": "…"` and `"names": ["…"]`.'
   }),
   tokenRevoke: route('DELETE', '/tokens/:name', {
     role: 'admin',

@@ -5,12 +5,12 @@
 import { retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
-import { clusterTokens } from '../../access/cluster-tokens.ts'
 import type { ClientBootstrap } from '../../bootstrap/client.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { NameReceiver } from '../../client-role/followed-names.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
+import { remoteTokens } from '../../client-role/followed-tokens.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
@@ -25,9 +25,8 @@ import { WriteSession } from '../../consensus/write-session.ts'
 import type { ServerAddresses } from '../../members/pool.ts'
 import { createMetricStore } from '../../monitor/metric-store.ts'
 import { openMigration } from '../../move-in/ipfs-cluster/migration.ts'
-import type { AccessTokens, ClusterHealth, Member, PinRecordReader, StoredToken } from '../../ports.ts'
+import type { ClusterHealth, Member, PinRecordReader } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
-import { encodeTokenRecord } from '../../state/access-token.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleParts } from '../role.ts'
@@ -152,41 +151,6 @@ export async function openClientParts(
 }
 
 const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
-
-/** The access tokens, which the stream of the server brings. */
-function remoteTokens(link: ServerLink): { api: AccessTokens; receive(list: readonly StoredToken[]): void } {
-  let tokens: ReadonlyMap<string, StoredToken> | undefined
-  const forget = (id: string): void => {
-    tokens &&= new Map([...tokens].filter(([other]) => other !== id))
-  }
-  const api = clusterTokens({
-    records: () => tokens,
-    create: async (record, options) => {
-      await link.call('create a token', rpcMethods.tokens.create, { record: encodeTokenRecord(record) }, options)
-      // The stream of the server repeats it.
-      tokens &&= new Map(tokens).set(record.id, record)
-    },
-    revoke: async (id, options) => {
-      await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
-      forget(id)
-    },
-    refresh: async (tokenId, options) => {
-      const request = { consistency: 'default', after: 0, tokenId } as const
-      // Without a server, the request goes on with what this client knows.
-      const answer = await link
-        .call('check a token', rpcMethods.pins.refresh, request, options)
-        .catch(() => options.signal?.throwIfAborted())
-      if (answer?.isRevoked === true) forget(tokenId)
-    }
-  })
-  return {
-    api,
-    receive(list) {
-      tokens = new Map(list.map((token) => [token.id, token]))
-      api.changed()
-    }
-  }
-}
 
 /** Finds the servers, from the last run and by gossip, and stays connected to them. */
 async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDisposableStack) {

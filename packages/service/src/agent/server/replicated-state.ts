@@ -6,7 +6,7 @@
 import { Deadline } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { clusterTokens } from '../../access/cluster-tokens.ts'
+import { clusterTokens, spendOnServer } from '../../access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../access/trust.ts'
 import { type AnswerClientsComponents, answerClients } from '../../client-role/answer-clients.ts'
 import { resetMissingDigest } from '../../consensus/digest-reset.ts'
@@ -197,6 +197,7 @@ function tokensIn(state: PinsetState, consensus: RaftConsensus, pins: Pins): Acc
     records: () => state.tokens(),
     create: (record, options) => consensus.createToken(record, options),
     revoke: (id, options) => consensus.revokeToken(id, options),
+    spend: (text, options) => spendOnServer({ tokens: () => state.tokens(), consensus }, text, options),
     refresh: (_id, options) => pins.refresh('default', options)
   })
   state.watchTokens(tokens.changed)

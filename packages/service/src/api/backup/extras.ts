@@ -1,18 +1,24 @@
 /** The JSON of access tokens and registered services in a backup, and their restore. A restore replaces nothing that the cluster has. */
 
-import { errorCode, errorMessage } from '@quorate/base'
+import { each, errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
 import * as z from 'zod'
 import type { BackupState, Member, Members, SavedServices, StoredToken } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
 import type { PeerRpc } from '../../rpc/peer-rpc.ts'
-import { decodeTokenRecord, encodeTokenRecord, MAX_TOKENS } from '../../state/access-token.ts'
+import { decodeTokenRecord, encodeTokenRecord, isLimited, tokenLimits } from '../../state/access-token.ts'
 
 const VERSION = 1
+/** If a token has an owner or names. Releases up to 0.9.0 would not read these, and refuse this version. */
+const WITH_LIMITS = 2
+const TOKENS_AT_ONCE = 16
+const MAX_LISTED_TOKENS = 1000
 
 const savedTokens = z.object({
-  version: z.literal(VERSION),
-  tokens: z.array(z.looseObject({ sha256: z.string().regex(/^[0-9a-f]{64}$/) })).max(MAX_TOKENS)
+  version: z.literal([VERSION, WITH_LIMITS]),
+  tokens: z
+    .array(z.looseObject({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }))
+    .max(tokenLimits.plain + tokenLimits.limited)
 })
 
 const savedNodes = z.object({
@@ -53,23 +59,28 @@ export class Extras {
         ...JSON.parse(encodeJson(accessTokenCodec.encode(token))),
         sha256: Buffer.from(token.hash).toString('hex')
       }))
-    return { version: VERSION, tokens }
+    return { version: tokens.some(isLimited) ? WITH_LIMITS : VERSION, tokens }
   }
 
   async restoreTokens(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
     const tokens = readExtra('tokens', () => savedTokens.parse(value).tokens.map(tokenOf))
     const notes: string[] = []
     const restored: string[] = []
+    const outcomes = new Map<StoredToken, Awaited<ReturnType<BackupState['restoreToken']>>>()
+    const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > Date.now())
+    await each(valid, TOKENS_AT_ONCE, async (token) => {
+      outcomes.set(token, await this.#parts.backupState.restoreToken(token, signal))
+    })
     for (const token of tokens) {
       const name = `${token.id} ${JSON.stringify(token.name)}`
-      const outcome =
-        (token.expireAtMs ?? Number.POSITIVE_INFINITY) <= Date.now()
-          ? 'expired'
-          : await this.#parts.backupState.restoreToken(token, signal)
+      const outcome = outcomes.get(token) ?? 'expired'
+      if (outcome === 'no-owner') notes.push(`token ${name} is left out, because there is no owner ${token.owner}`)
       if (outcome === 'restored') restored.push(name)
       if (outcome === 'expired') notes.push(`token ${name} is left out, because it has expired`)
       if (outcome === 'revoked') notes.push(`token ${name} is left out, because it was revoked`)
     }
+    const unlisted = restored.splice(MAX_LISTED_TOKENS).length
+    if (unlisted > 0) restored.push(`and ${unlisted} more`)
     const advice = 'If the earlier cluster has revoked one after the backup, revoke it here too'
     return restored.length === 0 ? notes : [...notes, `these tokens are valid again: ${restored.join(', ')}. ${advice}`]
   }

@@ -144,7 +144,12 @@ export class LocalBackupState implements BackupState {
         'bad-request',
         'tokens cannot be backed up yet: upgrade all servers, and start those that are down'
       )
-    return [...state.tokens().values()]
+    return [
+      ...state
+        .tokens()
+        .values()
+        .filter(({ upload }) => upload === undefined)
+    ]
   }
 
   restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {

@@ -1,0 +1,135 @@
+/**
+ * Brings the access tokens to a client, in the stream of `follow-stream.ts`: all of them when the stream begins, and then the changes. Upload URLs stay on
+ * the servers. A client of a release up to 0.9.0 gets only the tokens without limits, as one list, and so refuses the others.
+ */
+
+import { type AbortOptions, pause } from '@quorate/base'
+import { clusterTokens } from '../access/cluster-tokens.ts'
+import type { AccessTokens, StoredToken } from '../ports.ts'
+import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import { decodeTokenRecord, encodeTokenRecord, isLimited } from '../state/access-token.ts'
+import { type TokenChange, TokenTable } from '../state/token-table.ts'
+import type { ServerLink } from './server-link.ts'
+
+/** Approximate size of the changes in one row. */
+const ROW_BYTES = 64 * 1024
+/** The stream may be changing to another server. The token is committed, so it is answered in any case. */
+const ARRIVAL_MS = 3_000
+const ARRIVAL_PAUSE_MS = 2
+
+export type TokenNews = Pick<RpcResponse<typeof rpcMethods.cluster.follow>[number], 'tokens' | 'tokenChanges'>
+
+/** The server's side, for one stream. */
+export class TokenSender {
+  readonly #takesChanges: boolean
+  /** What the client has once `#unsent` has ended. */
+  #told: TokenTable | undefined
+  #unsent: Iterator<TokenChange> | undefined
+
+  constructor(takesChanges: boolean) {
+    this.#takesChanges = takesChanges
+  }
+
+  hasNews(tokens: TokenTable): boolean {
+    if (!this.#takesChanges) return tokens.group('plain') !== this.#told?.group('plain')
+    return tokens !== this.#told || this.#unsent !== undefined
+  }
+
+  /** For the next row. */
+  take(tokens: TokenTable): TokenNews {
+    if (!this.hasNews(tokens)) return {}
+    const isFirst = this.#told === undefined
+    if (this.#unsent === undefined) {
+      if (this.#takesChanges) this.#unsent = tokens.changesSince(this.#told ?? TokenTable.empty)
+      this.#told = tokens
+    }
+    if (this.#unsent === undefined) return { tokens: tokens.group('plain').map(encodeTokenRecord) }
+    const added: Uint8Array[] = []
+    const removed: string[] = []
+    for (let bytes = 0; bytes < ROW_BYTES; ) {
+      const step: IteratorResult<TokenChange> = this.#unsent.next()
+      if (step.done === true) {
+        this.#unsent = undefined
+        break
+      }
+      const [id, record] = step.value
+      if (record === undefined) {
+        removed.push(id)
+        bytes += id.length
+      } else if (record.upload === undefined) {
+        added.push(encodeTokenRecord(record))
+        bytes += added.at(-1)!.length
+      }
+    }
+    return { tokenChanges: { isFirst, added, removed, isLast: this.#unsent === undefined } }
+  }
+}
+
+/** The client's side. It is only in memory. */
+export class TokenReceiver {
+  /** Undefined until a server has sent all. */
+  table: TokenTable | undefined
+  /** The first rows of a stream. Requests are checked with the old table until all have arrived. */
+  #arriving: StoredToken[] | undefined
+
+  receive({ tokens, tokenChanges }: TokenNews): void {
+    if (tokens !== undefined) this.table = TokenTable.of(tokens.map(decodeTokenRecord))
+    if (tokenChanges === undefined) return
+    const added = tokenChanges.added.map(decodeTokenRecord)
+    if (tokenChanges.isFirst) this.#arriving = []
+    if (this.#arriving === undefined) {
+      for (const id of tokenChanges.removed) this.forget(id)
+      for (const record of added) this.table = this.table?.with(record)
+      return
+    }
+    this.#arriving.push(...added)
+    if (!tokenChanges.isLast) return
+    this.table = TokenTable.of(this.#arriving)
+    this.#arriving = undefined
+  }
+
+  forget(id: string): void {
+    this.table = this.table?.without(id)
+  }
+}
+
+/** The access tokens of a client. */
+export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(news: TokenNews): void } {
+  const known = new TokenReceiver()
+  /** Only the stream adds a token. It reports no removal of one that it has never reported. */
+  const arrival = async (id: string, { signal = new AbortController().signal }: AbortOptions): Promise<void> => {
+    const endMs = performance.now() + ARRIVAL_MS
+    while (known.table?.has(id) !== true && performance.now() < endMs && (await pause(ARRIVAL_PAUSE_MS, signal)));
+  }
+  const api = clusterTokens({
+    records: () => known.table,
+    create: async (record, options) => {
+      const method = rpcMethods.tokens[isLimited(record) ? 'createLimited' : 'create']
+      await link.call('create a token', method, { record: encodeTokenRecord(record) }, options)
+      if (record.upload === undefined) await arrival(record.id, options)
+    },
+    revoke: async (id, options) => {
+      await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
+      known.forget(id)
+    },
+    spend: async (text, options) => {
+      const { record } = await link.call('use an upload URL', rpcMethods.tokens.spend, { text }, options)
+      return record && decodeTokenRecord(record)
+    },
+    refresh: async (tokenId, options) => {
+      const request = { consistency: 'default', after: 0, tokenId } as const
+      // Without a server, the request goes on with what this client knows.
+      const answer = await link
+        .call('check a token', rpcMethods.pins.refresh, request, options)
+        .catch(() => options.signal?.throwIfAborted())
+      if (answer?.isRevoked === true) known.forget(tokenId)
+    }
+  })
+  return {
+    api,
+    receive(news) {
+      known.receive(news)
+      api.changed()
+    }
+  }
+}
