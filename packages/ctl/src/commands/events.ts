@@ -53,6 +53,8 @@ const describeMember = ({ id, peername, role, status, draining }: EventMember): 
 function describe(event: ClusterEvent): string {
   switch (event.type) {
     case 'state': {
+      // An owner is told nothing about the peers.
+      if (event.members.length === 0) return `state: ${event.pins} pins`
       const members = event.members.map(describeMember).join('; ')
       return `state: ${event.pins} pins, leader ${event.leader ?? 'none'}, ${event.alerts.length} alerts. Members: ${members}`
     }

@@ -16,6 +16,7 @@ const MAX_READERS_OF_ONE = 16
 const MAX_WATCHED = 256
 const CONCURRENT_COPIES = 16
 const LONGEST_POLL_MS = 5_000
+const OF_OPERATORS: readonly EventType[] = ['member', 'leader', 'alert', 'stats']
 
 export interface OwnerEventsComponents {
   readonly peer: Pick<ClusterPeer, 'id' | 'owners' | 'ownerClaims' | 'ofOwner'>
@@ -32,6 +33,10 @@ export class OwnerEvents {
   }
 
   async *follow(owner: string, query: EventsQuery, signal: AbortSignal): AsyncGenerator<readonly SentEvent[]> {
+    // The reader would wait for them forever.
+    const refused = OF_OPERATORS.find((type) => query.types?.has(type))
+    if (refused !== undefined)
+      throw new ApiError('forbidden', `events of the type ${refused} are for the operators, not for the owner ${owner}`)
     if (this.#readers.filter((other) => other === owner).length >= MAX_READERS_OF_ONE)
       throw new ApiError(
         'too-many-streams',
