@@ -253,6 +253,11 @@ export class QuorateClient {
     return await createToken(this.#send, { name: '', expireAtMs: undefined, ...request }, options)
   }
 
+  /** Creates a URL to which a web page of any origin can upload once, without a token. */
+  async uploadUrl(request: api.UploadUrlRequest = {}, options: AbortOptions = {}): Promise<api.UploadUrl> {
+    return await this.#send.object(routes.uploadUrl, {}, {}, options, request)
+  }
+
   /** Makes an access token invalid. @param id - the `id` of the token, or its text, of which only the ID is sent */
   async tokenRevoke(id: string, options: AbortOptions = {}): Promise<void> {
     await this.#send.nothing(routes.tokenRevoke, { name: accessTokenId(id) }, {}, options)

@@ -78,6 +78,11 @@ const table: readonly (Subject | CommandEntry)[] = [
     file: () => import('./commands/token.ts')
   },
   {
+    name: 'upload-url',
+    describe: 'Create a URL to which a web page can upload once, without a token',
+    load: async () => (await import('./commands/upload-url.ts')).uploadUrl
+  },
+  {
     group: 'owner',
     describe: 'Other people who use the cluster, within limits.',
     file: () => import('./commands/owner.ts')

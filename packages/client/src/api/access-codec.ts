@@ -78,4 +78,25 @@ const accessTokenRequest = {
 export interface AccessTokenRequest extends s.Shape<typeof accessTokenRequest> {}
 export const accessTokenRequestCodec: Codec<AccessTokenRequest> = s.object('token', accessTokenRequest)
 
+const uploadUrlRequest = {
+  /** Who gets the pin. @default the caller */
+  owner: limits.owner,
+  /** Of all files together. @default 100 MB */
+  maxBytes: s.named('max_size', s.optional(s.integer)),
+  /** The upload must begin before this time, which is at most a day from now. @default in 10 minutes */
+  expireAtMs: s.named('expire_at', s.optional(s.givenTime))
+}
+export interface UploadUrlRequest extends s.Shape<typeof uploadUrlRequest> {}
+export const uploadUrlRequestCodec: Codec<UploadUrlRequest> = s.object('upload URL', uploadUrlRequest)
+
+const uploadUrl = {
+  /** It is a secret. It has the host under which the caller has reached the peer, and its path works on every peer. */
+  url: s.text,
+  maxBytes: s.named('max_size', s.integer),
+  expireAtMs: accessToken.expireAtMs
+}
+/** Takes one upload, from a web page of any origin. */
+export interface UploadUrl extends s.Shape<typeof uploadUrl> {}
+export const uploadUrlCodec: Codec<UploadUrl> = s.object('upload URL', uploadUrl)
+
 export const userTokenCodec: Codec<{ readonly token: string }> = s.object('token', { token: s.text })

@@ -5,7 +5,6 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { checkLabel } from '../names/own/labels.ts'
 import type { AccessTokens, StoredToken } from '../ports.ts'
 import { createToken, idOfToken, isTokenOf } from '../state/access-token.ts'
 import type { TokenTable } from '../state/token-table.ts'
@@ -46,7 +45,6 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
     list: () =>
       [...records().values()].filter(({ upload }) => upload === undefined).sort((a, b) => a.createdMs - b.createdMs),
     async create(request, options = {}) {
-      for (const label of request.names ?? []) checkLabel(label)
       const { text, record } = createToken(request, Date.now())
       await store.create(record, options)
       return { ...record, token: text }

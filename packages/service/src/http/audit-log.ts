@@ -34,10 +34,12 @@ export class AuditLog {
   }
 
   /** Writes the line of a request when it is over. Call it before the role of the sender is checked. */
-  watch(reply: FastifyReply, { name, role, tokenId }: Sender): void {
+  watch(reply: FastifyReply, { name, role, tokenId, owner }: Sender): void {
     const isRefused = role !== 'admin'
     if (isRefused && name === '') return
     const request = reply.request.raw
+    // Owners are many, so they have one share together.
+    const [key, who] = owner === undefined ? [tokenId ?? name, name] : ['', 'owners']
     onAnswerEnd(reply, (status, isComplete) => {
       const line = `${JSON.stringify({
         time: new Date().toISOString(),
@@ -49,7 +51,7 @@ export class AuditLog {
         status,
         error: reply.getHeader(errorCodeHeader) ?? (isComplete ? undefined : 'connection-closed')
       })}\n`
-      if (!isRefused || this.#takeShare(tokenId ?? name, name, line)) this.#append(line)
+      if (!isRefused || this.#takeShare(key, who, line)) this.#append(line)
     })
   }
 

@@ -97,3 +97,10 @@ export function corsHeaders(policy: CorsPolicy, request: CorsRequest): Headers {
       : {})
   }
 }
+
+/** For a route whose URL is its only credential. Browsers do not combine `*` with cookies or passwords. */
+export const anyOriginHeaders: Headers = {
+  'Access-Control-Allow-Origin': '*',
+  'Access-Control-Allow-Methods': 'POST',
+  'Access-Control-Allow-Headers': '*'
+}

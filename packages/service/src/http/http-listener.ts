@@ -39,10 +39,11 @@ import {
 } from './authenticate.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
 import { Connections } from './connections.ts'
-import { corsHeaders, preflightHeaders } from './cors.ts'
+import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
 import { clientOf, ignoredHost, rememberClient, TrustedProxies } from './forwarded.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
+import { OwnerRequests } from './owner-requests.ts'
 import { keepPrivate } from './private-answer.ts'
 import { RateLimit } from './rate-limit.ts'
 import { hostRefusal, originRefusal, type WebAccessPolicy } from './web-access.ts'
@@ -78,6 +79,8 @@ export interface HttpEndpoint {
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
   /** What the token of an owner, or one for some names, may do. @default nothing */
   readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
+  /** Whether web pages of every origin may send a request, which then needs no credentials. */
+  readonly isForAnyOrigin?: (request: FastifyRequest) => boolean
   /** Creates the answer for an error. */
   readonly errorResponse: (error: unknown) => ErrorResponse
   /** Adds routes, and hooks that run after those of the listener. Called once for each address. */
@@ -98,6 +101,7 @@ export class HttpListener implements Startable {
   readonly #maxConnections: number
   readonly #proxies: TrustedProxies
   readonly #rateLimit: RateLimit
+  readonly #ownerRequests = new OwnerRequests(MAX_CONNECTIONS / 16)
   /** The IP addresses of clients over libp2p. Their peer IDs cost nothing, so these cannot be limited. */
   readonly #ipOf = new WeakMap<Duplex, string>()
   readonly #stopping = new AbortController()
@@ -345,6 +349,13 @@ export class HttpListener implements Startable {
     }
     const { host } = raw.headers
 
+    if (this.#endpoint.isForAnyOrigin?.(request) === true) {
+      reply.headers(anyOriginHeaders)
+      if (method === 'OPTIONS') return reply.code(204).send()
+      const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address)
+      if (refusal !== undefined) throw refusal
+      return undefined
+    }
     const cors = {
       origin,
       method,
@@ -381,6 +392,7 @@ export class HttpListener implements Startable {
         if (role === 'admin') this.#auditLog?.watch(reply, sender)
         const acting = actingAs(sender, raw)
         checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
+        this.#ownerRequests.begin(sender.owner, reply.raw)
         rememberSender(raw, acting)
       }
       reply.headers(corsHeaders(this.#config, cors))

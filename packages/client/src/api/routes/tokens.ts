@@ -1,8 +1,33 @@
 /** The tokens of users, and the access tokens of the cluster. IPFS Cluster's API has only `/token`. */
 
-import { accessTokenCodec, accessTokenRequestCodec, createdAccessTokenCodec, userTokenCodec } from '../access-codec.ts'
+import {
+  accessTokenCodec,
+  accessTokenRequestCodec,
+  createdAccessTokenCodec,
+  uploadUrlCodec,
+  uploadUrlRequestCodec,
+  userTokenCodec
+} from '../access-codec.ts'
+import { addedOutputCodec } from '../add-codec.ts'
+import { BadRequestError } from '../errors.ts'
 import { nothing, objectOf, route, streamOf } from './declare.ts'
 import { nameParams } from './parameters.ts'
+import { pinRoutes } from './pins.ts'
+
+const UPLOAD_PARAMETERS = ['name', 'wrap-with-directory', 'cid-version']
+
+/** The options of `/add` that the holder of an upload URL may choose. */
+const uploadQuery: typeof pinRoutes.add.query = {
+  read(search) {
+    const other = [...search.keys()].find((key) => !UPLOAD_PARAMETERS.includes(key))
+    if (other === undefined) return pinRoutes.add.query.read(search)
+    throw new BadRequestError(
+      `an upload URL takes only ${UPLOAD_PARAMETERS.join(', ')}, not ${JSON.stringify(other.slice(0, 80))}`
+    )
+  },
+  write: (options) =>
+    new URLSearchParams([...pinRoutes.add.query.write(options)].filter(([key]) => UPLOAD_PARAMETERS.includes(key)))
+}
 
 export const tokenRoutes = {
   userToken: route('POST', '/token', {
@@ -27,5 +52,23 @@ export const tokenRoutes = {
     params: nameParams,
     answer: nothing,
     meaning: 'Revokes the access token with this ID.'
+  }),
+  uploadUrl: route('POST', '/upload-urls', {
+    role: 'pin',
+    ownerRole: 'pin',
+    body: uploadUrlRequestCodec,
+    answer: objectOf(uploadUrlCodec),
+    meaning:
+      'Creates an [upload URL](../secure/cluster.md#upload-urls). The body may have `owner`, `max_size` in bytes, and `expire_at`.'
+  }),
+  upload: route('POST', '/upload/:name', {
+    role: 'none',
+    params: nameParams,
+    query: uploadQuery,
+    parameters: UPLOAD_PARAMETERS,
+    body: 'multipart',
+    answer: objectOf(addedOutputCodec),
+    meaning:
+      'An upload URL: adds and pins a form with files, or any other body as one file. Works once, from every origin.'
   })
 }

@@ -31,6 +31,7 @@ import { pinRoutes } from './routes/pins.ts'
 import { sizeRoutes } from './routes/sizes.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
+import { isUploadUrl, uploadUrlRoutes } from './routes/upload-urls.ts'
 import { versionRoutes } from './routes/versions.ts'
 
 /** The paths that need less than the pinset. Undefined: nothing. */
@@ -85,6 +86,7 @@ export function createRestApi(parts: RestApiComponents, config: RestApiSection, 
     tokens: parts.tokens,
     roleFor: roleOfRoute,
     ruleFor: ruleOfRoute,
+    isForAnyOrigin: isUploadUrl,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, config)
   }
@@ -158,6 +160,7 @@ function register(
   ownerRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
+  if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens)
   if (parts.ownNames !== undefined) nameRoutes(server, parts.peer, parts.ownNames)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
   server.refuseOtherMethods()
@@ -165,7 +168,7 @@ function register(
 
 /** Answers a request with `?dc=NAME` by asking that datacenter. Without a route here, it is unknown which role the sender needs. */
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-  const name = request.is404 ? undefined : otherDatacenter(datacenters, request.raw.url)
+  const name = request.is404 || isUploadUrl(request) ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
   const sender = senderOf(request.raw)
   // The other datacenter would know only the role.

@@ -2,6 +2,7 @@
 
 import { accessTokenId, routes } from '@quorate/client/api'
 import { userToken } from '../../../http/json-web-token.ts'
+import { checkLabel, checkPlainLabel } from '../../../names/own/labels.ts'
 import type { AccessTokens } from '../../../ports.ts'
 import type { RouteServer } from '../route-server.ts'
 
@@ -14,7 +15,10 @@ export function tokenRoutes(server: RouteServer, tokens: AccessTokens): void {
   server.stream(routes.tokens, async function* () {
     yield* tokens.list()
   })
-  server.object(routes.tokenCreate, ({ body, signal }) => tokens.create(body, { signal }))
+  server.object(routes.tokenCreate, ({ body, signal }) => {
+    for (const label of body.names ?? []) (body.owner === undefined ? checkLabel : checkPlainLabel)(label)
+    return tokens.create(body, { signal })
+  })
   server.none(routes.tokenRevoke, ({ params, sender, signal }) => {
     const id = accessTokenId(params.name)
     // The signal of a token that revokes itself aborts before the answer.

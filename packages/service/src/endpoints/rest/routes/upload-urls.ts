@@ -1,0 +1,152 @@
+/**
+ * Upload URLs: `/upload-urls` creates one, and a web page of any origin sends its files to `/upload/<secret>`. The secret is used up through the log before
+ * the body is read, so it works once in the whole cluster, also if that upload fails.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import {
+  type AddedOutput,
+  ApiError,
+  BadRequestError,
+  blockFramesType,
+  encodeLine,
+  routes,
+  UnauthorizedError,
+  type UploadUrlRequest
+} from '@quorate/client/api'
+import type { AddEntry } from '@quorate/ipfs'
+import type { FastifyRequest } from 'fastify'
+import {
+  abortWithToken,
+  checkRole,
+  confirmAdmitted,
+  peerFor,
+  refusalOr,
+  rememberSender,
+  type Sender
+} from '../../../http/authenticate.ts'
+import { clientOf } from '../../../http/forwarded.ts'
+import type { AccessTokens, ClusterPeer, StoredToken, TokenRequest } from '../../../ports.ts'
+import { headersOf, type RouteServer } from '../route-server.ts'
+import { readUpload } from '../upload.ts'
+
+const DEFAULT_BYTES = 100_000_000
+const DEFAULT_MS = 600_000
+const LONGEST_MS = 24 * 3_600_000
+/** The client has computed the time with its own clock. */
+const CLOCK_MARGIN_MS = 60_000
+/** Empty files and folders take space too. */
+const MAX_PARTS = 1000
+
+export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
+const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
+
+export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens): void {
+  server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
+    const request = termsFor(sender!, body)
+    const { token, expireAtMs } = await tokens.create(request, { signal })
+    const { isHttps, prefix = '' } = clientOf(raw)
+    const path = routes.upload.path.replace(':name', token)
+    const url = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}${path}`
+    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+    reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: request.upload!.maxBytes, expireAtMs }))
+  })
+
+  server.app.addHook('onRequest', (request, _reply, done) => {
+    // With any other type, fastify would read a plain body into memory.
+    if (isUploadUrl(request) && !isForm(request.raw)) request.raw.headers['content-type'] = blockFramesType
+    done()
+  })
+  server.raw(routes.upload, async ({ params, query, signal: gone }, { raw }, reply) => {
+    const ended = new AbortController()
+    const signal = AbortSignal.any([gone, ended.signal])
+    try {
+      const record = await tokens.spend(params.name, { signal })
+      if (record?.upload === undefined)
+        throw new UnauthorizedError('unauthorized: this upload URL is wrong, was used, or has ended')
+      const sender = senderFor(record, tokens)
+      rememberSender(raw, sender)
+      abortWithToken(raw, reply.raw, ended)
+      const parts = isForm(raw)
+        ? readUpload(raw, signal)
+        : plainBody(raw, query.name, () => confirmAdmitted(sender, signal))
+      const entries = within(record.upload.maxBytes, query.wrapWithDirectory, parts)
+      let root: AddedOutput | undefined
+      for await (const output of peerFor(peer, sender).content.add(entries, query, { signal })) root = output
+      reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
+      reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
+    } catch (error) {
+      throw refusalOr(error, signal)
+    } finally {
+      // A browser reads the answer only after it has sent its body.
+      raw.resume()
+    }
+  })
+}
+
+/** @throws {ApiError} if the sender may not have such a URL */
+function termsFor(sender: Sender, request: UploadUrlRequest): TokenRequest {
+  const nowMs = Date.now()
+  const { owner = sender.owner, maxBytes = DEFAULT_BYTES, expireAtMs = nowMs + DEFAULT_MS } = request
+  // This cluster would not learn when the token of the caller ends.
+  if (sender.datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create an upload URL')
+  if (owner !== sender.owner) checkRole(sender, 'admin')
+  if (maxBytes < 1) throw new BadRequestError(`the size of an upload must be at least 1 byte, not ${maxBytes}`)
+  if (expireAtMs > nowMs + LONGEST_MS + CLOCK_MARGIN_MS)
+    throw new BadRequestError(`an upload URL lasts at most 24h, not until ${new Date(expireAtMs).toISOString()}`)
+  return {
+    name: '',
+    role: 'pin',
+    ...(owner !== undefined && { owner }),
+    expireAtMs: Math.min(expireAtMs, sender.token?.expireAtMs ?? expireAtMs),
+    upload: { maxBytes, issuer: sender.tokenId }
+  }
+}
+
+/** The upload ends with the token that has issued its URL. */
+function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Sender {
+  const sender = { name: `upload URL ${id}`, role: 'pin', owner } as const
+  const issuer = upload?.issuer
+  if (issuer === undefined) return sender
+  const expireAtMs = tokens.get(issuer)?.expireAtMs
+  return {
+    ...sender,
+    token: { id: issuer, tokens, expireAtMs },
+    hasValidToken: () => tokens.get(issuer) !== undefined && Date.now() < (expireAtMs ?? Number.POSITIVE_INFINITY)
+  }
+}
+
+async function* plainBody(
+  request: IncomingMessage,
+  name: string,
+  confirm: () => Promise<void>
+): AsyncGenerator<AddEntry> {
+  const content = { [Symbol.asyncIterator]: () => request.iterator({ destroyOnReturn: false }) }
+  yield { path: name.replaceAll('/', '_').replace(/^\.{0,2}$/, 'file'), type: 'file', content }
+  await confirm()
+}
+
+/** Passes on the files of an upload while they are within its limits. The text fields of a form count, but are not stored. */
+async function* within(maxBytes: number, isWrapped: boolean, parts: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+  let [bytes, count] = [0, 0]
+  let top: string | undefined
+  async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      bytes += piece.length
+      if (bytes > maxBytes) throw new ApiError('too-large', `this upload URL takes at most ${maxBytes} bytes`)
+      yield piece
+    }
+  }
+  for await (const { path, type, content } of parts) {
+    if (++count > MAX_PARTS) throw new ApiError('too-large', `an upload URL takes at most ${MAX_PARTS} files`)
+    if (path === '') {
+      for await (const _piece of counted(content));
+      continue
+    }
+    if (top !== undefined && !isWrapped && !path.startsWith(`${top}/`))
+      throw new BadRequestError('several files need ?wrap-with-directory=true')
+    top ??= path.split('/')[0]
+    yield { path, type, content: counted(content) }
+  }
+  if (top === undefined) throw new BadRequestError('the form has no file')
+}

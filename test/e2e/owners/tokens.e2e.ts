@@ -1,0 +1,112 @@
+/** Tokens with limits and upload URLs, on a server and a client. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { after, before, it } from 'node:test'
+import { createClient } from '@quorate/client'
+import { findChromium, openBrowser } from '../support/browser.ts'
+import { allocationsOf, readContent } from '../support/content.ts'
+import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
+import { succeed } from '../support/sharded.ts'
+
+let server: Daemon
+let client: Daemon
+before(async () => {
+  const env = { CLUSTER_SECRET: secret(), CLUSTER_RESTAPI_HTTPLOGFILE: 'http.log' }
+  ;[server, client] = await Promise.all([
+    Daemon.init({ name: 'server', env }),
+    Daemon.init({ name: 'client', env: { ...env, CLUSTER_ROLE: 'client' } })
+  ])
+  await server.start().ready()
+  await client.start(['--bootstrap', server.address]).ready()
+})
+after(() => cleanUp([server, client]))
+
+const post = (url: string, body: string | FormData): Promise<Response> => fetch(url, { method: 'POST', body })
+const newUrl = async (maxBytes = 1_000_000): Promise<string> => (await client.client.uploadUrl({ maxBytes })).url
+const cidOf = async (answer: Response): Promise<string> => ((await answer.json()) as { cid: string }).cid
+
+it('limits a token to its names on a client, and refuses limits that cannot hold', async () => {
+  const token = (await succeed(client, 'token', 'create', '--names', 'www,docs')).stdout.trim()
+  assert.match((await succeed(server, 'token', 'ls')).stdout, /\| pin \|.*\| names www,docs/)
+  const limited = createClient({ baseUrl: client.api, token })
+  await assert.rejects(limited.uploadUrl(), /may only publish and roll back www, docs/)
+  await assert.rejects(client.client.tokenCreate({ role: 'admin', names: ['www'] }), /role admin/)
+  await assert.rejects(client.client.tokenCreate({ role: 'pin', names: [] }), /not 0/)
+  await assert.rejects(client.client.tokenCreate({ role: 'pin', owner: 'nobody' }), { code: 'owner-not-found' })
+  assert.notEqual((await client.ctl('token', 'create', '--owner', '')).code, 0)
+})
+
+it('takes one of many parallel uploads at two peers, and logs no secret', async () => {
+  const url = (await succeed(client, 'upload-url', '--max-size', '1MB', '--expire-in', '10m')).stdout.trim()
+  const { pathname } = new URL(url)
+  const token = pathname.slice('/upload/'.length)
+  assert.equal((await fetch(`${server.api}/id`, { headers: { authorization: `Bearer ${token}` } })).status, 401)
+  assert.equal((await fetch(url, { method: 'OPTIONS' })).status, 204)
+  assert.equal((await post(`${url}?replication-min=1`, 'x')).status, 400)
+  const body = 'a'.repeat(200_000)
+  const answers = await Promise.all([server, client, server, client].map(({ api }) => post(api + pathname, body)))
+  assert.deepEqual(
+    answers.map(({ status }) => status).sort((a, b) => a - b),
+    [200, 401, 401, 401]
+  )
+  assert.equal(String(await readContent(server, await cidOf(answers.find(({ ok }) => ok)!))), body)
+  const log = (): Promise<string> => readFile(join(server.folder, 'http.log'), 'utf8')
+  await until('the upload is logged', async () => (await log()).includes('POST /upload/'))
+  assert.ok(!(await log()).includes(token.slice(-43)))
+})
+
+it('obeys the size, and wraps several files only if asked to', async () => {
+  const before = await allocationsOf(server, 'linearizable')
+  const form = new FormData()
+  form.append('note', 'text')
+  for (const name of ['a', 'b']) form.append('file', new Blob([name.repeat(100)]), name)
+  assert.equal((await post(await newUrl(10), 'b'.repeat(11))).status, 413)
+  assert.equal((await post(`${await newUrl(150)}?wrap-with-directory=true`, form)).status, 413)
+  assert.equal((await post(await newUrl(), form)).status, 400)
+  assert.deepEqual(await allocationsOf(server, 'linearizable'), before)
+  assert.equal((await post(await newUrl(10), 'b'.repeat(10))).status, 200)
+  const cid = await cidOf(await post(`${await newUrl()}?wrap-with-directory=true`, form))
+  assert.equal(await (await fetch(`${client.api}/ipfs/${cid}/b`)).text(), 'b'.repeat(100))
+})
+
+it('ends an upload URL and its running upload with the token that issued it', async () => {
+  const { id, token } = await client.client.tokenCreate({ role: 'pin' })
+  const issuer = createClient({ baseUrl: client.api, token })
+  await assert.rejects(issuer.uploadUrl({ owner: 'blog' }), { code: 'role-missing' })
+  const [unused, running] = [await issuer.uploadUrl({ maxBytes: 10 }), await issuer.uploadUrl()]
+  const upload = request(running.url, { method: 'POST' })
+  const answered = once(upload, 'response')
+  // More than the sockets hold, so the peer has begun to read.
+  await new Promise((resolve) => upload.write(Buffer.alloc(24_000_000), resolve))
+  await server.client.tokenRevoke(id)
+  upload.end()
+  assert.equal((await answered)[0].statusCode, 401)
+  upload.destroy()
+  assert.equal((await post(unused.url, 'x')).status, 401)
+})
+
+const chromium = findChromium()
+it('takes uploads from a page of another origin', { skip: !chromium && 'Chromium is not installed' }, async (t) => {
+  const site = createServer((_request, response) => response.setHeader('Content-Type', 'text/html').end('<p>'))
+  await once(site.listen(0, '127.0.0.1'), 'listening')
+  const browser = await openBrowser(chromium!)
+  t.after(() => browser.close().then(() => site.close()))
+  const page = await browser.newPage()
+  await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`)
+  const statuses = await page.evaluate(
+    async ([first, second]) => {
+      const file = new File(['{}'], 'a.json', { type: 'application/json' })
+      const form = new FormData()
+      form.append('file', file)
+      const send = async (url: string, body: File | FormData) => (await fetch(url, { method: 'POST', body })).status
+      return [await send(first!, file), await send(second!, form), await send(first!, file)]
+    },
+    [await newUrl(), await newUrl()]
+  )
+  assert.deepEqual(statuses, [200, 200, 401])
+})
