@@ -55,6 +55,14 @@ export interface PutBlocksOptions extends AbortOptions {
   readonly copyTo?: BlockCopies
 }
 
+/** The blocks of one DAG, which are fetched without a pin. */
+export interface DagFetch {
+  getBlock(cid: CidString, options?: AbortOptions): Promise<Uint8Array>
+  /** Call this when all blocks were fetched. They are then safe from `repoGc` until `release`. */
+  keep(options?: AbortOptions): Promise<void>
+  release(): void
+}
+
 /** What an IPFS node has told the DHT of the public network. */
 export interface AnnounceStatus {
   /** Blocks that were announced since the start, each time counted. */
@@ -216,6 +224,12 @@ export interface IpfsConnector extends Startable {
   wakePin?(cid: CidString): void
   /** Returns a block, from the network if necessary. @param options - `isLocal`: only if this node has it */
   getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array>
+  /**
+   * Searches for blocks as a pin does, but the caller asks for each one.
+   *
+   * @param origins - a stranger has named them, so the node connects only to addresses that any stranger may name
+   */
+  openFetch?(root: PinRoot, origins: readonly MultiaddrString[], options?: AbortOptions): Promise<DagFetch>
   /** The bytes of a UnixFS file. */
   cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array>
   /** Deletes all blocks that no pin needs, and yields their CIDs. */

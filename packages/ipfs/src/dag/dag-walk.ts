@@ -8,7 +8,7 @@
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { isLeafCodec, linksOf } from './links.ts'
 import type { NodeSet } from './multihash-set.ts'
 
@@ -16,6 +16,8 @@ import type { NodeSet } from './multihash-set.ts'
 export const CONCURRENT_VISITS = 32
 /** About 20 MB of CIDs. */
 const LINKS_IN_MEMORY = 100_000
+/** Links keep the bytes of their block in memory, so this many of those count as one more link. */
+const LINK_BYTES = 256
 /** Blocks on this node are read without waiting, so a walk over a terabyte of them would hold up everything else for a quarter of an hour. */
 const TURN_MS = 10
 
@@ -31,6 +33,8 @@ export interface WalkInit {
   readonly concurrency?: () => number
   /** How many links may be in memory. @default LINKS_IN_MEMORY */
   readonly linksInMemory?: number
+  /** Gets the number of nodes on the stack after each push, and may end the walk by throwing. */
+  readonly onDepth?: (nodes: number) => void
   readonly signal?: AbortSignal | undefined
 }
 
@@ -49,7 +53,7 @@ export async function walkDag(init: WalkInit): Promise<void> {
   const visit = async (cid: CID): Promise<void> => {
     try {
       const bytes = await init.visit(cid, signal)
-      if (bytes !== undefined) frontier.push(cid, linksOf(cid, bytes))
+      if (bytes !== undefined) frontier.push(cid, bytes)
     } catch (error) {
       failure ??= { error }
       failed.abort(error)
@@ -89,6 +93,8 @@ interface StackedNode {
   readonly cid: CID | undefined
   /** Undefined if the links were dropped and must be read again. */
   links: readonly CID[] | undefined
+  /** What its links count for the limit. */
+  readonly weight: number
   nextLink: number
 }
 
@@ -108,17 +114,21 @@ class Frontier {
   }
 
   pushRoot(cid: CID): void {
-    this.#stack.push({ cid: undefined, links: [cid], nextLink: 0 })
+    this.#stack.push({ cid: undefined, links: [cid], weight: 0, nextLink: 0 })
   }
 
-  push(cid: CID, links: readonly CID[]): void {
+  push(cid: CID, bytes: Uint8Array): void {
+    const links = linksOf(cid, bytes)
     if (links.length === 0) return
-    this.#stack.push({ cid, links, nextLink: 0 })
-    this.#linksInMemory += links.length
+    const weight = links.length + Math.floor(bytes.length / LINK_BYTES)
+    // A copy, because the CID would keep the block of its parent in memory.
+    this.#stack.push({ cid: CID.decode(new Uint8Array(cid.bytes)), links, weight, nextLink: 0 })
+    this.#init.onDepth?.(this.#stack.length)
+    this.#linksInMemory += weight
     while (this.#linksInMemory > this.#maxLinks && this.#withoutLinks < this.#stack.length - 1) {
       const node = this.#stack[this.#withoutLinks++] as StackedNode
       if (node.cid === undefined || node.links === undefined) continue
-      this.#linksInMemory -= node.links.length
+      this.#linksInMemory -= node.weight
       node.links = undefined
     }
   }
@@ -131,7 +141,7 @@ class Frontier {
       if (node.links === undefined && node.cid !== undefined) {
         const links = linksOf(node.cid, await this.#init.reread(node.cid, this.#signal))
         node.links = links
-        this.#linksInMemory += links.length
+        this.#linksInMemory += node.weight
         this.#withoutLinks = Math.min(this.#withoutLinks, this.#stack.lastIndexOf(node))
         // A visit may have pushed a node during the read, so start again at the top of the stack.
         continue
@@ -149,6 +159,6 @@ class Frontier {
     const at = this.#stack.lastIndexOf(node)
     if (at >= 0) this.#stack.splice(at, 1)
     this.#withoutLinks = Math.min(this.#withoutLinks, at)
-    if (node.cid !== undefined) this.#linksInMemory -= node.links?.length ?? 0
+    if (node.links !== undefined) this.#linksInMemory -= node.weight
   }
 }

@@ -86,10 +86,12 @@ export interface PinSupply extends Disposable {
 export interface PinSupplyInit {
   readonly root?: CID
   readonly origins: readonly string[]
+  /** @default 'origin' */
+  readonly originTrust?: 'origin' | 'stranger'
   /** A private node then does not reveal the CIDs to strangers that are not origins. */
   readonly isStoredBefore: boolean
   /** Gets the providers that a public node has found, and what became of each. */
-  readonly onReport: (text: string) => void
+  readonly onReport?: (text: string) => void
 }
 
 export class Network {
@@ -364,22 +366,25 @@ export class Network {
   }
 
   /** Also connects in the background to the origins. */
-  supplyOf({ root, origins: texts, isStoredBefore, onReport }: PinSupplyInit, signal: AbortSignal): PinSupply {
+  supplyOf(init: PinSupplyInit, signal: AbortSignal): PinSupply {
+    const { root, origins: texts, originTrust = 'origin', isStoredBefore, onReport } = init
     const all = parseAll(texts)
     const origins = all.slice(0, MAX_ORIGINS)
     if (this.#public === undefined) {
-      for (const origin of origins)
+      // A private node has no guard for addresses, and a stranger can put the ID of a member behind any address.
+      for (const origin of originTrust === 'origin' ? origins : [])
         this.#libp2p
           .dial(origin, { signal: AbortSignal.any([signal, AbortSignal.timeout(ORIGIN_TIMEOUT_MS)]) })
           .catch(() => undefined)
       const supply = { origins: new Set(all.flatMap(idOf)), maySearch: !isStoredBefore }
       return { ask: (cid, asking) => this.#suppliers.ask(cid, supply, asking), [Symbol.dispose]: () => undefined }
     }
-    const trusted = this.#public.dials.trustOrigins(origins)
+    const trusted = this.#public.dials.trustOrigins(originTrust === 'origin' ? origins : [])
     const search = this.#public.routing.search({
       bitswap: this.#bitswap!,
       root,
       origins,
+      originTrust,
       onReport,
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })

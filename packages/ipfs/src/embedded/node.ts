@@ -35,6 +35,7 @@ import type { NodeAddresses } from '../network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import type { AskStrangers } from './exchange/exchange.ts'
 import { ServedBlocks } from './exchange/served-blocks.ts'
+import { Fetches } from './fetches.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network.ts'
 import { PinFetcher } from './pin-fetcher.ts'
@@ -92,6 +93,7 @@ export interface NodePinOptions {
 
 export class EmbeddedNode {
   readonly sizes: StoredSizes
+  readonly fetches: Fetches
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #owner: NodeOwner
@@ -179,6 +181,11 @@ export class EmbeddedNode {
       store: (cid, bytes) => this.#store(cid, bytes),
       pushTo: (nodes, uploadId) => this.#net.pushTo(nodes, uploadId),
       onReleased: () => this.#collector.noteGarbage()
+    })
+    this.fetches = new Fetches({
+      holds: this.#uploads,
+      supplyOf: (supply, signal) => this.#net.supplyOf(supply, signal),
+      read: (cid, signal, ask) => this.#read(cid, signal, ask)
     })
     this.#disks = new Disks(
       {
@@ -542,7 +549,7 @@ export class EmbeddedNode {
   }
 
   /** Reads a block from disk, or fetches it from other nodes. */
-  async #read(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+  async #read(cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> {
     const inline = inlineBytes(cid)
     if (inline !== undefined) return inline
     assertHashKnown(cid)
@@ -552,7 +559,7 @@ export class EmbeddedNode {
     const stored =
       this.#blocks.packs.listed.length > 0 ? this.#served.read(cid, signal) : this.#blocks.read(cid, signal)
     // The result may move to the main thread. A fetched block is copied, because all who waited for it share its bytes.
-    return (await stored) ?? new Uint8Array(await this.#fetch(cid, signal))
+    return (await stored) ?? new Uint8Array(await this.#fetch(cid, signal, false, supply))
   }
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */

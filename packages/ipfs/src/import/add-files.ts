@@ -18,8 +18,8 @@ export interface AddFilesInit extends AbortOptions {
   readonly options: ImportOptions
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
-  /** Sees each block before it is stored, and must not keep its bytes. */
-  readonly onBlock?: ((block: IpfsBlock) => void) | undefined
+  /** Sees each block before it is stored, and must not keep its bytes. The block waits for the result. */
+  readonly onBlock?: ((block: IpfsBlock) => Promise<void> | void) | undefined
 }
 
 export interface AddedFiles {
@@ -64,7 +64,7 @@ export async function* addFiles({
         return { root: step.value, others: [...top], release }
       }
       if ('block' in step.value) {
-        onBlock?.(step.value.block)
+        if (onBlock !== undefined) await onBlock(step.value.block)
         await queue.push(step.value.block)
       } else {
         const { output } = step.value

@@ -41,13 +41,13 @@ const MARK = 'quorate upload'
 /** Begins all identity CIDs of DAG-CBOR. */
 const INLINE_CBOR = 'bafyqa'
 
-/** The blocks, and a root whose pin keeps all of them. No other batch has the same root. */
-export function withRoot(batch: readonly IpfsBlock[]): { root: CidString; blocks: readonly IpfsBlock[] } {
+/** The blocks, and a root whose pin keeps all of them. No other batch has the same root. @param others - further links of the root */
+export function withRoot(batch: readonly IpfsBlock[], others: readonly CID[] = []): { root: CidString; blocks: readonly IpfsBlock[] } {
   const links = batch
     .map(({ cid }) => parseCid(cid))
     .filter((cid) => inlineBytes(cid) === undefined)
     .map(({ multihash }) => CID.createV1(RAW, multihash))
-  const bytes = encode(links)
+  const bytes = encode([...links, ...others])
   const list = CID.createV1(DAG_CBOR, Digest.create(SHA2_256, hashFunctionOf(SHA2_256)!.digest(bytes)))
   // An identity CID, so that `uploadTime` can read it without a block.
   const root = CID.createV1(DAG_CBOR, Digest.create(IDENTITY, encode([MARK, Date.now(), randomBytes(8), list])))

@@ -9,6 +9,7 @@ import { CallGroups, errorMessage } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
+  DagFetch,
   HeldPins,
   IpfsBlock,
   IpfsConnector,
@@ -28,6 +29,7 @@ import { Breaker } from './breaker.ts'
 import { archiveOf } from './car-batch.ts'
 import { parseEndpoint } from './endpoint.ts'
 import { KuboSizes } from './kubo-sizes.ts'
+import { publicOrigins } from './public-origins.ts'
 import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 import { SharedPins } from './shared-pins.ts'
 import { updatePin } from './update-pin.ts'
@@ -377,6 +379,23 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     const request = { ...this.#limited(options), args: [cid], params }
     for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
     return Buffer.concat(parts)
+  }
+
+  async openFetch(root: PinRoot, origins: readonly MultiaddrString[], options?: AbortOptions): Promise<DagFetch> {
+    for (const origin of publicOrigins(origins).slice(0, MAX_ORIGINS))
+      this.#connect(origin, options?.signal).catch(() => undefined)
+    const pins: CidString[] = []
+    const empty = new Uint8Array(0)
+    return {
+      getBlock: async (cid, call) => {
+        if (!matchesCid(parseCid(cid), empty)) return await this.getBlock(cid, call)
+        // Kubo cannot get an empty block from another node.
+        await this.#import([{ cid, bytes: empty }], undefined, call?.signal)
+        return empty
+      },
+      keep: (call) => this.#uploads.keep(root, pins, call?.signal),
+      release: () => this.#uploads.release(pins.splice(0))
+    }
   }
 
   async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {

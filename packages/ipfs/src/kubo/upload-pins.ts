@@ -6,10 +6,10 @@
 import type { Logger } from '@quorate/base'
 import { CallGroups, errorMessage, Lock } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
-import { parseCid } from '../dag/cids.ts'
+import { parseCid, rawCidOf } from '../dag/cids.ts'
 import { mayHaveLinks } from '../dag/links.ts'
 import { IpfsRequestError } from '../errors.ts'
-import type { CidString } from '../types.ts'
+import type { CidString, PinRoot } from '../types.ts'
 import { inBatches, uploadTime, withRoot } from './car-batch.ts'
 
 /** A shared pin lasts until its last upload ends. This is less than a full batch, so an upload shares a pin only when it is nearly complete. */
@@ -83,6 +83,15 @@ export class UploadPins {
         this.release(pins.splice(0))
       }
     }
+  }
+
+  /** Keeps a DAG that Kubo has. @param pins - gets the pin that the caller must release, also if this fails */
+  async keep({ cid, mode }: PinRoot, pins: CidString[], signal: AbortSignal | undefined): Promise<void> {
+    const link = mode === 'direct' ? rawCidOf(parseCid(cid).multihash.bytes) : parseCid(cid)
+    const { root, blocks } = withRoot([], [link])
+    this.#uploadCounts.set(root, 1)
+    pins.push(root)
+    await this.#components.store(blocks, root, signal)
   }
 
   /** Whether this block has no links, and is the whole content of an upload that is not released yet. */

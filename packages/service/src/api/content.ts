@@ -12,7 +12,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { type Allowance, readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
-import { addFiles, importFiles } from '@quorate/ipfs/import'
+import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
@@ -44,6 +44,17 @@ export interface ContentOperationsInit {
   readonly waitForLeaderMs?: number
 }
 
+type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
+
+interface PinningOfUpload {
+  readonly plan: CopyPlan
+  readonly car: CarBlocks | undefined
+  readonly pinRoot: AddCall['pinRoot']
+  readonly keeper: AddCall['keeper']
+}
+
+const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
+
 export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #parts: ContentOperationsComponents
   readonly #init: ContentOperationsInit
@@ -73,7 +84,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, ...call }: AddCall
+    { onBlock: watch, pinRoot, keeper, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -87,13 +98,14 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       yield* this.#parts.sharded.add(files, options, call)
       return
     }
-    const plan = options.noPin ? undefined : await copies.plan(options, call)
-    const car = plan !== undefined && options.format === 'car' ? new CarBlocks() : undefined
+    const plan = options.noPin ? undefined : await copies.plan(options, call, keeper?.maxCopies)
+    const car = plan !== undefined && keeper === undefined && options.format === 'car' ? new CarBlocks() : undefined
     const onBlock =
-      (car ?? watch) &&
-      ((block: IpfsBlock): void => {
+      (car ?? watch ?? keeper) &&
+      ((block: IpfsBlock): Promise<void> | undefined => {
         car?.add(block)
         watch?.(block.bytes.length)
+        return keeper?.admit(block)
       })
     const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, ...call })
     const allocations = plan?.holders ?? [this.#init.id]
@@ -107,7 +119,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot }, call)
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, keeper }, call)
+        else await keeper?.keep(rootsOf(upload), options)
       } finally {
         upload.release()
       }
@@ -119,25 +132,28 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
 
   /** Pins what was uploaded, waits for its copies, and repairs those that the cluster had before. */
   async #pinUpload(
-    { root, others }: { readonly root: CidString; readonly others: readonly CidString[] },
-    { plan, car, pinRoot }: { plan: CopyPlan; car: CarBlocks | undefined; pinRoot: AddCall['pinRoot'] },
+    { root, others }: UploadRoots,
+    { plan, car, pinRoot, keeper }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
-    const roots = root === '' ? [] : [...others, root]
+    const roots = rootsOf({ root, others })
     const repair = root === '' ? undefined : await copies.repairer(roots, call)
     let shortfall: Shortfall | undefined
-    if (pinRoot !== undefined) {
-      if (others.length > 0)
-        throw new InvalidPinError(
-          `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
-        )
+    if (pinRoot !== undefined && others.length > 0)
+      throw new InvalidPinError(
+        `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
+      )
+    if (keeper !== undefined) shortfall = await keeper.keep(roots, plan.pinOptions)
+    else if (pinRoot !== undefined) {
       const pin = await pinRoot(root, plan.pinOptions)
       // The cluster may have the content in shards already.
       if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
     } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call)
     else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call)
-    return worse(shortfall, await repair?.())
+    const damage = await repair?.()
+    // Its numbers are those of the cluster's pin, which would tell an owner about other holders.
+    return keeper === undefined ? worse(shortfall, damage) : shortfall
   }
 
   /** Fails if the IPFS node is unavailable. It is not asked for each of many small files. */

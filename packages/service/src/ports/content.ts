@@ -8,9 +8,10 @@ import type {
   MultiaddrString,
   PeerIdString,
   Pin,
-  PinOptions
+  PinOptions,
+  Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, ImportOutput, RepoStat } from '@quorate/ipfs'
+import type { AddEntry, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
 
 /** The IPFS node of a member, as `/routing/v1` tells it to anybody. */
@@ -25,12 +26,51 @@ export interface PublicNode {
 export interface AddCall extends AbortOptions {
   /** Called with the size of each block of an upload that is not sharded. */
   readonly onBlock?: (bytes: number) => void
-  /** Pins the root in another way. The upload must have exactly one. */
-  readonly pinRoot?: (root: CidString, options: PinOptions) => Promise<Pin>
+  /** Pins the root in another way. The upload must have exactly one. `bytes`: its measured size, in the view of an owner. */
+  readonly pinRoot?: (root: CidString, options: PinOptions, bytes?: number) => Promise<Pin>
+  /** Set by the view of an owner. */
+  readonly keeper?: UploadKeeper
+}
+
+/** Decides about the blocks of an upload, and pins it in place of the operators' claim. */
+export interface UploadKeeper {
+  /** 0: no limit. */
+  readonly maxCopies: number
+  /** Is awaited before each block is stored. A rejection ends the upload. */
+  admit(block: IpfsBlock): Promise<void>
+  /** Is called also with `noPin`. @param options - their `userAllocations` are the peers that got the blocks */
+  keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined>
+}
+
+export interface MeasureCall extends AbortOptions {
+  /** They count as a stranger's addresses. */
+  readonly origins?: readonly MultiaddrString[]
+  /** How long no block may arrive. @default 30000 */
+  readonly stallMs?: number
+  /** Share it between the attempts for one DAG, so that the blocks which they leave count once. */
+  readonly progress?: { bytes: number }
+}
+
+/** Content within the quota of one owner. Calls reject with `over-quota` as soon as it does not fit. */
+export interface OwnedContent {
+  /** Stores a block, and claims it: with `isPinned` its whole DAG, otherwise the block alone, for an hour. */
+  putBlock(block: IpfsBlock, isPinned: boolean, call?: AbortOptions): Promise<void>
+  /**
+   * Fetches and measures a DAG, and then calls `claim`, which commits a claim with that size.
+   *
+   * @returns its result. This peer keeps the blocks until it is disposed of, which should be when a holder has them
+   */
+  measure<T>(
+    root: PinRoot,
+    claim: (bytes: number) => Promise<T>,
+    call?: MeasureCall
+  ): Promise<Disposable & { readonly value: T }>
 }
 
 /** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */
 export interface ContentApi {
+  /** Defined in the view of an owner. */
+  readonly owned?: OwnedContent
   /** Imports files and pins them. Yields each entry, the root last. */
   add(
     files: AsyncIterable<AddEntry>,

@@ -6,6 +6,7 @@ import type {
   Owner,
   OwnerChanges,
   OwnerLimits,
+  PeerIdString,
   Pin,
   PinRequest,
   TrashOutcome,
@@ -41,6 +42,8 @@ export interface OwnedPin {
 export interface OwnerRequest extends PinRequest {
   /** The size that a member has measured. Without it the pin is pending, unless the owner has that content already. */
   readonly bytes?: number | undefined
+  /** The peers that a member has sent the blocks to. They are the first choice, as `userAllocations` are for the operators. */
+  readonly placed?: readonly PeerIdString[] | undefined
   /** The owner has stored these blocks without a pin. They count until the claim expires, and are in no list. It needs `bytes` and an expiry. */
   readonly isUnpinned?: boolean | undefined
   /**

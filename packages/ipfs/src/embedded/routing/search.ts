@@ -34,6 +34,8 @@ export interface SearchInit {
   /** Without one, the first block that is asked for counts as the root. */
   readonly root?: CID | undefined
   readonly origins: readonly Multiaddr[]
+  /** For the gateways among them. @default 'origin' */
+  readonly originTrust?: Trust
   /** Gets the blocks of gateways. The bytes match the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
   /** Gets the text of `SearchReport` soon after it has changed. */
@@ -84,7 +86,7 @@ export class Search {
     this.#root = init.root
     this.#originGateways = init.origins.flatMap((origin) => {
       const address = webAddress(origin, 'http')
-      return address === undefined ? [] : gatewayOf(address.url.host, address, 'origin')
+      return address === undefined ? [] : gatewayOf(address.url.host, address, init.originTrust ?? 'origin')
     })
   }
 

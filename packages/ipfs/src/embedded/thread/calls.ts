@@ -63,6 +63,10 @@ export const calls = {
     node.putBlocks(upload, id, signal, copyTo),
   release: async ({ node }, id: number) => node.release(id),
   getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.getBlock(cid, isLocal, signal),
+  openFetch: async ({ node }, id: string, root: CidString, origins: readonly MultiaddrString[]) =>
+    node.fetches.open(id, root, origins),
+  fetchBlock: ({ node, signal }, id: string, cid: CidString) => node.fetches.getBlock(id, cid, signal),
+  endFetch: async ({ node }, id: string) => node.fetches.end(id),
   locate: async ({ node }, cids: readonly string[]) => node.locate(cids),
   readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[]) => node.readFrom(peer, cids, signal),
   cat: ({ node, signal }, cid: CidString) => node.cat(cid, signal),

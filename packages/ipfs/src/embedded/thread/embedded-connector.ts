@@ -1,5 +1,6 @@
 /** `IpfsConnector` on the embedded IPFS node. It runs on the main thread, and turns its methods into the calls of `calls.ts`. */
 
+import { randomUUID } from 'node:crypto'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
@@ -88,6 +89,17 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     },
     putBlocks: (blocks, options) => putBlocks(thread, blocks, options),
     getBlock: (cid, options) => thread.ask('getBlock', [cid, options?.isLocal === true], options),
+    async openFetch({ cid: root }, origins) {
+      const id = randomUUID()
+      // Without a signal, because the node answers at once, and must not keep a fetch that the caller does not know.
+      await thread.call('openFetch', [id, root, origins])
+      return {
+        getBlock: (cid, options) => thread.ask('fetchBlock', [id, cid], options),
+        // The node keeps each block from the moment that it is asked for.
+        keep: async () => undefined,
+        release: () => void thread.call('endFetch', [id]).catch(() => undefined)
+      }
+    },
     hasStored: (cid, options) => thread.packs.has(packCid(cid), options?.signal),
     readStored: (cid, options) => thread.packs.read(packCid(cid), options?.signal),
     readFrom: (node, cids, options) => thread.read('readFrom', [node, cids.map(packCid)], options),

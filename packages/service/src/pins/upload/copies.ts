@@ -75,11 +75,15 @@ export class Copies {
     this.#self = self
   }
 
-  /** Chooses the peers before the CID is known, so that they can get the blocks during the upload. */
-  async plan(options: AddOptions, call: AbortOptions): Promise<CopyPlan> {
+  /** Chooses the peers before the CID is known, so that they can get the blocks during the upload. @param maxCopies - 0: no limit */
+  async plan(options: AddOptions, call: AbortOptions, maxCopies = 0): Promise<CopyPlan> {
     const { members, pins, ipfsNodeOf } = this.#components
     const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
     const pin = await pins.plan(pinOptions, call)
+    if (maxCopies > 0 && (isEverywhere(pin) || pin.replicationFactorMax > maxCopies)) {
+      const replicationFactorMin = Math.min(leastCopies(pin, members), maxCopies)
+      return await this.plan({ ...options, replicationFactorMin, replicationFactorMax: maxCopies }, call)
+    }
     const holders = holdersOf(pin, holderIds(members))
     const others = holders.filter((peer) => peer !== this.#self)
     return {

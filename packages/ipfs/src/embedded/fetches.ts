@@ -1,0 +1,49 @@
+/** The embedded node's side of `IpfsConnector.openFetch`. Created by `node.ts`. */
+
+import type { CID } from 'multiformats/cid'
+import { parseCid } from '../dag/cids.ts'
+import { IpfsUnavailableError } from '../errors.ts'
+import type { CidString, MultiaddrString } from '../types.ts'
+import type { AskStrangers } from './exchange/exchange.ts'
+import type { PinSupply, PinSupplyInit } from './network.ts'
+import type { Hold } from './store/garbage.ts'
+import type { Uploads } from './uploads.ts'
+
+export interface FetchesComponents {
+  readonly holds: Pick<Uploads, 'hold' | 'release'>
+  readonly supplyOf: (init: PinSupplyInit, signal: AbortSignal) => PinSupply
+  /** Reads a block from disk, or fetches and stores it. */
+  readonly read: (cid: CID, signal: AbortSignal, ask: AskStrangers) => Promise<Uint8Array>
+}
+
+export class Fetches {
+  readonly #parts: FetchesComponents
+  readonly #open = new Map<string, { hold: Hold; supply: PinSupply; ended: AbortController }>()
+
+  constructor(components: FetchesComponents) {
+    this.#parts = components
+  }
+
+  open(id: string, root: CidString, origins: readonly MultiaddrString[]): void {
+    const ended = new AbortController()
+    const init = { root: parseCid(root), origins, originTrust: 'stranger', isStoredBefore: false } as const
+    this.#open.set(id, { supply: this.#parts.supplyOf(init, ended.signal), hold: this.#parts.holds.hold(), ended })
+  }
+
+  async getBlock(id: string, text: CidString, signal: AbortSignal): Promise<Uint8Array> {
+    const fetch = this.#open.get(id)
+    if (fetch === undefined) throw new IpfsUnavailableError('the IPFS node has restarted')
+    const cid = parseCid(text)
+    fetch.hold.blocks.add(cid)
+    return await this.#parts.read(cid, signal, fetch.supply.ask)
+  }
+
+  end(id: string): void {
+    const fetch = this.#open.get(id)
+    if (fetch === undefined) return
+    this.#open.delete(id)
+    fetch.ended.abort()
+    fetch.supply[Symbol.dispose]()
+    this.#parts.holds.release(fetch.hold)
+  }
+}
