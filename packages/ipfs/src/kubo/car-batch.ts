@@ -42,7 +42,10 @@ const MARK = 'quorate upload'
 const INLINE_CBOR = 'bafyqa'
 
 /** The blocks, and a root whose pin keeps all of them. No other batch has the same root. @param others - further links of the root */
-export function withRoot(batch: readonly IpfsBlock[], others: readonly CID[] = []): { root: CidString; blocks: readonly IpfsBlock[] } {
+export function withRoot(
+  batch: readonly IpfsBlock[],
+  others: readonly CID[] = []
+): { root: CidString; blocks: readonly IpfsBlock[] } {
   const links = batch
     .map(({ cid }) => parseCid(cid))
     .filter((cid) => inlineBytes(cid) === undefined)

@@ -7,6 +7,7 @@ import { Semaphore } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { ownerView } from '../owners/owner-view.ts'
+import { Rooms } from '../owners/room.ts'
 import { MAX_BATCHES } from '../pins/requests/pin-lines.ts'
 import { chosenCopies } from '../pins/status/chosen-copies.ts'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
@@ -76,6 +77,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     survey: (call) => status.survey(call)
   })
   const forOwners = {
+    rooms: new Rooms(components.owners),
     pins,
     members,
     askCopies: chosenCopies(components, init.id),

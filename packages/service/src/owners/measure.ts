@@ -5,7 +5,7 @@
 
 import { type AbortOptions, Deadline, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, formatDuration } from '@quorate/client/api'
-import { type IpfsConnector, type PinRoot } from '@quorate/ipfs'
+import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import {
   assertCodecKnown,
   assertHashKnown,

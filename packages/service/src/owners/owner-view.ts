@@ -7,6 +7,8 @@ import type { NameContents } from '../api/name-content.ts'
 import type { AskCopies } from '../pins/status/chosen-copies.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import type { ClusterPeer, Members, Pins } from '../ports.ts'
+import type { Rooms } from './room.ts'
+import { ownerContent } from './view-content.ts'
 import { viewNames } from './view-names.ts'
 import { ownerPins, ownerSizes, ownerTrash } from './view-pins.ts'
 
@@ -21,6 +23,7 @@ export interface OwnerViewComponents {
   readonly connector: IpfsConnector
   readonly copies: Copies
   readonly nameContents: NameContents
+  readonly rooms: Rooms
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
 }
@@ -42,7 +45,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     sizes: ownerSizes(parts, owner),
     trash: ownerTrash(parts, owner),
 
-    content: only(owner),
+    content: only<ClusterPeer['content']>(owner, ownerContent(parts, owner)),
 
     names: viewNames(peer.names, owner, () => parts.nameContents.ofOwner(owner, peer.ownerClaims)),
     versions: only(owner),

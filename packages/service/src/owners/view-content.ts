@@ -14,8 +14,8 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
-import { type Copies, worse } from '../pins/upload/copies.ts'
 import { isEverywhere } from '../pins/requests/pin-request.ts'
+import { type Copies, worse } from '../pins/upload/copies.ts'
 import type { AddCall, ClusterPeer, ContentApi, OwnedContent, OwnerRequest, UploadKeeper } from '../ports.ts'
 import { MAX_BLOCKS, measureDag } from './measure.ts'
 import { NoRoomError, type Room, type Rooms } from './room.ts'
@@ -67,6 +67,11 @@ export function ownerContent(
         } finally {
           stored.release()
         }
+      },
+
+      async awaitCopy(cid, call = {}) {
+        const had = await peer.ownerClaims.get(owner, cid, call)
+        if (had?.state === 'pinned') await parts.copies.wait(withHolders(had.pin), call)
       },
 
       async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, ...call } = {}) {
@@ -204,7 +209,9 @@ class OwnerUpload implements UploadKeeper {
     const pins = await this.#room.commit(sum, async () => {
       if (this.#isUnpinned) return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive'))))
       if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
-      return await this.#request(roots.map((root) => ({ ...root, placed, options: { ...options, userAllocations: [] } })))
+      return await this.#request(
+        roots.map((root) => ({ ...root, placed, options: { ...options, userAllocations: [] } }))
+      )
     })
     const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), this.#call))
     return (await Promise.all(waits)).reduce(worse, undefined)
@@ -226,7 +233,7 @@ class OwnerUpload implements UploadKeeper {
 }
 
 /** An owner's pin has no allocations if another holder wants the content on every peer. @param placed - the peers to ask for copies then */
-export function withHolders(pin: Pin, placed: readonly PeerIdString[] = []): Pin {
+function withHolders(pin: Pin, placed: readonly PeerIdString[] = []): Pin {
   if (pin.allocations.length > 0 || isEverywhere(pin)) return pin
   if (placed.length > 0) return { ...pin, allocations: placed }
   return { ...pin, replicationFactorMin: -1, replicationFactorMax: -1 }

@@ -65,6 +65,8 @@ export interface OwnedContent {
     claim: (bytes: number) => Promise<T>,
     call?: MeasureCall
   ): Promise<Disposable & { readonly value: T }>
+  /** Waits a while for the copies of the owner's pin. Resolves if a holder has one, or if there is no such pin. */
+  awaitCopy(cid: CidString, call?: AbortOptions): Promise<void>
 }
 
 /** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */

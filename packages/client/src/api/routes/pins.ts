@@ -106,6 +106,7 @@ const unpinPath = (namespace: Namespace, meaning: string) =>
 export const pinRoutes = {
   add: route('POST', '/add', {
     role: 'pin',
+    ownerRole: 'pin',
     query: addOptionsQuery,
     parameters: addParameters,
     body: 'multipart',

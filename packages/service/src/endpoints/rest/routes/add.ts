@@ -18,7 +18,7 @@ import {
   type Route,
   routes
 } from '@quorate/client/api'
-import { refusalOr } from '../../../http/authenticate.ts'
+import { peerFor, refusalOr } from '../../../http/authenticate.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import { type Call, headersOf, type RouteServer } from '../route-server.ts'
 import { answerLines, LineWriter, linesOfItems, mustHoldBack, trailerHeader } from '../stream-answer.ts'
@@ -30,7 +30,9 @@ const STATUS_DELAY_MS = 1_000
 const MAX_ARRAY_NAMES = 32 * 1024 * 1024
 
 export function addRoute(server: RouteServer, peer: ClusterPeer): void {
-  uploadRoute(server, routes.add, (entries, { query, signal }) => peer.content.add(entries, query, { signal }))
+  uploadRoute(server, routes.add, (entries, { query, sender, signal }) =>
+    peerFor(peer, sender).content.add(entries, query, { signal })
+  )
 }
 
 /** Serves a route that takes and answers what `/add` does. */

@@ -1,6 +1,7 @@
 /** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
 
 import { routes } from '@quorate/client/api'
+import { peerFor } from '../../../http/authenticate.ts'
 import { readBudget } from '../../../http/read-budget.ts'
 import type { ClusterPeer } from '../../../ports.ts'
 import { INERT_HEADERS } from '../../gateway/answer.ts'
@@ -15,7 +16,7 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
     await answerBytes(reply.raw, start, repoGcJson(peer.content.repoGc(scope, { signal }), maxKeys), signal)
   })
 
-  server.raw(routes.content, async ({ params, signal: outer }, _request, reply) => {
+  server.raw(routes.content, async ({ params, sender, signal: outer }, _request, reply) => {
     const response = reply.raw
     const allowance = readBudget.open(response)
     const signal = AbortSignal.any([outer, allowance.controller.signal])
@@ -31,6 +32,6 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
     }
-    await answerBytes(response, start, peer.content.cat(params.path, { signal, allowance }), signal)
+    await answerBytes(response, start, peerFor(peer, sender).content.cat(params.path, { signal, allowance }), signal)
   })
 }
