@@ -46,5 +46,5 @@ function addsPins(op: Uint8Array): boolean {
   // A root that is to be removed first gets its claims on shards that are pinned already.
   if (operation.scope?.holder.startsWith('root:') === true) return false
   if (operation.kind === 'batch') return operation.changes.some(({ kind }) => kind === 'pin')
-  return operation.kind === 'pin' || operation.kind === 'reallocate'
+  return operation.kind === 'pin' || operation.kind === 'owner-claim' || operation.kind === 'reallocate'
 }

@@ -33,7 +33,7 @@ import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
 import { isLimited } from '../state/access-token.ts'
-import { OPERATORS } from '../state/claims.ts'
+import { isOfOwner, OPERATORS } from '../state/claims.ts'
 import {
   batchLimits,
   type ClaimScope,
@@ -52,6 +52,7 @@ import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
+import { errorOfOwner } from './owner-errors.ts'
 import { describeQuorum } from './quorum-report.ts'
 import { WriteSession } from './write-session.ts'
 
@@ -252,7 +253,7 @@ export class RaftConsensus {
 
   /** Commits a part of an import. Pins that callers have changed since it was read stay as they are. */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
-    const removal = batch.unpins.length === 0 ? undefined : this.#removal(options)
+    const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
     await this.commit(
       this.#knows('conditionalBatches')
         ? { ...batch, removal, scope: this.#scope({}) }
@@ -261,13 +262,23 @@ export class RaftConsensus {
     )
   }
 
-  /** The pins that it removes go to the trash. @throws {ApiError} `not-ready` while a member does not know series */
-  async logSeries(write: SeriesWrite, options: RemovalOptions = {}): Promise<OpResult> {
+  /**
+   * The pins that it removes go to the trash.
+   *
+   * @throws {ApiError} `not-ready` while a member does not know series, and `over-quota`
+   */
+  async logSeries(
+    write: SeriesWrite,
+    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'replaces'> = {}
+  ): Promise<OpResult> {
     if (!this.#knows('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
     const ending = { ...options, holder: holderOf(write.series) }
-    return (await this.#commit(() => ({ ...write, ...this.#ending(ending) }), options)).result
+    const { result } = await this.#commit(() => ({ ...write, ...this.#ending(ending) }), options)
+    const error = result.ok ? undefined : errorOfOwner(result)
+    if (error !== undefined) throw error
+    return result
   }
 
   /** Whether all members know a feature. A member of an older version would apply its commands differently. */
@@ -280,12 +291,22 @@ export class RaftConsensus {
     return this.#knows('claims')
   }
 
-  #scope({ holder = OPERATORS, replaces, reference }: Partial<ClaimScope>): ClaimScope | undefined {
+  /** @throws {ApiError} `not-ready` while a member does not know owners, because it would apply the log differently */
+  requireOwners(): void {
+    if (!this.#knows('owners'))
+      throw new ApiError('not-ready', 'there are no owners yet: upgrade all servers, and start those that are down')
+  }
+
+  #scope({ holder = OPERATORS, replaces, reference, bytes }: Partial<ClaimScope>): ClaimScope | undefined {
+    if (isOfOwner({ holder })) {
+      this.requireOwners()
+      return { holder, replaces, bytes }
+    }
     return this.hasClaims() ? { holder, replaces, reference } : undefined
   }
 
   #ending(options: UnpinOptions): { scope: ClaimScope | undefined; removal: Removal | undefined } {
-    return { scope: this.#scope(options), removal: this.#removal(options) }
+    return { scope: this.#scope(options), removal: this.removal(options) }
   }
 
   /** False while a member does not know the trash, because it would apply the log differently. */
@@ -294,7 +315,7 @@ export class RaftConsensus {
   }
 
   /** What the trash records of a removal that is proposed now. */
-  #removal({ by = '' }: RemovalOptions): Removal | undefined {
+  removal({ by = '' }: RemovalOptions): Removal | undefined {
     const { keepRemovedMs = 0 } = this.#init
     if (!this.hasTrash()) {
       if (keepRemovedMs > 0 && !this.#hasWarnedOfTrash)

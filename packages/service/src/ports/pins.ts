@@ -60,8 +60,8 @@ export interface ReplicatedPinset {
   reaches(index: number, options?: AbortOptions): Promise<boolean>
 }
 
-/** Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, or the CID of a sharded root. */
-export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root'}:${string}`
+/** Who needs a CID (`state/claims.ts`). After the colon is the hash of the ID of a series, the name of a datacenter, the CID of a sharded root, or the name of an owner. That is followed by `/upload`, `/trash` or `/series:<hash>`, unless it is the owner's own pin. */
+export type Holder = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'owner'}:${string}`
 
 export interface Claim {
   readonly holder: Holder

@@ -8,7 +8,7 @@
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import type { Claim, Holder } from '../ports.ts'
 import { withoutMarks } from './marks.ts'
-import { isPart } from './removed-pin.ts'
+import { isPart, keepsAllOf } from './removed-pin.ts'
 
 /** The default holder: every caller of the API. */
 export const OPERATORS = 'operators'
@@ -16,12 +16,33 @@ export const OPERATORS = 'operators'
 export const UPLOAD = 'upload'
 
 /** The pin has the name and the metadata of the first holder in this order. */
-const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD]
+const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD, 'owner']
 
 const rankOf = (holder: string): number => KINDS.indexOf(holder.split(':', 1)[0]!)
 
 export const isHolder = (text: string): text is Holder =>
-  text === OPERATORS || text === UPLOAD || /^(?:series|mirror|root):./s.test(text)
+  text === OPERATORS || text === UPLOAD || /^(?:series|mirror|root):./s.test(text) || ownerOf(text) !== undefined
+
+const OWNER_HOLDER = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}))?$/
+
+/** The holder of an owner's own pin, of its blocks that have no pin, or of what its trash keeps. `series.ts` has that of its versions. */
+export const ownerHolder = (owner: string, use?: 'upload' | 'trash'): Holder =>
+  use === undefined ? `owner:${owner}` : `owner:${owner}/${use}`
+
+/** The name of the owner, unless it is a holder of the operators. */
+export const ownerOf = (holder: string): string | undefined => OWNER_HOLDER.exec(holder)?.[1]
+
+export const isOfOwner = ({ holder }: Pick<Claim, 'holder'>): boolean => holder.startsWith('owner:')
+
+/** The claim of an owner as the pin of the cluster has it, so that other holders learn nothing from that pin. */
+export const bare = (pin: Pin): Pin => ({
+  ...pin,
+  name: '',
+  metadata: {},
+  origins: [],
+  shardSizeBytes: 0,
+  pinUpdate: undefined
+})
 
 export const rootHolder = (root: CidString): Holder => `root:${root}`
 export const mirrorHolder = (datacenter: string): Holder => `mirror:${datacenter}`
@@ -125,8 +146,38 @@ function allocationsFor({ holder, pin }: Claim, needed: Pin): readonly PeerIdStr
 }
 
 /** Removes the claim of one holder. @returns undefined if it was the last */
-export function withoutClaim({ pin, claims }: ClaimedPin, holder: Holder): ClaimedPin | undefined {
-  const others = claims.filter((claim) => claim.holder !== holder)
+export const withoutClaim = (claimed: ClaimedPin, holder: Holder): ClaimedPin | undefined =>
+  withOnly(claimed, (claim) => claim.holder !== holder)
+
+/** The pin as it would be without owners. @returns undefined if only owners have claims */
+export const withoutOwners = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
+  claimed?.claims.some(isOfOwner) === true ? withOnly(claimed, (claim) => !isOfOwner(claim)) : claimed
+
+/**
+ * Changes the claims of one owner. A protection does not bind an owner, so the operators get a claim if a protected pin would lose content.
+ *
+ * @param added - without allocations, such a claim takes those of the pin
+ */
+export function withOwnersClaims(
+  before: ClaimedPin | undefined,
+  added: readonly Claim[],
+  ended: readonly Holder[]
+): ClaimedPin | undefined {
+  let after = before
+  for (const { holder, pin } of added) {
+    const present = after?.pin.allocations.slice(0, Math.max(0, pin.replicationFactorMax)) ?? []
+    const allocations = pin.allocations.length > 0 ? pin.allocations : present
+    after = withClaim(after, { holder, pin: { ...bare(pin), allocations } })
+  }
+  if (after !== undefined && ended.length > 0) after = withOnly(after, ({ holder }) => !ended.includes(holder))
+  if (before?.pin.protected !== true || keepsAllOf(after?.pin, before.pin)) return after
+  const pin = { ...before.pin, metadata: withoutMarks(before.pin.metadata), expireAtMs: undefined }
+  return withClaim(after, { holder: OPERATORS, pin })
+}
+
+/** @returns undefined if no claim stays */
+export function withOnly({ pin, claims }: ClaimedPin, stays: (claim: Claim) => boolean): ClaimedPin | undefined {
+  const others = claims.filter(stays)
   if (others.length === 0) return undefined
   const { replicationFactorMax } = merge(others.map((claim) => claim.pin))
   return derivePin(others, { ...pin, allocations: pin.allocations.slice(0, Math.max(0, replicationFactorMax)) })

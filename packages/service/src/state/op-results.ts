@@ -8,7 +8,7 @@ import type { OpErrorCode, OpResult } from './ops.ts'
 import { decodePin } from './pin-codec.ts'
 
 /** Stored on disk. New codes must be added, and existing ones never changed. */
-const CODE = { pin: 1, unpin: 2, peerRecord: 3, peerForget: 4, error: 5, batch: 6, token: 7 } as const
+const CODE = { pin: 1, unpin: 2, peerRecord: 3, peerForget: 4, error: 5, batch: 6, token: 7, claims: 8 } as const
 
 const PLAIN = {
   pin: Uint8Array.of(CODE.pin),
@@ -25,6 +25,11 @@ export type SessionResult = Exclude<OpResult, { readonly kind: 'session-open' }>
 export interface Performed {
   readonly result: SessionResult
   readonly record?: Uint8Array
+}
+
+export interface Refused {
+  readonly code: OpErrorCode
+  readonly message: string
 }
 
 export const refusal = (code: OpErrorCode, message: string): SessionResult => ({ ok: false, code, message })
@@ -47,11 +52,18 @@ export const OUTCOME = {
   purged: 10,
   revoked: 11,
   name: 12,
-  series: 13
+  series: 13,
+  owner: 14,
+  owned: 15
 } as const
 
 /** @param record - for a successful unpin: the bytes of the removed pin */
 export function encodeResult(result: SessionResult, record: Uint8Array | undefined): Uint8Array {
+  if (result.ok && result.kind === 'claims') {
+    const writer = new ByteWriter().u8(CODE.claims).varint(result.refusals.length)
+    for (const { at, code, message } of result.refusals) writer.varint(at).string(code).string(message)
+    return writer.finish()
+  }
   if (result.ok && result.kind !== 'unpin') return PLAIN[result.kind]
   const writer = new ByteWriter(1 + (record?.length ?? 64))
   if (result.ok) {
@@ -79,6 +91,10 @@ export function decodeResult(bytes: Uint8Array): OpResult {
       return { ok: true, kind: 'peer-forget' }
     case CODE.token:
       return { ok: true, kind: 'token' }
+    case CODE.claims: {
+      const read = () => ({ at: reader.varint(), code: reader.string() as OpErrorCode, message: reader.string() })
+      return { ok: true, kind: 'claims', refusals: Array.from({ length: reader.count(3) }, read) }
+    }
     case CODE.unpin:
       return { ok: true, kind: 'unpin', pin: decodePin(reader.raw(reader.remaining)).pin }
     default:

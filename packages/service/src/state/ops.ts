@@ -12,7 +12,15 @@ import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin
 import type { SessionStamp } from '@quorate/raft'
 import type { Holder, Removal, StoredToken } from '../ports.ts'
 import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
-import { idIn } from './claims.ts'
+import { idIn, isOfOwner, ownerOf } from './claims.ts'
+import type { Refused } from './op-results.ts'
+import {
+  claimsIn,
+  type OwnerErrorCode,
+  type OwnerOperation,
+  readOwnerOperation,
+  writeOwnerOperation
+} from './owner-ops.ts'
 import { decodePeerRecord, encodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
 import { readRemoval, writeRemoval } from './removed-pin.ts'
@@ -31,6 +39,8 @@ export interface ClaimScope {
   readonly replaces?: Holder | undefined
   /** A root gives up a shard only if the root is not pinned, or has this last shard. */
   readonly reference?: CidString | undefined
+  /** The measured size of what a series of an owner claims. Only for groups of feature level 9, as are the holders of owners. */
+  readonly bytes?: number | undefined
 }
 
 interface WithScope {
@@ -55,8 +65,8 @@ export type Operation =
   | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
   /** Removes a claim, unless it has changed. Only for groups of feature level 3. */
   | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
-  /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. */
-  | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
+  /** Deletes entries of the trash, if they exist. Only for groups of feature level 6. Only the trash of an owner has a scope. */
+  | ({ readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] } & WithScope)
   /** Moves a pin to other peers, unless its allocations are no longer `from`. */
   | {
       readonly kind: 'reallocate'
@@ -95,6 +105,7 @@ export type Operation =
   /** Removes an upload URL, and fails unless it was valid. Only for groups of feature level 9. */
   | { readonly kind: 'upload-spend'; readonly id: string }
   | NameOperation
+  | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
   | { readonly kind: 'session-open' }
@@ -131,6 +142,8 @@ export type OpResult =
   | { readonly ok: true; readonly kind: 'pin' | 'batch' | 'peer-record' | 'peer-forget' | 'token' }
   /** The ID of the session is the index of the command. */
   | { readonly ok: true; readonly kind: 'session-open' }
+  /** `at`: the position of a claim that was not made. */
+  | { readonly ok: true; readonly kind: 'claims'; readonly refusals: readonly (Refused & { readonly at: number })[] }
   /** `pin` is the removed pin. */
   | { readonly ok: true; readonly kind: 'unpin'; readonly pin: Pin }
   | { readonly ok: false; readonly code: OpErrorCode; readonly message: string }
@@ -142,7 +155,7 @@ export type OpErrorCode =
   | 'PIN_CHANGED'
   /** The pin to remove is protected. */
   | 'PIN_PROTECTED'
-  /** A sharded root needs the pin to remove. */
+  /** A sharded root needs the pin to remove, or only owners have it. */
   | 'PIN_NEEDED'
   /** The claims of the CID would take too many bytes. */
   | 'TOO_MANY_CLAIMS'
@@ -161,6 +174,7 @@ export type OpErrorCode =
   /** The owner of the token does not exist. */
   | 'TOKEN_WITHOUT_OWNER'
   | NameErrorCode
+  | OwnerErrorCode
   /** The series is no longer as the command expects it. */
   | 'SERIES_CHANGED'
   /** The command cannot be decoded. */
@@ -207,8 +221,16 @@ const KIND = {
   nameUpdate: 22,
   nameRemove: 23,
   seriesWrite: 24,
-  withScope: 25
+  withScope: 25,
+  withMeasuredScope: 26,
+  'owner-create': 27,
+  'owner-set': 28,
+  'owner-remove': 29,
+  'owner-claim': 30,
+  'owner-settle': 31
 } as const
+
+const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle'] as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
 const STAMP_LIMIT = 2 ** 48
@@ -227,6 +249,7 @@ export type DecodedPinChange =
 type DecodedKind =
   | SeriesWrite
   | NameOperation
+  | OwnerOperation
   | DecodedPinChange
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
@@ -268,7 +291,7 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
     writer.varint(stamp.sequence)
     writer.varint(stamp.answeredThrough)
   }
-  if ('scope' in operation && operation.scope !== undefined) writeScope(writer.u8(KIND.withScope), operation.scope)
+  if ('scope' in operation && operation.scope !== undefined) writeScope(writer, operation.scope)
   if ('removal' in operation && operation.removal !== undefined) {
     writer.u8(KIND.withRemoval)
     writeRemoval(writer, operation.removal)
@@ -330,6 +353,12 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
       return writer.u8(KIND.nameRemove).string(operation.id)
     case 'session-open':
       return writer.u8(KIND.sessionOpen)
+    case 'owner-create':
+    case 'owner-set':
+    case 'owner-remove':
+    case 'owner-claim':
+    case 'owner-settle':
+      return writeOwnerOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }
 
@@ -380,17 +409,22 @@ const REMOVING_KINDS: readonly number[] = [
   KIND.unpinUnchanged,
   KIND.batch,
   KIND.batchUntil,
-  KIND.seriesWrite
+  KIND.seriesWrite,
+  KIND['owner-claim'],
+  KIND['owner-settle']
 ]
 
 const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING_KINDS]
 
-function writeScope(writer: ByteWriter, { holder, replaces = holder, reference = '' }: ClaimScope): void {
+function writeScope(writer: ByteWriter, { holder, replaces = holder, reference = '', bytes }: ClaimScope): void {
+  if (bytes === undefined) writer.u8(KIND.withScope)
+  else writer.u8(KIND.withMeasuredScope).varint(bytes)
   for (const text of [holder, replaces, reference]) writer.string(text)
 }
 
 function readScope(reader: ByteReader): ClaimScope {
   const [holder, replaces, reference] = [readHolder(reader), readHolder(reader), reader.string()]
+  if (ownerOf(holder) !== ownerOf(replaces)) throw new MalformedError(`${holder} cannot take over from ${replaces}`)
   const root = idIn(holder, 'root')
   try {
     if (root !== undefined) cidToBytes(root)
@@ -410,10 +444,12 @@ function decodeInSession(reader: ByteReader): DecodedOperation {
 
 function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
   switch (kind) {
-    case KIND.withScope: {
-      const scope = readScope(reader)
+    case KIND.withScope:
+    case KIND.withMeasuredScope: {
+      const scope = { ...(kind === KIND.withMeasuredScope && { bytes: reader.varint() }), ...readScope(reader) }
       const inner = reader.u8()
-      if (!SCOPED_KINDS.includes(inner)) throw new MalformedError(`a command of kind ${inner} changes no claims`)
+      if (!SCOPED_KINDS.includes(inner) && !(inner === KIND.purge && isOfOwner(scope)))
+        throw new MalformedError(`a command of kind ${inner} changes no claims`)
       return { ...decodeKind(inner, reader), scope }
     }
     case KIND.withRemoval: {
@@ -481,8 +517,11 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       return ended(reader, { kind: 'name-remove', id: reader.string() })
     case KIND.sessionOpen:
       return ended(reader, { kind: 'session-open' })
-    default:
+    default: {
+      const ofOwner = OWNER_KINDS.find((name) => KIND[name] === kind)
+      if (ofOwner !== undefined) return ended(reader, readOwnerOperation(ofOwner, reader))
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
+    }
   }
 }
 
@@ -524,5 +563,6 @@ export function checkCommand(payload: Uint8Array): void {
   const changes = operation.kind === 'batch' ? operation.changes : [operation]
   for (const change of changes) if (change.kind === 'pin') checkPin(change.pin)
   if (operation.kind === 'series-write' && operation.pin !== undefined) checkPin(operation.pin)
+  if ('owner' in operation) for (const { pin } of claimsIn(operation)) checkPin(pin)
   if (operation.kind === 'reallocate') checkAllocations(operation.to)
 }

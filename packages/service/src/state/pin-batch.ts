@@ -27,7 +27,8 @@ import {
   TOKEN_PREFIX,
   type Totals
 } from './state-store.ts'
-import { encodeName, type NameOperation, nextName, type StoredNames, withoutKey } from './stored-name.ts'
+import { encodeName, type NameOperation, nextName, ownerIn, type StoredNames, withoutKey } from './stored-name.ts'
+import type { StoredOwner } from './stored-owner.ts'
 import { addToken, spendUpload, type TokenTable } from './token-table.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -62,16 +63,18 @@ export class PinBatch {
     tokens: TokenTable,
     sessions: SessionTable,
     names: StoredNames = new Map(),
-    series: ReadonlyMap<string, Series> = new Map()
+    series: ReadonlyMap<string, Series> = new Map(),
+    owners: ReadonlyMap<string, StoredOwner> = new Map()
   ) {
     const access: BatchAccess = {
       get: (key) => this.#values.get(key),
       set: (key, value) => this.#set(key, value),
       chain: (index, outcome, effect) => this.#chain(index, outcome, effect),
       names: () => this.names,
-      changeName: (index, operation) => this.#changeName(index, operation)
+      changeName: (index, operation) => this.#changeName(index, operation),
+      endTokensOf: (owner) => this.#endTokensOf(owner)
     }
-    this.pins = new PinWrites(access, pinCount, series)
+    this.pins = new PinWrites(access, pinCount, series, owners)
     this.digest = digest
     this.peers = peers
     this.tokens = tokens
@@ -84,8 +87,6 @@ export class PinBatch {
     const keys = new Set<string>()
     for (const operation of operations) {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
-      if ((operation.kind === 'token-create' || operation.kind === 'token-restore') && operation.record.owner)
-        keys.add(`/o/${operation.record.owner}`)
       this.pins.addKeys(operation, keys)
     }
     const list = [...keys]
@@ -126,7 +127,7 @@ export class PinBatch {
     return { result: this.#failed(index, refusal(code, message)) }
   }
 
-  #done(index: number, result: Extract<SessionResult, { ok: true }>, effect: Uint8Array): Performed {
+  #done(index: number, result: Extract<SessionResult, { kind: keyof typeof OUTCOME }>, effect: Uint8Array): Performed {
     this.#chain(index, OUTCOME[result.kind], effect)
     return { result }
   }
@@ -152,6 +153,12 @@ export class PinBatch {
       case 'batch':
       case 'series-write':
         return this.pins.perform(index, operation)
+      case 'owner-create':
+      case 'owner-set':
+      case 'owner-remove':
+      case 'owner-claim':
+      case 'owner-settle':
+        return this.pins.owners.perform({ index, removal: operation.removal }, operation)
       case 'peer-record':
       case 'client-join':
       case 'peer-admit':
@@ -218,7 +225,7 @@ export class PinBatch {
   }
 
   #createToken(index: number, record: StoredToken): Performed {
-    if (record.owner !== undefined && this.#values.get(`/o/${record.owner}`) === undefined)
+    if (record.owner !== undefined && this.pins.owners.get(record.owner) === undefined)
       return this.#refused(index, 'TOKEN_WITHOUT_OWNER', `there is no owner ${JSON.stringify(record.owner)}`)
     return this.#setTokens(index, addToken(this.tokens, record), encodeTokenRecord(record))
   }
@@ -230,7 +237,7 @@ export class PinBatch {
   }
 
   /** For an owner that is removed. No backup brings its tokens back for a later owner of the same name. */
-  endTokensOf(owner: string): void {
+  #endTokensOf(owner: string): void {
     for (const { id, upload } of [...this.tokens.group('limited', owner), ...this.tokens.group('uploads', owner)]) {
       this.tokens = this.tokens.without(id)
       if (upload === undefined) this.#set(REVOKED_PREFIX + id, Buffer.from(id))
@@ -259,6 +266,9 @@ export class PinBatch {
     const next = nextName(this.names, operation, index)
     if ('code' in next) return this.#refused(index, next.code, next.message)
     const { id, name } = next
+    const owner = ownerIn(name?.label ?? '')
+    if (owner !== undefined && name?.label !== this.names.get(id)?.label && this.pins.owners.get(owner) === undefined)
+      return this.#refused(index, 'OWNER_NOT_FOUND', `there is no owner ${JSON.stringify(owner)}`)
     const names = new Map(this.names)
     if (name === undefined) names.delete(id)
     else names.set(id, name)
@@ -276,6 +286,7 @@ export class PinBatch {
 
   *writes(): Generator<StoreWrite> {
     for (const key of this.#touched) yield { key, value: this.#values.get(key) }
+    yield* this.pins.owners.writes()
     for (const peerId of this.#touchedPeers) {
       const record = this.peers.get(peerId)
       yield { key: PEER_PREFIX + peerId, value: record === undefined ? undefined : encodePeerRecord(record) }

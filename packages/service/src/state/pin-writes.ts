@@ -6,12 +6,29 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
-import type { Holder, PinsetChange, Removal } from '../ports.ts'
-import { type ClaimedPin, claimOf, derivePin, handedOver, idIn, OPERATORS, withClaim, withoutClaim } from './claims.ts'
+import type { Claim, Holder, PinsetChange, Removal } from '../ports.ts'
+import {
+  type ClaimedPin,
+  claimOf,
+  derivePin,
+  handedOver,
+  idIn,
+  isOfOwner,
+  OPERATORS,
+  ownerOf,
+  withClaim,
+  withOnly,
+  withOwnersClaims,
+  withoutClaim,
+  withoutOwners
+} from './claims.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, DecodedOperation, OpErrorCode } from './ops.ts'
-import { cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
+import { ownedKey } from './owned-content.ts'
+import { claimsIn } from './owner-ops.ts'
+import { OwnerWrites, type SharedChange } from './owner-writes.ts'
+import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import { decodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
 import {
   cidsOf,
@@ -26,14 +43,17 @@ import {
   withoutPin
 } from './series.ts'
 import { PIN_PREFIX, SERIES_PREFIX, TRASH_PREFIX } from './state-store.ts'
-import { decodeClaims, encodeClaims, hasClaims, isMarked, recordIn } from './stored-claims.ts'
+import { decodeClaims, encodeClaims, hasClaims, isMarked, recordIn, recordWithoutOwners } from './stored-claims.ts'
 import type { NameOperation, StoredNames } from './stored-name.ts'
+import type { StoredOwner } from './stored-owner.ts'
 
 export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
 export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
 
 /** Limit of a stored pin, so that its record fits into a snapshot. The operators' claim is never refused, and adds less than this. */
 const MAX_STORED_BYTES = 768 * 1024
+/** The claims of owners stop earlier, so that they cannot take the room of versions and mirrors. */
+const MAX_SHARED_BYTES = 640 * 1024
 const NOTHING = new Uint8Array(0)
 
 type Command<Kind> = Extract<DecodedOperation, { kind: Kind }>
@@ -49,6 +69,7 @@ export interface BatchAccess {
   chain(index: number, outcome: number, effect?: Uint8Array): void
   names(): StoredNames
   changeName(index: number, operation: NameOperation): Performed
+  endTokensOf(owner: string): void
 }
 
 /** The command that is being applied. */
@@ -68,16 +89,28 @@ export class PinWrites {
   pinCount: number
   series: ReadonlyMap<string, Series>
   readonly changes: { readonly change: PinsetChange; readonly index: number }[] = []
+  readonly owners: OwnerWrites
   readonly #batch: BatchAccess
 
-  constructor(batch: BatchAccess, pinCount: number, series: ReadonlyMap<string, Series>) {
+  constructor(
+    batch: BatchAccess,
+    pinCount: number,
+    series: ReadonlyMap<string, Series>,
+    owners: ReadonlyMap<string, StoredOwner>
+  ) {
     this.#batch = batch
+    this.owners = new OwnerWrites(batch, owners, (...change) => this.#share(...change))
     this.pinCount = pinCount
     this.series = series
   }
 
   /** Adds the keys that a command may read. If an earlier command of the batch gives a series more content, that command has added it. */
   addKeys(operation: DecodedOperation, keys: Set<string>): void {
+    const owner = 'owner' in operation ? operation.owner : operation.scope && ownerOf(operation.scope.holder)
+    if (owner !== undefined) {
+      for (const cid of this.#cidsIn(operation)) keys.add(ownedKey(owner, cid)).add(pinKey(cidToBytes(cid)))
+      return
+    }
     if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) keys.add(trashKey(cidBytes))
     if (operation.kind === 'series-write') {
       const { series, pin } = operation
@@ -94,8 +127,19 @@ export class PinWrites {
     }
   }
 
+  #cidsIn(operation: DecodedOperation): readonly CidString[] {
+    if ('owner' in operation) return claimsIn(operation).flatMap(({ pin, replaces }) => [pin.cid, replaces ?? pin.cid])
+    if (operation.kind === 'purge') return operation.entries.map(({ cidBytes }) => cidFromBytes(cidBytes))
+    if (operation.kind === 'batch') return operation.changes.flatMap((change) => this.#cidsIn(change))
+    if (operation.kind !== 'series-write') return 'cid' in operation ? [operation.cid] : []
+    const { series, pin } = operation
+    return [this.series.get(series.id) ?? series, series].flatMap(listedBy).concat(pin?.cid ?? [])
+  }
+
   perform(index: number, command: PinCommand): Performed {
     const step = { index, removal: command.removal, scope: command.scope }
+    const owner = command.scope && ownerOf(command.scope.holder)
+    if (owner !== undefined) return this.#performFor(owner, step, command.scope!, command)
     switch (command.kind) {
       case 'pin':
         return this.#claim(step, command)
@@ -120,11 +164,70 @@ export class PinWrites {
     }
   }
 
+  /** A command with the holder of an owner. Its pins have a command of their own, because each has a size and a result. */
+  #performFor(owner: string, step: Step, scope: ClaimScope, command: PinCommand): Performed {
+    const { holder } = scope
+    if (command.kind === 'unpin') return this.owners.unpin(step, owner, holder, command.cid)
+    if (command.kind === 'unpin-unchanged')
+      return this.owners.unpin(step, owner, holder, command.cid, decodePin(command.record).pin)
+    if (command.kind === 'series-write' && holder === holderOf(command.series))
+      return this.#writeOwnedSeries(owner, step, scope, command)
+    if (command.kind === 'purge') this.owners.purge(step, owner, command.entries)
+    else if (command.kind === 'batch' && command.changes.every((change) => change.kind === 'unpin'))
+      for (const { cid } of command.changes) this.owners.unpin(step, owner, holder, cid)
+    else return this.#failed(step, 'INVALID_CLAIM', `${holder} cannot make a claim with the command ${command.kind}`)
+    return this.#ended(step)
+  }
+
+  /** As `#writeSeries` and `#retireClaims`, but the owner's own pin takes a claim over, and a protection keeps none. */
+  #writeOwnedSeries(owner: string, step: Step, scope: ClaimScope, { series, pin, name }: SeriesWrite): Performed {
+    const { holder, bytes, replaces: takesOver } = scope
+    const before = this.series.get(series.id)
+    if ((before?.revision ?? 0) !== series.revision)
+      return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
+    // Before the name changes, so that it does not point to content that is refused.
+    const planned = pin && this.owners.planClaim(step, owner, holder, { pin, bytes }, { takesOver })
+    if (planned !== undefined && 'code' in planned) return this.#failed(step, planned.code, planned.message)
+    const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
+    if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
+    planned?.write()
+    const needed = cidsOf(series)
+    const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))].filter(
+      (cid) => !needed.includes(cid) && this.owners.has(owner, holder, cid)
+    )
+    const retired = unneeded.filter((cid) => series.retired.includes(cid) && isNamed(this.#batch.names(), cid, series))
+    this.#setSeries(step, { ...series, retired })
+    for (const cid of unneeded) {
+      if (!series.retired.includes(cid)) this.owners.handOver(step, owner, holder, cid)
+      else if (!retired.includes(cid)) this.owners.unpin(step, owner, holder, cid)
+    }
+    return this.#ended(step)
+  }
+
+  /** Repeats the changes of an owner's claims in the pin of the cluster. */
+  #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Holder[]): SharedChange {
+    const step = { index, removal: undefined, scope: { holder: OPERATORS } } as const
+    const cidBytes = cidToBytes(cid)
+    const before = this.#read(step, cidBytes)
+    if (added.length + ended.length === 0)
+      return { before: before?.pin, after: before?.pin, isTooLarge: false, write: () => {} }
+    const after = withOwnersClaims(before, added, ended)
+    const value = after && encodeClaims(after)
+    const write = (): void => {
+      if (after !== undefined) this.#store(step, cidBytes, value!, changeOf(after, before))
+      else if (before !== undefined) this.#delete(step, before)
+      this.#leaveSeries(step, cid, (holder) => ended.includes(holder))
+    }
+    const isTooLarge = (value?.length ?? 0) > Math.max(MAX_SHARED_BYTES, before?.value.length ?? 0)
+    return { before: before?.pin, after: after?.pin, isTooLarge, write }
+  }
+
   #many(step: Step, { changes, untilMs }: Command<'batch'>): Performed {
     let refused: Performed | undefined
     for (const change of changes) {
       const value = untilMs === undefined ? undefined : this.#batch.get(pinKey(change.cidBytes))
-      if (value !== undefined && decodePin(recordIn(value)).pin.timestampMs > untilMs!) continue
+      const record = value && recordWithoutOwners(value)
+      if (record !== undefined && decodePin(record).pin.timestampMs > untilMs!) continue
       if (change.kind === 'unpin') this.#unpin(step, change)
       else {
         const performed = this.#claim(step, change)
@@ -150,7 +253,7 @@ export class PinWrites {
     return this.#store(step, cidBytes, value, changeOf(after, before))
   }
 
-  /** An `unpin` of the operators ends the claims of all holders, unless a root is among them. Any other command ends one claim. */
+  /** An `unpin` of the operators ends the claims of all holders but owners, unless a root is among them. Any other command ends one claim. */
   #unpin(step: Step, command: Command<'unpin' | 'unpin-unchanged'>): Performed {
     const { holder = OPERATORS, reference } = step.scope ?? {}
     const failed = (code: OpErrorCode, why: string): Performed =>
@@ -159,6 +262,14 @@ export class PinWrites {
     const isTotal = command.kind === 'unpin' && holder === OPERATORS
     const own = isTotal ? before?.pin : claimOf(before, holder)
     if (before === undefined || own === undefined) return failed('PIN_NOT_FOUND', 'it is not part of the pinset')
+    if (before.claims.every(isOfOwner)) {
+      const owners = [...new Set(before.claims.map((claim) => ownerOf(claim.holder)))]
+      const more = owners.length > 1 ? `, and ${owners.length - 1} more` : ''
+      return failed(
+        'PIN_NEEDED',
+        `only owners have it (${owners[0]}${more}). Use quorate-ctl --owner ${owners[0]} pin rm`
+      )
+    }
     if (command.kind === 'unpin-unchanged') {
       const record = usesClaims(step, before) ? encodePin(own) : before.value
       if (Buffer.compare(record, command.record) !== 0) return failed('PIN_CHANGED', 'it has changed')
@@ -174,29 +285,36 @@ export class PinWrites {
     return this.#release(step, before, isTotal ? undefined : holder)
   }
 
-  /** @param holder - undefined for all */
+  /** @param holder - undefined for all but owners */
   #release(step: Step, before: Stored, holder: Holder | undefined): Performed {
     const { index, removal } = step
-    const { pin, cidBytes } = before
-    const record = recordIn(before.value)
-    const after = holder && withoutClaim(before, holder)
-    if (removal !== undefined && !keepsAllOf(after?.pin, pin)) {
+    const { cidBytes } = before
+    const after = holder === undefined ? withOnly(before, isOfOwner) : withoutClaim(before, holder)
+    // The trash does not rely on the claims of owners, because they may end without it.
+    const { pin } = withoutOwners(before) ?? before
+    const record = pin === before.pin ? recordIn(before.value) : encodePin(pin)
+    if (removal !== undefined && !keepsAllOf(withoutOwners(after)?.pin, pin)) {
       const entry = nextEntry(removal, pin, record, this.#batch.get(trashKey(cidBytes)))
       this.#batch.set(trashKey(cidBytes), entry)
       this.#batch.chain(index, OUTCOME.trashed, entry)
     }
-    if (after !== undefined) this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
-    else {
-      this.pinCount--
-      this.#batch.set(pinKey(cidBytes), undefined)
-      this.changes.push({ change: { type: 'unpin', cid: pin.cid, pin }, index })
-    }
-    for (const series of seriesWith(this.series, pin.cid)) {
-      const hasEnded = after === undefined || holderOf(series) === holder
-      if (hasEnded && cidsOf(series).includes(pin.cid)) this.#setSeries(step, withoutPin(series, pin.cid))
-    }
+    if (after === undefined) this.#delete(step, before)
+    else this.#store(step, cidBytes, encodeClaims(after), changeOf(after, before))
+    const isTotal = after === undefined || holder === undefined
+    this.#leaveSeries(step, pin.cid, (other) => (isTotal ? !isOfOwner({ holder: other }) : other === holder))
     this.#batch.chain(index, OUTCOME.unpin, record)
     return { result: { ok: true, kind: 'unpin', pin }, record }
+  }
+
+  #delete({ index }: Step, { pin, cidBytes }: Stored): void {
+    this.pinCount--
+    this.#batch.set(pinKey(cidBytes), undefined)
+    this.changes.push({ change: { type: 'unpin', cid: pin.cid, pin }, index })
+  }
+
+  #leaveSeries(step: Step, cid: CidString, hasEnded: (holder: Holder) => boolean): void {
+    for (const series of seriesWith(this.series, cid))
+      if (hasEnded(holderOf(series)) && cidsOf(series).includes(cid)) this.#setSeries(step, withoutPin(series, cid))
   }
 
   /** Changes what belongs to the pin, and no claim. */
@@ -213,6 +331,8 @@ export class PinWrites {
   }
 
   #writeSeries(step: Step, { series, pin, name }: SeriesWrite): Performed {
+    if (isOfOwner({ holder: holderOf(series) }))
+      return this.#failed(step, 'INVALID_CLAIM', `${series.id} belongs to an owner, and the command does not`)
     const before = this.series.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)

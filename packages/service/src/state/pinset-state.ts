@@ -24,6 +24,8 @@ import { SnapshotUnreadableError } from './errors.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { type LevelSnapshot, scan, scanPages } from './level-store.ts'
 import { decodeOperation, type OpResult } from './ops.ts'
+import { decodeOwned, isPending, type OwnedContent, ownedKey, pendingKey } from './owned-content.ts'
+import { OwnersState } from './owners-state.ts'
 import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { PinBatch } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
@@ -35,6 +37,8 @@ import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } f
 import {
   NAME_PREFIX,
   type OnDamagedTable,
+  OWNED_PREFIX,
+  OWNER_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
   REVOKED_PREFIX,
@@ -45,8 +49,9 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
-import { decodeClaims, hasClaims, recordIn } from './stored-claims.ts'
+import { decodeClaims, hasClaims, recordIn, recordWithoutOwners } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
+import { decodeOwner } from './stored-owner.ts'
 import { TokenTable } from './token-table.ts'
 
 /** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
@@ -67,11 +72,20 @@ export interface PinAndEntry {
   readonly entry: TrashEntry | undefined
 }
 
+/** The pinset and the claims of owners at one moment. */
+export interface StateView extends PinsetView {
+  /** As `pages`, with the pins as they would be without owners. A page may be empty. */
+  pagesWithoutOwners(options?: AbortOptions): AsyncIterable<readonly PinRecord[]>
+  /** What all owners have, owner by owner. */
+  ownedPages(options?: AbortOptions): AsyncIterable<readonly OwnedContent[]>
+}
+
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
   /** The stored pins with their keys, in the order of `list`. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
-  view(): Promise<PinsetView>
+  view(): Promise<StateView>
+  readonly owners: Omit<OwnersState, 'load' | 'publish'>
   claims(cid: CidString): Promise<ClaimedPin | undefined>
   /** The same as `list`, with the claims. */
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
@@ -155,6 +169,7 @@ async function openGeneration({
 class LevelPinsetState implements PinsetState {
   readonly discarded: boolean
   readonly peerRecords: PeerRecords = { list: () => this.#listPeers(), get: (peer) => this.#peers.get(peer) }
+  readonly owners = new OwnersState(() => this.#store)
   readonly #folder: string
   readonly #onChange: PinsetListener
   #store: StateStore
@@ -212,7 +227,7 @@ class LevelPinsetState implements PinsetState {
     for (const listener of this.#nameListeners) listener()
   }
 
-  /** Loads the peer records, tokens, names and sessions into memory. */
+  /** Loads the peer records, tokens, names, owners and sessions into memory. */
   async load(): Promise<void> {
     const peers = new Map<PeerIdString, PeerRecord>()
     for await (const [, value] of scan(this.#store.store, PEER_PREFIX)) {
@@ -230,6 +245,7 @@ class LevelPinsetState implements PinsetState {
     const series = await Array.fromAsync(scan(this.#store.store, SERIES_PREFIX), ([, value]) => decodeSeries(value))
     this.#series = new Map(series.map((one) => [one.id, one]))
     this.#setNames(names)
+    await this.owners.load()
     this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))
   }
 
@@ -277,13 +293,25 @@ class LevelPinsetState implements PinsetState {
     for await (const page of this.#pages({ ...options, ...afterKey(after) })) yield page.map(toRecord)
   }
 
-  async view(): Promise<PinsetView> {
+  async view(): Promise<StateView> {
     const { store, snapshot, totals, close } = await this.#view()
     return {
       index: totals.appliedIndex,
       pages: async function* ({ after, ...options } = {}) {
         const range = { ...options, ...afterKey(after), snapshot }
         for await (const page of scanPages(store.store, PIN_PREFIX, range)) yield page.map(toRecord)
+      },
+      pagesWithoutOwners: async function* (options = {}) {
+        for await (const page of scanPages(store.store, PIN_PREFIX, { ...options, snapshot })) {
+          yield page.flatMap(([key, stored]) => {
+            const record = recordWithoutOwners(stored)
+            return record === undefined ? [] : { id: key.slice(PIN_PREFIX.length), record }
+          })
+        }
+      },
+      ownedPages: async function* (options = {}) {
+        for await (const page of scanPages(store.store, OWNED_PREFIX, { ...options, snapshot }))
+          yield page.map(([, value]) => decodeOwned(value))
       },
       close
     }
@@ -370,7 +398,15 @@ class LevelPinsetState implements PinsetState {
       throw new Error(`cannot apply ${first} to ${throughIndex}: the state is at index ${appliedIndex}`)
     }
     const operations = commands.map((command) => decodeOperation(command.payload))
-    const batch = new PinBatch(store.totals, this.#peers, this.#tokens, this.#sessions, this.#names, this.#series)
+    const batch = new PinBatch(
+      store.totals,
+      this.#peers,
+      this.#tokens,
+      this.#sessions,
+      this.#names,
+      this.#series,
+      this.owners.all
+    )
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
     const { pins, digest } = batch
@@ -380,6 +416,7 @@ class LevelPinsetState implements PinsetState {
     this.#series = pins.series
     this.#setNames(batch.names)
     for (const { change, index } of pins.changes) this.#onChange(change, index)
+    this.owners.publish(pins.owners)
     return results
   }
 
@@ -480,6 +517,8 @@ async function* records(store: StateStore, snapshot: LevelSnapshot, signal: Abor
     yield { kind: 'revoked', value }
   for await (const [, value] of scan(store.store, NAME_PREFIX, { snapshot, signal })) yield { kind: 'name', value }
   for await (const [, value] of scan(store.store, SERIES_PREFIX, { snapshot, signal })) yield { kind: 'series', value }
+  for await (const [, value] of scan(store.store, OWNER_PREFIX, { snapshot, signal })) yield { kind: 'owner', value }
+  for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
 }
 
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
@@ -550,6 +589,15 @@ class Filling {
       case 'series':
         this.#write(SERIES_PREFIX + decodeSeries(record.value).id, record.value)
         break
+      case 'owner':
+        this.#write(OWNER_PREFIX + decodeOwner(record.value).name, record.value)
+        break
+      case 'owned': {
+        const content = decodeOwned(record.value)
+        this.#write(ownedKey(content.owner, content.cid), record.value)
+        if (isPending(content)) this.#write(pendingKey(content.owner, content.cid), new Uint8Array(0))
+        break
+      }
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
         break

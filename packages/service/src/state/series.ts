@@ -116,7 +116,7 @@ export const isEmpty = (series: Series): boolean => listedBy(series).length === 
 export function holderOf({ id }: Pick<Series, 'id'>): Holder {
   const owner = ownerIn(id)
   const holder = `series:${hash('sha256', id).slice(0, 32)}` as const
-  return owner === undefined ? holder : (`owner:${owner}/${holder}` as Holder)
+  return owner === undefined ? holder : `owner:${owner}/${holder}`
 }
 
 const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString, readonly Series[]>>()

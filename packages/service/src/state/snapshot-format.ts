@@ -5,7 +5,7 @@
  *   magic `QSNP`, version byte, varint index, varint digest
  *   records: kind byte, length-prefixed bytes. First the pins by the bytes of their CIDs, then the peer records by peer ID, then the
  *   session records by key: length-prefixed key, value. Then the access tokens by ID, the entries of the trash by CID,
- *   the IDs of revoked tokens, the IPNS names by ID, and the series by ID
+ *   the IDs of revoked tokens, the IPNS names by ID, the series by ID, the owners by name, and their claims by owner and CID
  *   kind 0, varint number of pins, of peer records, and of session records; of each further kind, if there are any
  *
  * The snapshot of a state at an index has the same bytes on every peer. A chunk may end in the middle of a record. Raft's manifest has the
@@ -22,8 +22,34 @@ const MAGIC = Buffer.from('QSNP')
 const SNAPSHOT_VERSION = storeFormats.snapshots.version
 /** The same layout, but the digest cannot be used (`consensus/digest-reset.ts`). */
 const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
-const RECORD = { end: 0, pin: 1, peer: 2, session: 3, token: 4, removed: 5, revoked: 6, name: 7, series: 8 } as const
-const RECORD_NAMES = [undefined, 'pin', 'peer', 'session', 'token', 'removed', 'revoked', 'name', 'series'] as const
+const RECORD = {
+  end: 0,
+  pin: 1,
+  peer: 2,
+  session: 3,
+  token: 4,
+  removed: 5,
+  revoked: 6,
+  name: 7,
+  series: 8,
+  owner: 9,
+  owned: 10
+} as const
+const RECORD_NAMES = [
+  undefined,
+  'pin',
+  'peer',
+  'session',
+  'token',
+  'removed',
+  'revoked',
+  'name',
+  'series',
+  'owner',
+  'owned'
+] as const
+/** Their counts are written only if there are any. */
+const FURTHER_KINDS = ['token', 'removed', 'revoked', 'name', 'series', 'owner', 'owned'] as const
 
 /** Half of what Raft's store accepts, so that a record of the maximum size still fits into the buffer. */
 const CHUNK_BYTES = 512 * 1024
@@ -37,7 +63,7 @@ const MAX_RECORD_BYTES = 2 * 1024 * 1024
 const RECORDS_PER_TURN = 256
 
 export type StoredRecord =
-  | { readonly kind: 'pin' | 'peer' | 'token' | 'removed' | 'revoked' | 'name' | 'series'; readonly value: Uint8Array }
+  | { readonly kind: 'pin' | 'peer' | (typeof FURTHER_KINDS)[number]; readonly value: Uint8Array }
   | { readonly kind: 'session'; readonly key: string; readonly value: Uint8Array }
 
 export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number | undefined }
@@ -52,7 +78,18 @@ export async function* writeSnapshot(
   writer.u8(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
   writer.varint(digest ?? 0)
-  const counts = { pin: 0, peer: 0, session: 0, token: 0, removed: 0, revoked: 0, name: 0, series: 0 }
+  const counts = {
+    pin: 0,
+    peer: 0,
+    session: 0,
+    token: 0,
+    removed: 0,
+    revoked: 0,
+    name: 0,
+    series: 0,
+    owner: 0,
+    owned: 0
+  }
   for await (const record of records) {
     counts[record.kind]++
     writer.u8(RECORD[record.kind])
@@ -66,8 +103,7 @@ export async function* writeSnapshot(
   writer.varint(counts.pin)
   writer.varint(counts.peer)
   writer.varint(counts.session)
-  for (const count of [counts.token, counts.removed, counts.revoked, counts.name, counts.series])
-    if (count > 0) writer.varint(count)
+  for (const count of FURTHER_KINDS.map((kind) => counts[kind])) if (count > 0) writer.varint(count)
   yield* cut(writer.finish())
 }
 
@@ -125,7 +161,18 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   const digest = version === VERSION_WITHOUT_DIGEST ? undefined : written
   if (digest !== undefined && digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
   yield { kind: 'digest', digest }
-  const counts = { pin: 0, peer: 0, session: 0, token: 0, removed: 0, revoked: 0, name: 0, series: 0 }
+  const counts = {
+    pin: 0,
+    peer: 0,
+    session: 0,
+    token: 0,
+    removed: 0,
+    revoked: 0,
+    name: 0,
+    series: 0,
+    owner: 0,
+    owned: 0
+  }
   for (let read = 1; ; read++) {
     if (read % RECORDS_PER_TURN === 0) await turn()
     const [kind] = await source.take(1)
@@ -142,7 +189,7 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   }
   const announced = [await source.varint(), await source.varint(), await source.varint()]
   const held = [counts.pin, counts.peer, counts.session]
-  for (const count of [counts.token, counts.removed, counts.revoked, counts.name, counts.series]) {
+  for (const count of FURTHER_KINDS.map((kind) => counts[kind])) {
     if (count === 0) continue
     announced.push(await source.varint())
     held.push(count)

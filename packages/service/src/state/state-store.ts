@@ -2,9 +2,12 @@
  * One LevelDB database of the state. This file defines its keys and totals, and checks when it opens a database that no batch is missing.
  * `pinset-state.ts` uses one database, and a second one during a restore.
  *
+ *   /c/<owner>/<hex of the CID>    all that an owner has of a CID (`owned-content.ts`)
  *   /f/<id>                        the versions of a name, or a follow (`series.ts`)
  *   /n/<id of the key>             an IPNS name with its private key (`stored-name.ts`)
+ *   /o/<name>                      an owner, with its limits and usage (`stored-owner.ts`)
  *   /p/<hex of the CID>            a pin with its claims (`stored-claims.ts`). Hex keeps the order of the bytes
+ *   /q/<owner>/<hex of the CID>    no value: that pin of the owner is pending
  *   /r/<peer id>                   a peer record
  *   /s/<session>[/<page>]          a session of a writer and its results (`SessionTable` of `@quorate/raft`)
  *   /t/<token id>                  an access token (`access-token.ts`)
@@ -36,9 +39,12 @@ import {
 } from './level-store.ts'
 import { DamagedTableError, openVerifiedStore } from './level-tables.ts'
 
+export const OWNED_PREFIX = '/c/'
 export const SERIES_PREFIX = '/f/'
 export const NAME_PREFIX = '/n/'
+export const OWNER_PREFIX = '/o/'
 export const PIN_PREFIX = '/p/'
+export const PENDING_PREFIX = '/q/'
 export const PEER_PREFIX = '/r/'
 export const SESSION_PREFIX = '/s/'
 export const TOKEN_PREFIX = '/t/'

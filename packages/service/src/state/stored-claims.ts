@@ -3,6 +3,8 @@
  *
  *   the byte 2, the record of the derived pin, the number of claims, and for each the holder and its record. That is empty if it equals the first record
  *
+ * The record of an owner's claim has only the copies, the depth and the times, because thousands of owners may have the same CID.
+ *
  * Only groups of feature level 8 write this form. It leaves the state only in snapshots, because clients of earlier releases cannot read it.
  *
  * Earlier levels stored every pin as its record. The claims of such a pin follow from the series and its marks when it is read, so no migration is
@@ -12,10 +14,22 @@
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { Claim, Holder } from '../ports.ts'
-import { type ClaimedPin, derivePin, isHolder, mirrorHolder, OPERATORS, sharing, UPLOAD } from './claims.ts'
+import {
+  bare,
+  type ClaimedPin,
+  derivePin,
+  isHolder,
+  isOfOwner,
+  mirrorHolder,
+  OPERATORS,
+  sharing,
+  UPLOAD,
+  withoutOwners
+} from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
 import { decodePin, encodePin } from './pin-codec.ts'
 import { cidsOf, holderOf, type Series, seriesWith } from './series.ts'
+import { ownerIn } from './stored-name.ts'
 
 const WITH_CLAIMS = 2
 const SAME = new Uint8Array(0)
@@ -42,9 +56,35 @@ export function encodeClaims({ pin, claims }: ClaimedPin): Uint8Array {
   writer.varint(claims.length)
   for (const claim of claims) {
     writer.string(claim.holder)
-    writer.bytes(claims.length === 1 ? SAME : encodePin({ ...claim.pin, allocations: [] }))
+    if (claims.length === 1) writer.bytes(SAME)
+    else writer.bytes(isOfOwner(claim) ? encodeBare(claim.pin) : encodePin({ ...claim.pin, allocations: [] }))
   }
   return writer.finish()
+}
+
+function encodeBare(pin: Pin): Uint8Array {
+  const writer = new ByteWriter(32)
+  for (const number of [pin.replicationFactorMin, pin.replicationFactorMax, pin.maxDepth]) writer.varint(number + 1)
+  for (const ms of [pin.expireAtMs ?? 0, pin.timestampMs]) writer.varint(Math.floor(ms / 1000))
+  return writer.finish()
+}
+
+function decodeBare(record: Uint8Array, shared: Pin): Pin {
+  const reader = new ByteReader(record)
+  const [replicationFactorMin, replicationFactorMax] = [reader.varint() - 1, reader.varint() - 1]
+  const maxDepth = reader.varint() - 1
+  const times = { expireAtMs: reader.varint() * 1000 || undefined, timestampMs: reader.varint() * 1000 }
+  reader.end()
+  const mode = maxDepth === 0 ? 'direct' : 'recursive'
+  return { ...bare(shared), replicationFactorMin, replicationFactorMax, maxDepth, mode, ...times }
+}
+
+/** The record of the pin as it would be without owners; undefined if only owners have claims. */
+export function recordWithoutOwners(stored: Uint8Array): Uint8Array | undefined {
+  if (!hasClaims(stored)) return stored
+  const claimed = decodeClaims(stored, new Map())
+  const rest = withoutOwners(claimed)
+  return rest === claimed ? recordIn(stored) : rest && encodePin(rest.pin)
 }
 
 /** @throws {MalformedError} */
@@ -54,7 +94,8 @@ export function decodeClaims(stored: Uint8Array, series: ReadonlyMap<string, Ser
   const { pin } = decodePin(reader.bytes())
   const claims = Array.from({ length: reader.count(2) }, (): Claim => {
     const [holder, record] = [readHolder(reader), reader.bytes()]
-    return { holder, pin: record.length === 0 ? pin : sharing(decodePin(record).pin, pin) }
+    if (record.length === 0) return { holder, pin }
+    return { holder, pin: sharing(isOfOwner({ holder }) ? decodeBare(record, pin) : decodePin(record).pin, pin) }
   })
   reader.end()
   if (claims.length === 0) throw new MalformedError(`the pin of ${pin.cid} has no claim`)
@@ -70,7 +111,8 @@ export function readHolder(reader: ByteReader): Holder {
 
 /** The mark of a series counts only if a series lists the pin, because restored pins have it too. */
 function claimsOfRecord(pin: Pin, all: ReadonlyMap<string, Series>): ClaimedPin {
-  const listing = seriesWith(all, pin.cid)
+  // Owners came after claims, so theirs are always stored.
+  const listing = seriesWith(all, pin.cid).filter(({ id }) => ownerIn(id) === undefined)
   const own: Claim = { holder: markedHolder(pin), pin }
   if (listing.length === 0) return { pin, claims: [own] }
   const claims = listing.map((series, at): Claim => {
@@ -79,8 +121,8 @@ function claimsOfRecord(pin: Pin, all: ReadonlyMap<string, Series>): ClaimedPin 
     if (isManaged(pin) && at === 0) return { holder, pin }
     const isVersion = series.follow === undefined && cidsOf(series).includes(pin.cid)
     const expireAtMs = isManaged(pin) ? pin.expireAtMs : undefined
-    const bare = { ...pin, name: '', metadata: {}, origins: [], expireAtMs }
-    return { holder, pin: isVersion ? { ...bare, mode: 'recursive', maxDepth: -1 } : bare }
+    const unnamed = { ...pin, name: '', metadata: {}, origins: [], expireAtMs }
+    return { holder, pin: isVersion ? { ...unnamed, mode: 'recursive', maxDepth: -1 } : unnamed }
   })
   return { pin, claims: derivePin(isManaged(pin) ? claims : [own, ...claims], pin).claims }
 }

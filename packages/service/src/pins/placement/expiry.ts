@@ -9,7 +9,7 @@ import type { CidString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Claim, PinsetChange, PinsetListener } from '../../ports.ts'
-import { idIn, OPERATORS } from '../../state/claims.ts'
+import { idIn, isOfOwner, OPERATORS } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -153,7 +153,7 @@ export class Expiry extends LoopWorker {
   }
 
   async #reasonToEnd({ holder, pin }: Claim, nowMs: number, needs: Needs | undefined): Promise<string | undefined> {
-    if (pin.protected === true) return undefined
+    if (pin.protected === true && !isOfOwner({ holder })) return undefined
     // Such a shard comes from an import or an earlier release, and may have the expiry and the mark of another root than the one that needs it.
     const isGiven = isPart(pin) && holder === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined

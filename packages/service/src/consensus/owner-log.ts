@@ -1,0 +1,129 @@
+/** Commits the commands of owners (`state/owner-ops.ts`), and turns their results into the errors of the API. A pin is removed with `logUnpin`. */
+
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  ConsensusUnavailableError,
+  checkPin,
+  type OwnerChanges,
+  type OwnerLimits,
+  type Pin
+} from '@quorate/client/api'
+import type { RemovalOptions, TrashEntry } from '../ports.ts'
+import { ownerHolder } from '../state/claims.ts'
+import { batchLimits, type Operation, type OpResult } from '../state/ops.ts'
+import { ownClaim } from '../state/owned-content.ts'
+import { MAX_ERROR_LENGTH, type NewClaim } from '../state/owner-ops.ts'
+import { cidToBytes } from '../state/pin-codec.ts'
+import type { PinsetState } from '../state/pinset-state.ts'
+import { ownerIn } from '../state/stored-name.ts'
+import { errorOfOwner } from './owner-errors.ts'
+import type { RaftConsensus, WriteOptions } from './raft-consensus.ts'
+
+export interface OwnerLogComponents {
+  readonly consensus: Pick<RaftConsensus, 'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal'>
+  readonly state: Pick<PinsetState, 'owners' | 'names'>
+}
+
+/** Each method resolves once this peer can read the change. All throw the `ApiError` `not-ready` below feature level 9, and `owner-not-found`. */
+export class OwnerLog {
+  readonly #parts: OwnerLogComponents
+
+  constructor(components: OwnerLogComponents) {
+    this.#parts = components
+  }
+
+  /** @throws {ApiError} `owner-exists` */
+  async create(owner: string, limits: OwnerLimits, createdMs: number, call: WriteOptions = {}): Promise<void> {
+    await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
+  }
+
+  async set(owner: string, limits: OwnerChanges, call: WriteOptions = {}): Promise<void> {
+    await this.#commit({ kind: 'owner-set', owner, limits }, call)
+  }
+
+  /** First ends the owner's trash and its uploads without a pin, which may be too many for one command. @throws {ApiError} `owner-in-use` */
+  async remove(owner: string, call: WriteOptions = {}): Promise<void> {
+    const { consensus, state } = this.#parts
+    const own = { ...(call.signal && { signal: call.signal }) }
+    await consensus.readBarrier(own)
+    const isIdle = (): boolean =>
+      state.owners.all.get(owner)?.pins === 0 &&
+      !state
+        .names()
+        .values()
+        .some(({ label }) => ownerIn(label) === owner)
+    const holder = ownerHolder(owner, 'upload')
+    for await (const page of state.owners.contentPages(owner, own)) {
+      if (!isIdle()) break
+      await this.purge(
+        owner,
+        page.flatMap(({ removed }) => removed ?? []),
+        own
+      )
+      const uploads = page.filter((content) => ownClaim(content, holder) !== undefined)
+      await consensus.logUnpins(
+        uploads.map(({ cid }) => cid),
+        { ...own, holder }
+      )
+    }
+    await this.#commit({ kind: 'owner-remove', owner }, call)
+  }
+
+  /**
+   * Makes claims with one command, so they must be at most `batchLimits.changes`, and fit into an entry of the log.
+   *
+   * @param call - `isUnlimited`: the quota and `maxPins` are not checked
+   * @returns why each was refused, in their order; undefined for each that is pinned or pending
+   */
+  async claim(
+    owner: string,
+    claims: readonly NewClaim[],
+    { isUnlimited = false, ...call }: WriteOptions & RemovalOptions & { readonly isUnlimited?: boolean } = {}
+  ): Promise<readonly (Error | undefined)[]> {
+    for (const { pin } of claims) checkPin(pin)
+    const removal = this.#parts.consensus.removal({ by: call.by ?? 'replacement' })
+    const result = await this.#commit({ kind: 'owner-claim', owner, claims, isUnlimited, removal }, call)
+    if (!result.ok || result.kind !== 'claims')
+      throw new ConsensusUnavailableError('the pins were committed, but their results are no longer stored')
+    const errors: (Error | undefined)[] = claims.map(() => undefined)
+    for (const refused of result.refusals) errors[refused.at] = errorOfOwner(refused) ?? new Error(refused.message)
+    return errors
+  }
+
+  /**
+   * Makes a pending pin pinned or failed. Does nothing if the owner has changed or removed it.
+   *
+   * @param pin - the pending pin, with the allocations that it is to get
+   */
+  async settle(
+    owner: string,
+    pin: Pin,
+    result: { bytes: number } | { error: string },
+    call: AbortOptions = {}
+  ): Promise<void> {
+    const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
+    const claim = { pin, replaces, bytes: 'bytes' in result ? result.bytes : undefined }
+    const error = 'error' in result ? result.error.slice(0, MAX_ERROR_LENGTH).toWellFormed() : ''
+    const removal = this.#parts.consensus.removal({ by: 'replacement' })
+    await this.#parts.consensus.commit({ kind: 'owner-settle', owner, claim, error, removal }, call)
+  }
+
+  /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */
+  async purge(owner: string, removed: readonly TrashEntry[], call: AbortOptions = {}): Promise<void> {
+    const scope = { holder: ownerHolder(owner, 'trash') }
+    for (let at = 0; at < removed.length; at += batchLimits.changes) {
+      const entries = removed
+        .slice(at, at + batchLimits.changes)
+        .map(({ pin, removedAtMs }) => ({ cidBytes: cidToBytes(pin.cid), removedAtMs }))
+      await this.#commit({ kind: 'purge', entries, scope }, call)
+    }
+  }
+
+  async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {
+    this.#parts.consensus.requireOwners()
+    const { result } = await this.#parts.consensus.commit(operation, call)
+    if (result.ok || result.code === 'RESULT_GONE') return result
+    throw errorOfOwner(result) ?? new ApiError('bad-request', result.message)
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * All that one owner has of one CID, and how the state stores it (decision 0068). Pure functions, which `owner-writes.ts` applies.
+ *
+ * The pin of the CID repeats each of these claims without its name, metadata and origins. So the tracker and repair need not know owners.
+ */
+
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import type { CidString, Pin } from '@quorate/client/api'
+import type { Claim, Holder, OwnedPin, TrashEntry } from '../ports.ts'
+import { merge, ownerHolder, ownerOf } from './claims.ts'
+import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from './pin-codec.ts'
+import { readRemoval, writeRemoval } from './removed-pin.ts'
+import { OWNED_PREFIX, PENDING_PREFIX } from './state-store.ts'
+import { readHolder } from './stored-claims.ts'
+import { readOwnerName, type Usage } from './stored-owner.ts'
+
+/** A pin that is not measured, and so not in the pinset. */
+export interface OwnedRequest {
+  readonly pin: Pin
+  /** Empty while it is pending. */
+  readonly error: string
+  /** The owner's pin that ends when this one is pinned. */
+  readonly replaces?: CidString | undefined
+}
+
+/** `bytes`: the measured size, for a restore. */
+export type OwnedTrashEntry = TrashEntry & { readonly bytes: number }
+
+export interface OwnedContent {
+  readonly owner: string
+  readonly cid: CidString
+  /** Sorted by holder, so the owner's own pin is the first. */
+  readonly claims: readonly Claim[]
+  /** The largest size of any claim since there was none, because peers keep all blocks of a pin that becomes direct. 0 without claims. */
+  readonly bytes: number
+  readonly request?: OwnedRequest | undefined
+  readonly removed?: OwnedTrashEntry | undefined
+}
+
+const RECORD_VERSION = 1
+
+export const ownedKey = (owner: string, cid: CidString): string => `${OWNED_PREFIX}${owner}/${idOfCid(cidToBytes(cid))}`
+export const pendingKey = (owner: string, cid: CidString): string =>
+  `${PENDING_PREFIX}${owner}/${idOfCid(cidToBytes(cid))}`
+
+export const noContent = (owner: string, cid: CidString): OwnedContent => ({ owner, cid, claims: [], bytes: 0 })
+
+export const isPending = ({ request }: OwnedContent): boolean => request?.error === ''
+
+/** Whether it is the claim of a pin, a version or a follow. Those of uploads and of the trash are in no list. */
+export const isListed = ({ holder }: Claim): boolean => !/\/(?:upload|trash)$/.test(holder)
+
+export const ownClaim = ({ claims }: OwnedContent, holder: Holder): Pin | undefined =>
+  claims.find((claim) => claim.holder === holder)?.pin
+
+/** The owner's pin and versions together. */
+export function listedPin({ claims }: OwnedContent): Pin | undefined {
+  const pins = claims.filter(isListed).map(({ pin }) => pin)
+  return pins.length === 0 ? undefined : merge(pins)
+}
+
+/** @param shared - the pin of the cluster, which says where the copies are */
+export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): OwnedPin | undefined {
+  const { request, bytes } = content
+  if (request !== undefined)
+    return { pin: request.pin, state: isPending(content) ? 'pending' : 'failed', bytes: 0, error: request.error }
+  const pin = listedPin(content)
+  if (pin === undefined) return undefined
+  const allocations = (shared?.allocations ?? []).slice(0, Math.max(0, pin.replicationFactorMax))
+  return { pin: { ...pin, allocations }, state: 'pinned', bytes, error: '' }
+}
+
+export function usageOf(content: OwnedContent): Usage {
+  const { owner, claims, bytes, request, removed } = content
+  return {
+    pins: Number(request !== undefined || claims.some(isListed)),
+    bytes,
+    pending: Number(isPending(content)),
+    failed: Number(request !== undefined && !isPending(content)),
+    unpinned: Number(ownClaim(content, ownerHolder(owner, 'upload')) !== undefined),
+    trashed: Number(removed !== undefined)
+  }
+}
+
+/** Adds or replaces the claim of one holder. */
+export function adding(content: OwnedContent, claim: Claim, bytes: number): OwnedContent {
+  const claims = [...content.claims.filter(({ holder }) => holder !== claim.holder), claim]
+  claims.sort((a, b) => (a.holder < b.holder ? -1 : 1))
+  return { ...content, claims, bytes: Math.max(content.bytes, bytes) }
+}
+
+export function ending(content: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
+  const claims = content.claims.filter((claim) => !hasEnded(claim))
+  return { ...content, claims, bytes: claims.length === 0 ? 0 : content.bytes }
+}
+
+/** @returns undefined if there is nothing to store */
+export function encodeOwned({ owner, cid, claims, bytes, request, removed }: OwnedContent): Uint8Array | undefined {
+  if (claims.length === 0 && request === undefined && removed === undefined) return undefined
+  const writer = new ByteWriter().u8(RECORD_VERSION).string(owner).bytes(cidToBytes(cid))
+  writer.varint(bytes).varint(claims.length)
+  for (const { holder, pin } of claims) writer.string(holder).bytes(encodePin(pin))
+  writer.u8(Number(request !== undefined))
+  if (request !== undefined) writeCid(writer.bytes(encodePin(request.pin)).string(request.error), request.replaces)
+  if (removed !== undefined) writeRemoval(writer.bytes(encodePin(removed.pin)).varint(removed.bytes), removed)
+  return writer.finish()
+}
+
+/** @throws {MalformedError} if the bytes are not exactly one record */
+export function decodeOwned(record: Uint8Array): OwnedContent {
+  const reader = new ByteReader(record)
+  const version = reader.u8()
+  if (version !== RECORD_VERSION) throw new MalformedError(`the claims of an owner have the unknown version ${version}`)
+  const readPin = (): Pin => decodePin(reader.bytes()).pin
+  const [owner, cid, bytes] = [readOwnerName(reader), cidFromBytes(reader.bytes()), reader.varint()]
+  const claims = Array.from({ length: reader.count(2) }, () => ({ holder: readHolder(reader), pin: readPin() }))
+  if (claims.some(({ holder, pin }) => ownerOf(holder) !== owner || pin.cid !== cid))
+    throw new MalformedError(`the owner ${owner} has a claim on ${cid} that is not its own`)
+  const request = reader.u8() === 0 ? undefined : { pin: readPin(), error: reader.string(), replaces: readCid(reader) }
+  const removed =
+    reader.remaining === 0 ? undefined : { pin: readPin(), bytes: reader.varint(), ...readRemoval(reader) }
+  reader.end()
+  return { owner, cid, claims, bytes, request, removed }
+}
+
+export const writeCid = (writer: ByteWriter, cid: CidString | undefined): ByteWriter =>
+  cid === undefined ? writer.varint(0) : writer.bytes(cidToBytes(cid))
+
+export function readCid(reader: ByteReader): CidString | undefined {
+  const bytes = reader.bytes()
+  return bytes.length === 0 ? undefined : cidFromBytes(bytes)
+}

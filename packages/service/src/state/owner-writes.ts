@@ -1,0 +1,352 @@
+/**
+ * Applies the commands that change owners and their claims, as a part of a batch (`pin-batch.ts`). Every change of a claim goes through `#plan`, which
+ * keeps the owner's record, its usage and the pin of the cluster in step.
+ */
+
+import type { CidString, Pin } from '@quorate/client/api'
+import type { Claim, Holder, OwnedPin, Removal } from '../ports.ts'
+import { merge, ownerHolder } from './claims.ts'
+import { unmanaged } from './marks.ts'
+import { OUTCOME, type Performed, type Refused, refusal } from './op-results.ts'
+import type { OpErrorCode, PurgedEntry } from './ops.ts'
+import {
+  adding,
+  decodeOwned,
+  encodeOwned,
+  ending,
+  isListed,
+  isPending,
+  listedPin,
+  noContent,
+  type OwnedContent,
+  ownClaim,
+  ownedKey,
+  ownedPinOf,
+  pendingKey,
+  usageOf
+} from './owned-content.ts'
+import type { NewClaim, OwnerOperation } from './owner-ops.ts'
+import { cidFromBytes, encodePin } from './pin-codec.ts'
+import type { BatchAccess } from './pin-writes.ts'
+import { keepsAllOf } from './removed-pin.ts'
+import { OWNER_PREFIX, type StoreWrite } from './state-store.ts'
+import { ownerIn } from './stored-name.ts'
+import {
+  encodeOwner,
+  excessOf,
+  MAX_OWNERS,
+  MAX_RECORDS_OF_A_KIND,
+  NO_USAGE,
+  type StoredOwner,
+  withUsage
+} from './stored-owner.ts'
+
+/** No claim makes the record of an owner larger than this, so that it fits into a snapshot. */
+const MAX_OWNED_BYTES = 512 * 1024
+const NOTHING = new Uint8Array(0)
+
+/** The change of one CID for one owner. `pin` is undefined if the owner has none. */
+export interface OwnerChange {
+  readonly owner: string
+  readonly cid: CidString
+  readonly before: OwnedPin | undefined
+  readonly after: OwnedPin | undefined
+  readonly index: number
+}
+
+/** What a change of an owner's claims makes of the pin of the cluster. */
+export interface SharedChange {
+  readonly before: Pin | undefined
+  readonly after: Pin | undefined
+  readonly isTooLarge: boolean
+  write(): void
+}
+
+/** @param added - without allocations, such a claim takes those of the pin */
+export type ShareClaims = (
+  index: number,
+  cid: CidString,
+  added: readonly Claim[],
+  ended: readonly Holder[]
+) => SharedChange
+
+interface Step {
+  readonly index: number
+  readonly removal?: Removal | undefined
+}
+
+/** A change that is checked, and not yet made. */
+export interface Planned {
+  write(): void
+}
+
+const missing = (owner: string): Refused => ({ code: 'OWNER_NOT_FOUND', message: `there is no owner "${owner}"` })
+
+export class OwnerWrites {
+  /** The owners that this batch has changed; undefined for one that it has removed. */
+  readonly changed = new Map<string, StoredOwner | undefined>()
+  readonly changes: OwnerChange[] = []
+  /** The index at which each owner was removed. */
+  readonly removed = new Map<string, number>()
+  readonly #batch: BatchAccess
+  readonly #stored: ReadonlyMap<string, StoredOwner>
+  readonly #share: ShareClaims
+  #count: number
+
+  /** @param stored - the owners before the batch */
+  constructor(batch: BatchAccess, stored: ReadonlyMap<string, StoredOwner>, share: ShareClaims) {
+    this.#batch = batch
+    this.#stored = stored
+    this.#share = share
+    this.#count = stored.size
+  }
+
+  get(name: string): StoredOwner | undefined {
+    return this.changed.has(name) ? this.changed.get(name) : this.#stored.get(name)
+  }
+
+  *writes(): Generator<StoreWrite> {
+    for (const [name, owner] of this.changed) yield { key: OWNER_PREFIX + name, value: owner && encodeOwner(owner) }
+  }
+
+  perform(step: Step, command: OwnerOperation): Performed {
+    const { owner: name } = command
+    const owner = this.get(name)
+    if (command.kind === 'owner-create') {
+      if (owner !== undefined) return this.#failed(step, 'OWNER_EXISTS', `the owner "${name}" exists already`)
+      if (this.#count >= MAX_OWNERS)
+        return this.#failed(step, 'TOO_MANY_OWNERS', `there are already ${MAX_OWNERS} owners. Remove some first`)
+      this.#count++
+      return this.#put(step, name, { name, ...command.limits, createdMs: command.createdMs, ...NO_USAGE })
+    }
+    if (owner === undefined) return this.#failed(step, 'OWNER_NOT_FOUND', missing(name).message)
+    switch (command.kind) {
+      case 'owner-set': {
+        const { quotaBytes = owner.quotaBytes, maxPins = owner.maxPins, maxCopies = owner.maxCopies } = command.limits
+        return this.#put(step, name, { ...owner, quotaBytes, maxPins, maxCopies })
+      }
+      case 'owner-remove':
+        return this.#remove(step, owner)
+      case 'owner-claim': {
+        const refusals = command.claims.flatMap((claim, at) => {
+          const holder = claim.isUnpinned === true ? ownerHolder(name, 'upload') : ownerHolder(name)
+          const planned = this.planClaim(step, name, holder, claim, { isUnlimited: command.isUnlimited })
+          if ('write' in planned) planned.write()
+          else this.#batch.chain(step.index, OUTCOME.error, Buffer.from(planned.code))
+          return 'write' in planned ? [] : [{ at, ...planned }]
+        })
+        return { result: { ok: true, kind: 'claims', refusals } }
+      }
+      case 'owner-settle':
+        return this.#settle(step, name, command.claim, command.error)
+    }
+  }
+
+  #remove(step: Step, owner: StoredOwner): Performed {
+    const { name, pins, unpinned, trashed } = owner
+    const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
+    const left = pins + names > 0 ? `${pins} pins and ${names} names` : `${unpinned + trashed} uploads or removed pins`
+    if (pins + names + unpinned + trashed > 0)
+      return this.#failed(step, 'OWNER_IN_USE', `the owner "${name}" still has ${left}. Remove them first`)
+    this.#count--
+    this.removed.set(name, step.index)
+    this.#batch.endTokensOf(name)
+    return this.#put(step, name, undefined)
+  }
+
+  #put({ index }: Step, name: string, owner: StoredOwner | undefined): Performed {
+    this.changed.set(name, owner)
+    this.#batch.chain(index, OUTCOME.owner, owner === undefined ? Buffer.from(name) : encodeOwner(owner))
+    return { result: { ok: true, kind: 'batch' } }
+  }
+
+  /** @param how - `takesOver`: another holder of the same owner, whose claim ends */
+  planClaim(
+    step: Step,
+    name: string,
+    holder: Holder,
+    { pin, bytes, replaces }: NewClaim,
+    how: { readonly isUnlimited?: boolean; readonly takesOver?: Holder | undefined } = {}
+  ): Planned | Refused {
+    const owner = this.get(name)
+    if (owner === undefined) return missing(name)
+    const invalid = (why: string): Refused => ({ code: 'INVALID_CLAIM', message: `cannot pin ${pin.cid}: ${why}` })
+    if (pin.type !== 'pin' || pin.protected === true || pin.reference !== undefined)
+      return invalid('an owner has no sharded or protected pins')
+    if (!isListed({ holder, pin }) && pin.expireAtMs === undefined) return invalid('an upload needs an expiry')
+    const before = this.#read(name, pin.cid)
+    const isPin = holder === ownerHolder(name)
+    const size = bytes ?? (before.claims.some((claim) => keepsAllOf(claim.pin, pin)) ? before.bytes : undefined)
+    if (size === undefined && !isPin) return invalid('its size is not measured')
+    const replaced = isPin && replaces !== undefined && replaces !== pin.cid ? this.#read(name, replaces) : undefined
+    const after =
+      size === undefined
+        ? { ...before, request: { pin, error: '', replaces: replaced?.cid } }
+        : ending(claiming(before, { holder, pin }, size), (other) => other.holder === how.takesOver)
+    const sparePins = replaced === undefined ? 0 : Number(endsWithPin(replaced))
+    const limited = how.isUnlimited === true ? { ...owner, quotaBytes: 0, maxPins: 0 } : owner
+    const excess = excessOf(limited, withUsage(owner, usageOf(before), usageOf(after)), sparePins)
+    if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
+    const planned = this.#plan(step, before, after)
+    if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }
+    return {
+      write: () => {
+        planned.write()
+        if (replaced === undefined || size === undefined) return
+        const ended = this.#removing(step, { ...replaced, request: undefined }, (other) => other.holder === holder)
+        this.#plan(step, replaced, ended).write()
+      }
+    }
+  }
+
+  #settle(step: Step, name: string, claim: NewClaim, error: string): Performed {
+    const before = this.#read(name, claim.pin.cid)
+    const { request } = before
+    const recordOf = (pin: Pin): Buffer => Buffer.from(encodePin({ ...pin, allocations: [] }))
+    if (
+      request?.error !== '' ||
+      request.replaces !== claim.replaces ||
+      !recordOf(request.pin).equals(recordOf(claim.pin))
+    )
+      return this.#failed(step, 'PIN_CHANGED', `${claim.pin.cid} is not pending as it was`)
+    const failing = (why: string): Planned =>
+      this.#plan(step, before, { ...before, request: { ...request, error: why } })
+    const planned =
+      claim.bytes === undefined
+        ? failing(error || 'it cannot be fetched')
+        : this.planClaim(step, name, ownerHolder(name), claim)
+    const settled = 'write' in planned ? planned : failing(planned.message)
+    settled.write()
+    return { result: { ok: true, kind: 'pin' } }
+  }
+
+  /**
+   * Ends all that the owner has pinned or asked for, or the one claim of an upload, a series or the trash.
+   *
+   * @param expected - ends only this claim or request, and only if it has not been made again. For expiry
+   */
+  unpin(step: Step, name: string, holder: Holder, cid: CidString, expected?: Pin): Performed {
+    const before = this.#read(name, cid)
+    const isPin = holder === ownerHolder(name)
+    const isMeant = ({ timestampMs, expireAtMs }: Pin): boolean =>
+      expected === undefined || (timestampMs === expected.timestampMs && expireAtMs === expected.expireAtMs)
+    const isTotal = isPin && expected === undefined
+    const request = isPin && before.request !== undefined && isMeant(before.request.pin) ? before.request : undefined
+    const own = isTotal ? listedPin(before) : ownClaim(before, holder)
+    const pin = own !== undefined && isMeant(own) ? own : request?.pin
+    if (pin === undefined)
+      return this.#failed(step, own ? 'PIN_CHANGED' : 'PIN_NOT_FOUND', `cannot unpin ${cid}: it is not pinned`)
+    const hasEnded = (claim: Claim): boolean =>
+      isTotal ? claim.holder !== ownerHolder(name, 'trash') : claim.holder === holder && isMeant(claim.pin)
+    const rest = request === undefined ? before : { ...before, request: undefined }
+    const planned = this.#plan(step, before, pin === own ? this.#removing(step, rest, hasEnded) : rest)
+    planned.write()
+    const allocations = (planned.shared?.allocations ?? []).slice(0, Math.max(0, pin.replicationFactorMax))
+    const removed = pin === own ? { ...pin, allocations } : pin
+    return { result: { ok: true, kind: 'unpin', pin: removed }, record: encodePin(removed) }
+  }
+
+  /** Deletes entries of the owner's trash, and ends the claims that keep their content. */
+  purge(step: Step, name: string, entries: readonly PurgedEntry[]): void {
+    for (const { cidBytes, removedAtMs } of entries) {
+      const before = this.#read(name, cidFromBytes(cidBytes))
+      if (before.removed?.removedAtMs !== removedAtMs) continue
+      const after = ending(before, ({ holder }) => holder === ownerHolder(name, 'trash'))
+      this.#plan(step, before, { ...after, removed: undefined }).write()
+    }
+  }
+
+  has(name: string, holder: Holder, cid: CidString): boolean {
+    return ownClaim(this.#read(name, cid), holder) !== undefined
+  }
+
+  /** Ends the claim of a series, and lets the owner's own pin keep what it has kept. */
+  handOver(step: Step, name: string, holder: Holder, cid: CidString): void {
+    const before = this.#read(name, cid)
+    const pin = merge([ownerHolder(name), holder].flatMap((one) => ownClaim(before, one) ?? []))
+    const own = { holder: ownerHolder(name), pin: { ...pin, metadata: unmanaged(pin.metadata), allocations: [] } }
+    const after = ending(adding(before, own, 0), (claim) => claim.holder === holder)
+    this.#plan(step, before, after).write()
+  }
+
+  /** Ends claims. What the owner's pins no longer keep goes to its trash, where it counts for as long as it is kept. */
+  #removing({ removal }: Step, before: OwnedContent, hasEnded: (claim: Claim) => boolean): OwnedContent {
+    const { owner, bytes, removed: earlier } = before
+    const after = ending(before, hasEnded)
+    const listed = listedPin(before)
+    if (removal === undefined || listed === undefined || keepsAllOf(listedPin(after), listed)) return after
+    const holder = ownerHolder(owner, 'trash')
+    const kept = ownClaim(before, holder)
+    const keptUntilMs = Math.max(removal.keptUntilMs ?? 0, (kept && earlier?.keptUntilMs) ?? 0) || undefined
+    // An entry that keeps content is always made. `excessOf` limits those, by refusing new pins.
+    if (keptUntilMs === undefined && earlier === undefined && this.get(owner)!.trashed >= MAX_RECORDS_OF_A_KIND)
+      return after
+    const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
+    const trashed = { ...after, removed: { ...removal, keptUntilMs, pin, bytes } }
+    if (keptUntilMs === undefined) return trashed
+    // Records have whole seconds.
+    const expireAtMs = Math.ceil(keptUntilMs / 1000) * 1000
+    const keeping = { ...pin, name: '', metadata: {}, origins: [], allocations: [], expireAtMs }
+    return adding(trashed, { holder, pin: keeping }, bytes)
+  }
+
+  /** Nothing else may change this CID between the plan and its `write`. */
+  #plan(
+    { index }: Step,
+    before: OwnedContent,
+    after: OwnedContent
+  ): Planned & { readonly isTooLarge: boolean; readonly shared: Pin | undefined } {
+    const { owner, cid } = before
+    const added = after.claims.filter((claim) => !before.claims.includes(claim))
+    const ended = before.claims.map(({ holder }) => holder).filter((holder) => !ownClaim(after, holder))
+    const shared = this.#share(index, cid, added, ended)
+    const key = ownedKey(owner, cid)
+    const record = encodeOwned(after)
+    const longest = Math.max(MAX_OWNED_BYTES, this.#batch.get(key)?.length ?? 0)
+    const write = (): void => {
+      shared.write()
+      this.#batch.set(key, record)
+      if (isPending(before) !== isPending(after))
+        this.#batch.set(pendingKey(owner, cid), isPending(after) ? NOTHING : undefined)
+      this.changed.set(owner, withUsage(this.get(owner)!, usageOf(before), usageOf(after)))
+      this.#batch.chain(index, OUTCOME.owned, record ?? Buffer.from(key))
+      const isChanged = (claim: Claim, other: OwnedContent): boolean => isListed(claim) && !other.claims.includes(claim)
+      if (
+        before.request !== after.request ||
+        after.claims.some((claim) => isChanged(claim, before)) ||
+        before.claims.some((claim) => isChanged(claim, after))
+      ) {
+        const pins = { before: ownedPinOf(before, shared.before), after: ownedPinOf(after, shared.after) }
+        this.changes.push({ owner, cid, ...pins, index })
+      }
+    }
+    return { write, isTooLarge: shared.isTooLarge || (record?.length ?? 0) > longest, shared: shared.before }
+  }
+
+  #read(owner: string, cid: CidString): OwnedContent {
+    const record = this.#batch.get(ownedKey(owner, cid))
+    return record === undefined ? noContent(owner, cid) : decodeOwned(record)
+  }
+
+  #failed({ index }: Step, code: OpErrorCode, message: string): Performed {
+    this.#batch.chain(index, OUTCOME.error, Buffer.from(code))
+    return { result: refusal(code, message) }
+  }
+}
+
+/** Whether the end of the owner's own pin leaves nothing that counts for `maxPins`. */
+const endsWithPin = (content: OwnedContent): boolean =>
+  usageOf(content).pins === 1 &&
+  content.claims.every((claim) => !isListed(claim) || claim.holder === ownerHolder(content.owner))
+
+/** The content with a measured claim. */
+function claiming(before: OwnedContent, claim: Claim, bytes: number): OwnedContent {
+  const { owner, removed } = before
+  // An upload does not shorten or narrow an earlier one of the same root.
+  const earlier = isListed(claim) ? undefined : ownClaim(before, claim.holder)
+  let after = adding(before, earlier === undefined ? claim : { ...claim, pin: merge([claim.pin, earlier]) }, bytes)
+  if (claim.holder === ownerHolder(owner)) after = { ...after, request: undefined }
+  // An entry of the trash that a pin hides stays only while it keeps content, because the pin may be removed at a server that keeps nothing.
+  const isHidden = removed !== undefined && isListed(claim) && keepsAllOf(claim.pin, removed.pin)
+  return isHidden && !ownClaim(before, ownerHolder(owner, 'trash')) ? { ...after, removed: undefined } : after
+}
