@@ -55,7 +55,7 @@ export interface PinsetSnapshot extends AsyncDisposable {
   readonly count: number
   /** Two snapshots with the same version have the same pins. */
   readonly version: string
-  /** Each pin as a line of `state export` without the line feed, many at a time. It can be read once. */
+  /** Each pin as a line of `state export` without the line feed, many at a time. The pin of an owner has its own line, with `owner`. It can be read once. */
   lines(): AsyncIterable<readonly string[]>
 }
 
@@ -69,6 +69,8 @@ export interface BackupSource {
   extra(kind: ExtraKind, signal: AbortSignal): Promise<unknown>
   /** The number of the cluster's own IPNS names. */
   nameCount?(signal: AbortSignal): Promise<number>
+  /** JSON for each owner, and for each of their pins that waits to be fetched. */
+  owners?(signal: AbortSignal): Promise<readonly unknown[]>
   /** JSON for each list of versions and each follow. */
   series?(signal: AbortSignal): Promise<readonly unknown[]>
 }
@@ -103,6 +105,8 @@ export interface RestoreDestination {
   ): Promise<readonly PinOutcome[]>
   /** @returns a sentence for each thing that was left out, such as a revoked token */
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
+  /** Adds the owners and waiting pins that are missing. A destination without it gets no backup with owners. @returns as `restoreExtra` */
+  restoreOwners?(rows: readonly unknown[], signal: AbortSignal): Promise<readonly string[]>
   /** Lists restored pins as versions and follows again. @param isPartial - only some pins were restored. @returns as `restoreExtra` */
   restoreSeries?(series: readonly unknown[], isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -27,8 +27,9 @@ export interface PinsetStream extends PinsetHead {
 
 type BlockOptions = AbortOptions & { readonly onUnused?: ((chunk: Uint8Array) => void) | undefined }
 
-function cidsPayload(cids: readonly Uint8Array[]): Payload {
-  const again = () => encodeFrames(cids.map((cid) => ({ cid, bytes: undefined })))
+function cidsPayload(cids: readonly Uint8Array[], owners: readonly (string | undefined)[] = []): Payload {
+  const ownerAt = (at: number) => (owners[at] === undefined ? undefined : textFrame(owners[at]).bytes)
+  const again = () => encodeFrames(cids.map((cid, at) => ({ cid, bytes: ownerAt(at) })))
   return { contentType: blockFramesType, stream: again(), again }
 }
 
@@ -89,9 +90,17 @@ export class BackupCalls {
     }
   }
 
-  /** For each CID, whether it is pinned and a peer has all of its content. @param cids - binary, at most `backupLimits.cids` */
-  async stored(cids: readonly Uint8Array[], options: AbortOptions = {}): Promise<readonly boolean[]> {
-    const exchange = await this.#send.exchange(routes.backupStored, {}, {}, options, cidsPayload(cids))
+  /**
+   * For each CID, whether it is pinned and a peer has all of its content.
+   *
+   * @param cids - binary, at most `backupLimits.cids`
+   * @param options - `owners`: for each CID, the owner that must have pinned it, in place of the operators
+   */
+  async stored(
+    cids: readonly Uint8Array[],
+    { owners, ...options }: AbortOptions & { readonly owners?: readonly (string | undefined)[] } = {}
+  ): Promise<readonly boolean[]> {
+    const exchange = await this.#send.exchange(routes.backupStored, {}, {}, options, cidsPayload(cids, owners))
     return await readObjectAnswer(exchange, routes.backupStored.answer.codec)
   }
 
@@ -133,6 +142,16 @@ export class BackupCalls {
   ): Promise<readonly string[]> {
     if (kind === 'names') return await this.#send.object(routes.backupRestoreNames, {}, {}, options, value ?? null)
     return await this.#send.object(routes.backupRestoreExtra, { kind }, {}, options, value ?? null)
+  }
+
+  /** Each owner, and each of their pins that waits to be fetched, as JSON for `restoreOwners`. Their other pins are lines of `pinset`. */
+  owners(options: AbortOptions = {}): AsyncIterable<unknown> {
+    return this.#send.stream(routes.backupOwners, {}, {}, options)
+  }
+
+  /** Adds the owners and waiting pins that the cluster lacks. @param rows - at most `backupLimits.ownersBytes`. @returns sentences for the user */
+  async restoreOwners(rows: readonly unknown[], options: AbortOptions = {}): Promise<readonly string[]> {
+    return await this.#send.object(routes.backupRestoreOwners, {}, {}, options, rows)
   }
 
   /** Each list of versions and each follow, as JSON for `restoreSeries`. */

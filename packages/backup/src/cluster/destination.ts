@@ -23,10 +23,11 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
     async has(lines, signal) {
       const answers: boolean[] = []
       for (let from = 0; from < lines.length; from += backupLimits.cids) {
-        const cids = lines.slice(from, from + backupLimits.cids).map(cidOf)
-        const readable = cids.filter((cid) => cid !== undefined)
-        const stored = (await calls.repeated(() => client.backup.stored(readable, { signal }), signal)).values()
-        answers.push(...cids.map((cid) => cid !== undefined && stored.next().value === true))
+        const pins = lines.slice(from, from + backupLimits.cids).map(pinOf)
+        const readable = pins.filter((pin) => pin !== undefined)
+        const [cids, owners] = [readable.map(({ cid }) => cid), readable.map(({ owner }) => owner)]
+        const stored = (await calls.repeated(() => client.backup.stored(cids, { signal, owners }), signal)).values()
+        answers.push(...pins.map((pin) => pin !== undefined && stored.next().value === true))
       }
       return answers
     },
@@ -38,6 +39,12 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         if (note !== '') onNote?.(note)
         return outcome
       })
+    },
+    async restoreOwners(rows, signal) {
+      const notes: string[] = []
+      for (const body of bodiesOf(rows))
+        notes.push(...(await calls.repeated(() => client.backup.restoreOwners(body, { signal }), signal)))
+      return notes
     },
     async restoreSeries(series, isPartial, signal) {
       const notes = new Set<string>()
@@ -58,8 +65,26 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
 }
 
 /** Undefined if the line cannot be read. The peer says why when it gets the line. */
-function cidOf(line: string): Uint8Array | undefined {
-  return orUndefined(() => cidToBytes((JSON.parse(line) as { cid: string }).cid))
+function pinOf(line: string): { cid: Uint8Array; owner: string | undefined } | undefined {
+  return orUndefined(() => {
+    const { cid, owner } = JSON.parse(line) as { cid: string; owner?: string }
+    return { cid: cidToBytes(cid), owner }
+  })
+}
+
+/** Cuts rows into the bodies of requests. There is at least one. */
+function* bodiesOf(rows: readonly unknown[]): Generator<readonly unknown[]> {
+  let [body, bytes]: [unknown[], number] = [[], 2]
+  for (const row of rows) {
+    const more = Buffer.byteLength(JSON.stringify(row)) + 1
+    if (bytes + more > backupLimits.ownersBytes && body.length > 0) {
+      yield body
+      ;[body, bytes] = [[], 2]
+    }
+    body.push(row)
+    bytes += more
+  }
+  yield body
 }
 
 async function* framesOf(blocks: AsyncIterable<Block>): AsyncGenerator<BlockFrame> {

@@ -67,6 +67,10 @@ export function clusterSource(client: QuorateClient): BackupSource {
       calls
         .repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
         .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error))),
+    owners: (signal) =>
+      calls
+        .repeated(() => Array.fromAsync(client.backup.owners({ signal })), signal)
+        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error))),
     nameCount: (signal) =>
       calls.repeated(async () => {
         try {

@@ -88,10 +88,13 @@ export async function createBackup(
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
   const cars = usable(sizes.keys(), CAR_PATH).sort()
-  const extras: Partial<Record<ExtraKind | 'series', unknown>> = {}
+  const extras: Partial<Record<ExtraKind | 'series' | 'owners', unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
   const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
+  // Before the pinset, so that a waiting pin that is fetched meanwhile is in one of the two.
+  const owners = (await source.owners?.(signal)) ?? []
+  if (owners.length > 0) extras.owners = owners
 
   const timeMs = Date.now()
   await using reading = new AsyncDisposableStack()

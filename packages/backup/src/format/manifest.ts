@@ -54,8 +54,8 @@ export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 
   readonly carsChecksum: string
   readonly pinFiles: readonly string[]
   readonly missing: readonly MissingPin[]
-  /** `series` is in every backup of a cluster with versions or follows. */
-  readonly extras: Readonly<Partial<Record<ExtraKind | 'series', unknown>>>
+  /** `series` is in every backup of a cluster with versions or follows, and `owners` in every one of a cluster with owners. */
+  readonly extras: Readonly<Partial<Record<ExtraKind | 'series' | 'owners', unknown>>>
 }
 
 export interface Manifest extends BackupInfo, ManifestContent {}

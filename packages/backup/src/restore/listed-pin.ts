@@ -5,6 +5,8 @@ import { type PinRoot, pinRoot } from '../format/pin-list.ts'
 
 export interface ListedPin extends PinRoot {
   readonly line: string
+  /** Undefined for a pin of the operators. */
+  readonly owner?: string | undefined
   /** Undefined also for a protected pin, which does not expire. */
   readonly expireAtMs: number | undefined
 }
@@ -17,6 +19,7 @@ export function listedPin(line: string): ListedPin {
     name,
     needs,
     line,
+    owner: typeof json.owner === 'string' ? json.owner : undefined,
     part,
     reference,
     expireAtMs: typeof json.expire_at === 'string' && json.protected !== true ? parseTime(json.expire_at) : undefined

@@ -48,6 +48,8 @@ export class PinPlan {
   readonly sharded: ShardedPin[] = []
   /** The CIDs of the parts whose root is restored. */
   readonly neededParts = new Set<string>()
+  /** The owners of the chosen pins. */
+  readonly owners = new Set<string>()
   readonly #parts: PinPlanComponents
   readonly #init: PinPlanInit
   /** The readable pin files. Pins are numbered through all of them. */
@@ -120,6 +122,7 @@ export class PinPlan {
   #choose(pin: ListedPin, number: number): void {
     const { content } = this.#parts
     this.#chosen.push(number)
+    if (pin.owner !== undefined) this.owners.add(pin.owner)
     let [node] = content.roots(pin)
     if (node === undefined) return
     for (let depth = 0; depth < MAX_DESCENT && pin.needs === 'dag'; depth++) {

@@ -12,6 +12,7 @@ import { BlockReader } from './block-reader.ts'
 import { chooseBackup } from './choose-backup.ts'
 import { DamageLog } from './damage-log.ts'
 import { sourceOf } from './extras.ts'
+import { ownersToRestore, restoreOwners } from './owners.ts'
 import { PinPlan } from './pin-plan.ts'
 import { PinRestore, type PinRestoreOptions } from './pin-restore.ts'
 import type { RestoreReport } from './report.ts'
@@ -65,12 +66,15 @@ export async function restoreBackup(
     throw new BackupError([message, ...notes].join(', and '), 'bad-request')
   }
 
+  const isPartial = (options.select ?? []).length > 0
+  const owners = ownersToRestore(backup, plan.owners, isPartial)
+  notes.push(...(await restoreOwners(destination, owners.first, signal)))
   await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
   await restore.run(plan)
   const { counts, bytes, failed } = restore.sender
   notes.push(...ofChoice)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
-  const isPartial = (options.select ?? []).length > 0
+  notes.push(...(await restoreOwners(destination, owners.last, signal)))
   if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
   for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
   return { backup: backup.id, ...counts, bytes, expired: restore.expired, failed, damage: damage.list(), notes }

@@ -17,7 +17,9 @@ export const backupLimits = {
   /** Of the JSON of all services, or of all tokens. */
   extraBytes: 16 * 1024 * 1024,
   /** Of the JSON of one list of versions, or of one follow. */
-  seriesBytes: 256 * 1024
+  seriesBytes: 256 * 1024,
+  /** Of the JSON of the owners and waiting pins in one request. */
+  ownersBytes: 1024 * 1024
 } as const
 
 const pinsetHead = {

@@ -16,6 +16,7 @@ import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ClusterPeer, SeriesParts, TrashApi } from '../ports.ts'
 import { type BackupOperationsComponents, backupOperations } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
+import { guardOwners } from './guard-owners.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { NameContents } from './name-content.ts'
 import { guardNames } from './names.ts'
@@ -117,8 +118,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       refuseFollower
     }),
     backup,
-    owners: components.owners,
-    ownerClaims: components.ownerClaims,
+    ...guardOwners(components, refuseFollower),
     ofOwner: (owner) => ownerView({ ...forOwners, peer, nameContents, connector, copies, refuseFollower }, owner),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }

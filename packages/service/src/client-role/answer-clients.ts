@@ -8,7 +8,7 @@
 
 import { errorCode } from '@quorate/base'
 import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
-import type { Raft, SessionStamp } from '@quorate/raft'
+import type { Raft } from '@quorate/raft'
 import { spendOnServer } from '../access/cluster-tokens.ts'
 import type { Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
@@ -19,14 +19,15 @@ import { type Admission, checkApplicant } from '../members/introductions.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
 import type { BackupState, ClusterPeer, OwnNames, Servers, Trash } from '../ports.ts'
-import { rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
-import type { CallContext, Handler, PeerRpc } from '../rpc/peer-rpc.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { UPLOAD } from '../state/claims.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { encodePin, readPinHead } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
+import { type AnswerOwnersComponents, answerOwners, type ClientChecks, checkedHandlers } from './answer-owners.ts'
 import { answerTrash } from './answer-trash.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
@@ -36,7 +37,7 @@ import { StoringJoins } from './storing-joins.ts'
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
 const CATCH_UP_MS = 3_000
 
-export interface AnswerClientsComponents extends FollowComponents {
+export interface AnswerClientsComponents extends FollowComponents, AnswerOwnersComponents {
   readonly rpc: PeerRpc
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
@@ -62,6 +63,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerFollows(components, checks)
   answerPins(components, checks)
   answerTrash(components, checks.caughtUp)
+  answerOwners(components, checks)
   answerServers(components)
   answerTokens(components)
   answerNames(components.rpc, whenReady(components.ownNames, components.notReady))
@@ -77,16 +79,9 @@ export function whenReady<T>(local: T, notReady: () => string | undefined): () =
   }
 }
 
-interface Checks {
-  /** Resolves once this server has applied the log up to `index`. */
-  caughtUp(index: number, signal: AbortSignal): Promise<void>
-  /** @throws {ClientSessionExpiredError} if the session is not that of the client */
-  checkSession(stamp: SessionStamp, context: CallContext): Promise<void>
-}
-
-function createChecks({ raft, records, notReady }: AnswerClientsComponents, self: PeerIdString): Checks {
+function createChecks({ raft, records, notReady }: AnswerClientsComponents, self: PeerIdString): ClientChecks {
   const readyRaft = whenReady(raft, notReady)
-  const caughtUp: Checks['caughtUp'] = async (index, signal) => {
+  const caughtUp: ClientChecks['caughtUp'] = async (index, signal) => {
     if (index <= readyRaft().status().appliedIndex) return
     try {
       await raft.waitApplied(index, { signal: AbortSignal.any([signal, AbortSignal.timeout(CATCH_UP_MS)]) })
@@ -97,7 +92,7 @@ function createChecks({ raft, records, notReady }: AnswerClientsComponents, self
   }
 
   // A write in the session of another client would be taken for one that is answered already.
-  const checkSession: Checks['checkSession'] = async (stamp, { peer, signal }) => {
+  const checkSession: ClientChecks['checkSession'] = async (stamp, { peer, signal }) => {
     await caughtUp(stamp.session, signal)
     if (records.get(peer)?.session === stamp.session) return
     throw new ClientSessionExpiredError(`session ${stamp.session} is not the current session of ${peer}`)
@@ -106,7 +101,7 @@ function createChecks({ raft, records, notReady }: AnswerClientsComponents, self
 }
 
 /** Lets clients join. */
-function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: Checks): void {
+function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { caughtUp }: ClientChecks): void {
   const { rpc, raft, consensus, records, trust } = components
   const storingJoins = new StoringJoins()
   rpc.handle(rpcMethods.cluster.joinClient, async (request, { peer, signal }) => {
@@ -148,7 +143,7 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
 }
 
 /** Lets clients follow the changes that concern them, or all changes. */
-function answerFollows(components: AnswerClientsComponents, { caughtUp }: Checks): void {
+function answerFollows(components: AnswerClientsComponents, { caughtUp }: ClientChecks): void {
   const { rpc, raft, consensus } = components
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
@@ -180,17 +175,10 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Checks
 }
 
 /** Lets clients read and change the pinset. */
-function answerPins(components: AnswerClientsComponents, { caughtUp, checkSession }: Checks): void {
+function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
   const { rpc, raft, pins } = components
-  /** Answers once this server has the state that the client has seen. A write must be in the session of the client. */
-  function handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
-    rpc.handle(method, async (request, context) => {
-      const { after, stamp } = request as { readonly after: number; readonly stamp?: SessionStamp }
-      await caughtUp(after, context.signal)
-      if (stamp !== undefined) await checkSession(stamp, context)
-      return await handler(request, context)
-    })
-  }
+  const { caughtUp } = checks
+  const handle = checkedHandlers(rpc, checks)
   handle(rpcMethods.pins.get, async ({ cid }) => {
     const { pin, kept } = await components.trash.lookUp(cid)
     return { pin: pin && encodePin(pin), kept }

@@ -1,9 +1,10 @@
 /** How a client reads and restores the replicated state for a backup, and how a server answers. Each call is safe to repeat at another server. */
 
-import { errorCode } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
-import type { BackupState, PinsetRecords } from '../ports.ts'
-import { type RpcRequest, rpcMethods, type StreamMethod, type UnaryMethod } from '../rpc/methods.ts'
+import { OWNERS_ARE_OFF } from '../consensus/feature-levels.ts'
+import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '../ports.ts'
+import { type RpcRequest, type RpcResponse, rpcMethods, type StreamMethod, type UnaryMethod } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../rpc/schemas.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
@@ -36,14 +37,36 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
       return cids.map((cid) => found.get(cid))
     },
     async restorePins(pins, signal) {
-      const results: ({ pin: Pin; isNew: boolean } | Error)[] = []
+      const results: RestoreResult[] = []
       for (const some of splitBatch(pins.map(encodePin))) {
         const rows = await collect('restore pins', backup.restorePins, { pins: some }, signal)
-        for (const row of rows)
-          results.push(typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew })
+        results.push(...rows.map(decodeResult))
       }
       return results
     },
+    async claimed(all, signal) {
+      const found: (Pin | undefined)[] = []
+      for (let from = 0; from < all.length; from += MAX_CIDS) {
+        const rows = await collect('read pins', backup.claimed, { asked: all.slice(from, from + MAX_CIDS) }, signal)
+        found.push(...rows.map(({ pin }) => pin && decodePin(pin).pin))
+      }
+      return found
+    },
+    async restoreClaims(all, signal) {
+      const results: RestoreResult[] = []
+      for (const some of splitBatch(all.map(({ pin }) => encodePin(pin)))) {
+        const claims = some.map((pin, at) => ({ ...all[results.length + at]!, pin }))
+        results.push(...(await collect('restore pins', backup.restoreClaims, { claims }, signal)).map(decodeResult))
+      }
+      return results
+    },
+    async *owners(signal) {
+      // Servers that do not know the call have no owners, and `pinset` fails if they refuse this client.
+      const rows = link.collect('read the owners', backup.owners, null, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF })
+      yield* await rows.catch((error: unknown) => (errorMessage(error) === OWNERS_ARE_OFF ? [] : Promise.reject(error)))
+    },
+    restoreOwners: (json, signal) =>
+      link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF }),
     async tokens(signal) {
       return (await collect('read the tokens', backup.tokens, null, signal)).map((record) => decodeTokenRecord(record))
     },
@@ -57,6 +80,13 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
   }
 }
 
+type ResultRow = RpcResponse<typeof backup.restorePins>[number]
+
+const decodeResult = (row: ResultRow): RestoreResult =>
+  typeof row === 'string' ? new Error(row) : { pin: decodePin(row.pin).pin, isNew: row.isNew }
+const encodeResult = (result: RestoreResult): ResultRow =>
+  result instanceof Error ? result.message : { pin: encodePin(result.pin), isNew: result.isNew }
+
 /** The list fails with its server, because the next one would have another index. */
 function openPinset(rpc: PeerRpc, link: ServerLink, signal: AbortSignal): Promise<PinsetRecords> {
   const what = 'read the pinset'
@@ -65,17 +95,19 @@ function openPinset(rpc: PeerRpc, link: ServerLink, signal: AbortSignal): Promis
     const rows = stream[Symbol.asyncIterator]()
     const close = async (): Promise<void> => void (await rows.return?.())
     const { done, value: head } = await rows.next()
-    if (done === true || head instanceof Uint8Array) {
+    if (done === true || !('cluster' in head)) {
       await close()
       throw new Error(`server ${server} has sent a pinset without a head`)
     }
     const { count } = head
-    async function* records(): AsyncGenerator<readonly Uint8Array[]> {
-      let page: Uint8Array[] = []
+    async function* records(): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
+      let page: (Uint8Array | SavedClaim)[] = []
       for (let left = count; left > 0; left--) {
-        const { value } = await rows.next()
-        if (!(value instanceof Uint8Array)) throw new Error(`server ${server} has left out ${left} of ${count} pins`)
-        if (page.push(value) < PAGE_PINS && left > 1) continue
+        const { done, value } = await rows.next()
+        if (done === true || 'cluster' in value)
+          throw new Error(`server ${server} has left out ${left} of ${count} pins`)
+        const row = value instanceof Uint8Array ? value : { ...value, pin: decodePin(value.pin).pin }
+        if (page.push(row) < PAGE_PINS && left > 1) continue
         yield page
         page = []
       }
@@ -98,16 +130,25 @@ export function answerBackupState(rpc: PeerRpc, state: BackupState): void {
     await using pinset = await state.pinset(signal)
     const { cluster, index, count, version } = pinset
     yield { cluster, index, count, version }
-    for await (const page of pinset.records()) yield* page
+    for await (const page of pinset.records())
+      for (const row of page) yield row instanceof Uint8Array ? row : { ...row, pin: encodePin(row.pin) }
   })
   rpc.handleStream(backup.pins, async function* ({ cids }, { signal }) {
     for (const pin of await state.pins(cids, signal)) if (pin !== undefined) yield encodePin(pin)
   })
   rpc.handleStream(backup.restorePins, async function* ({ pins }, { signal }) {
     const saved = pins.map((record) => decodePin(record).pin)
-    for (const result of await state.restorePins(saved, signal))
-      yield result instanceof Error ? result.message : { pin: encodePin(result.pin), isNew: result.isNew }
+    yield* (await state.restorePins(saved, signal)).map(encodeResult)
   })
+  rpc.handleStream(backup.claimed, async function* ({ asked }, { signal }) {
+    for (const pin of await state.claimed(asked, signal)) yield { pin: pin && encodePin(pin) }
+  })
+  rpc.handleStream(backup.restoreClaims, async function* ({ claims }, { signal }) {
+    const saved = claims.map((claim) => ({ ...claim, pin: decodePin(claim.pin).pin }))
+    yield* (await state.restoreClaims(saved, signal)).map(encodeResult)
+  })
+  rpc.handleStream(backup.owners, (_request, { signal }) => state.owners(signal))
+  rpc.handle(backup.restoreOwners, async ({ json }, { signal }) => [...(await state.restoreOwners(json, signal))])
   rpc.handleStream(backup.tokens, async function* (_request, { signal }) {
     yield* (await state.tokens(signal)).map(encodeTokenRecord)
   })

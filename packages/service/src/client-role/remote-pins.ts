@@ -35,7 +35,7 @@ import { MAX_PINS_AT_ONCE } from '../rpc/schemas.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { UPLOAD } from '../state/claims.ts'
 import { decodePin, readPinKey } from '../state/pin-codec.ts'
-import { asApiError, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
+import { asApiError, isOfServer, mayHaveArrived, type ServerLink, type Terms } from './server-link.ts'
 
 const methods = rpcMethods.pins
 
@@ -119,7 +119,7 @@ export class RemotePins implements Pins {
 
   async pin(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
-    const { pin } = await this.#write('pin', call, async (server, stamp, again, limits) => {
+    const { pin } = await this.write('pin', call, async (server, stamp, again, limits) => {
       try {
         return await rpc.call(server, methods.pin, { cid, options, stamp, again, after: seen.index }, limits)
       } catch (error) {
@@ -137,7 +137,7 @@ export class RemotePins implements Pins {
     // In turn, because a later request may be about the same CID.
     for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
       const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
-      const { refusals } = await this.#write('pin', call, (server, stamp, _again, limits) =>
+      const { refusals } = await this.write('pin', call, (server, stamp, _again, limits) =>
         rpc.call(server, methods.pinMany, { requests: some, isUpload, stamp, after: seen.index }, limits)
       )
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
@@ -172,7 +172,7 @@ export class RemotePins implements Pins {
   async unpin(cid: CidString, call: RemovalOptions & ClaimOptions = {}): Promise<Pin> {
     const isUpload = call.holder === UPLOAD
     const { rpc, seen } = this.#parts
-    const { pin } = await this.#write('unpin', call, (server, stamp, _again, limits) =>
+    const { pin } = await this.write('unpin', call, (server, stamp, _again, limits) =>
       rpc.call(server, methods.unpin, { cid, stamp, after: seen.index, by: call.by, isUpload }, limits)
     )
     return decodePin(pin).pin
@@ -180,7 +180,7 @@ export class RemotePins implements Pins {
 
   async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
-    const { pin } = await this.#write('protect', call, (server, stamp, _again, limits) =>
+    const { pin } = await this.write('protect', call, (server, stamp, _again, limits) =>
       rpc.call(server, methods.protect, { cid, protected: isProtected, stamp, after: seen.index }, limits)
     )
     return decodePin(pin).pin
@@ -220,10 +220,10 @@ export class RemotePins implements Pins {
     return this.#parts.changes.follow(listener, after)
   }
 
-  /** All attempts have the same number. */
-  async #write<T extends { readonly index: number }>(
+  /** Sends a write until a server answers. All attempts have the same number. */
+  async write<T extends { readonly index: number }>(
     what: string,
-    call: AbortOptions,
+    call: AbortOptions & Pick<Terms, 'ifOff'>,
     send: (
       server: PeerIdString,
       stamp: SessionStamp,

@@ -3,7 +3,7 @@
  * So every call through this file must be safe to repeat. Used by the `remote-*.ts` files and `follower.ts`.
  */
 
-import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
+import { type AbortOptions, Backoff, errorCode, errorMessage, type Logger } from '@quorate/base'
 import {
   ApiError,
   ConsensusUnavailableError,
@@ -18,6 +18,8 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
 /** No attempt begins after this time, unless the caller has more. It is much longer than an election. */
 const FIND_SERVER_MS = 10_000
+/** A server that has just started refuses all calls of clients for a moment. */
+const REFUSED_MS = 3_000
 const PAUSE_FIRST_MS = 20
 const PAUSE_LONGEST_MS = 500
 
@@ -37,6 +39,11 @@ export interface Terms {
   readonly findMs?: number
   /** The message of the `not-ready` error if a server does not know the method. @default the next server is asked */
   readonly ifUnknown?: string
+  /**
+   * For a feature that is off while a server runs an older release. The call fails with this message, as `not-ready`, when a server says the same, or
+   * when all servers keep refusing it. A server of an older release refuses a method that it does not know.
+   */
+  readonly ifOff?: string
 }
 
 type Ask<T> = (server: PeerIdString, signal: AbortSignal) => Promise<T>
@@ -185,10 +192,11 @@ export class ServerLink {
    */
   async ask<T>(
     what: string,
-    { signal, findMs = FIND_SERVER_MS, ifUnknown }: AbortOptions & Omit<Terms, 'timeoutMs'>,
+    { signal, findMs = FIND_SERVER_MS, ifUnknown, ifOff }: AbortOptions & Omit<Terms, 'timeoutMs'>,
     ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
+    const isOff = this.#offTest(ifOff)
     let failure: unknown
     /** Servers that this call passes over. They answer, and could not carry it out, so other calls stay with them. */
     let passed = 0
@@ -202,12 +210,25 @@ export class ServerLink {
       } catch (error) {
         signal?.throwIfAborted()
         throwIfFinal(error, ifUnknown)
+        if (isOff(server!, error)) throw new ApiError('not-ready', ifOff!, { cause: error })
         failure = moreTelling(failure, error)
         const { name } = error as Error
         if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
         else if (name !== ServerChangedError.name) passed++
       }
       if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure)
+    }
+  }
+
+  /** Returns the test for the failures of one call. See `Terms.ifOff`. */
+  #offTest(ifOff: string | undefined): (server: PeerIdString, error: unknown) => boolean {
+    const startMs = performance.now()
+    const refusing = new Set<PeerIdString>()
+    return (server, error) => {
+      if (ifOff === undefined) return false
+      if (errorCode(error) !== 'forbidden') return errorMessage(error).includes(ifOff)
+      refusing.add(server)
+      return performance.now() - startMs >= REFUSED_MS && this.#order.every((known) => refusing.has(known))
     }
   }
 

@@ -37,6 +37,8 @@ const label = z.string()
 const asker = z.string().optional()
 const seriesPin = z.object({ pin: encoded, index: count })
 const writtenPin = z.object({ pin: pinRecord, index: count })
+const savedClaim = z.object({ owner: z.string().max(64), pin: pinRecord, bytes: count })
+const restoreResult = z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()])
 const trashRequest = z.object({
   selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
   after
@@ -209,12 +211,12 @@ export const clientMethods = {
   },
   /** `BackupState`, for clients (`client-role/remote-backup-state.ts`), and the services of each node. */
   backup: {
-    /** The head, then the records. */
+    /** The head, then the records, then the claims of owners. A client up to 0.9.0 fails at the first claim. */
     pinset: stream(
       'Backup.pinset',
       'member',
       nothing,
-      z.union([pinRecord, z.object({ cluster: z.string(), index: count, count, version: z.string() })])
+      z.union([pinRecord, savedClaim, z.object({ cluster: z.string(), index: count, count, version: z.string() })])
     ),
     /** Those of the pins that exist. */
     pins: stream('Backup.pins', 'member', { cids: z.array(cid).max(MAX_CIDS) }, pinRecord),
@@ -223,7 +225,26 @@ export const clientMethods = {
       'Backup.restorePins',
       'member',
       { pins: z.array(pinRecord).max(backupLimits.pins) },
-      z.union([z.object({ pin: pinRecord, isNew: z.boolean() }), z.string()])
+      restoreResult
+    ),
+    claimed: stream(
+      'Backup.claimed',
+      'member',
+      { asked: z.array(z.object({ owner: savedClaim.shape.owner, cid })).max(MAX_CIDS) },
+      { pin: pinRecord.optional() }
+    ),
+    restoreClaims: stream(
+      'Backup.restoreClaims',
+      'member',
+      { claims: z.array(savedClaim).max(backupLimits.pins) },
+      restoreResult
+    ),
+    owners: stream('Backup.owners', 'member', nothing, z.string()),
+    restoreOwners: unary(
+      'Backup.restoreOwners',
+      'member',
+      { json: z.string().max(backupLimits.ownersBytes) },
+      z.array(z.string())
     ),
     tokens: stream('Backup.tokens', 'member', nothing, tokenRecord),
     restoreToken: unary(

@@ -39,6 +39,18 @@ export const backupRoutes = {
     answer: objectOf(notesCodec),
     meaning: 'Restores the list of versions or the follow in the body.'
   }),
+  backupOwners: route('GET', '/backup/owners', {
+    role: 'read',
+    answer: streamOf(extraCodec),
+    meaning: 'Each owner, and each of their pins that waits to be fetched, for a backup.'
+  }),
+  backupRestoreOwners: route('POST', '/backup/owners', {
+    role: 'admin',
+    body: extraCodec,
+    maxBodyBytes: backupLimits.ownersBytes,
+    answer: objectOf(notesCodec),
+    meaning: 'Adds the owners and waiting pins of the body that are missing.'
+  }),
   // The head of the pinset, then a line for each pin.
   backupPins: route('GET', '/backup/pins', {
     role: 'read',

@@ -14,6 +14,7 @@ import { remoteTokens } from '../../client-role/followed-tokens.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
+import { remoteOwnerClaims, remoteOwners } from '../../client-role/remote-owners.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { remoteServers } from '../../client-role/remote-servers.ts'
 import { remoteTrash } from '../../client-role/remote-trash.ts'
@@ -107,6 +108,8 @@ export async function openClientParts(
       isRemoved: () => wasRemoved,
       pins,
       trash: remoteTrash({ link, seen }),
+      owners: remoteOwners({ rpc, link, seen, pins }),
+      ownerClaims: remoteOwnerClaims({ rpc, link, seen, pins }),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),

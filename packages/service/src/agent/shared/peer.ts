@@ -92,6 +92,8 @@ export interface PeerSources {
   readonly trashPages?: CopyCallsComponents['trashPages']
   readonly series: SeriesParts
   readonly names: ClusterPeer['names']
+  readonly owners: ClusterPeer['owners']
+  readonly ownerClaims: ClusterPeer['ownerClaims']
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState
@@ -310,8 +312,6 @@ function createApi(
   )
   return createClusterPeer(
     {
-      owners: {} as ClusterPeer['owners'], // TODO(store): from `sources`
-      ownerClaims: {} as ClusterPeer['ownerClaims'],
       ...sources,
       health,
       tracker,

@@ -1,16 +1,16 @@
 /** The operations of the API through which a backup reads and restores the cluster. */
 
 import { threadTurns } from '@quorate/base'
-import { ApiError, encodeLine, type PeerIdString, type Pin, pinCodec } from '@quorate/client/api'
+import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import type { BackupApi } from '../../ports.ts'
-import { decodePin } from '../../state/pin-codec.ts'
 import { ClusterBlocks, type ClusterBlocksComponents } from './cluster-blocks.ts'
 import { Extras, type ExtrasComponents } from './extras.ts'
 import { ManyCopies, type ManyCopiesComponents } from './many-copies.ts'
 import { type RestorePinsComponents, restorePins } from './restore-pins.ts'
+import { findSaved, lineOf } from './saved-pins.ts'
 
 /** The requests that may run at a time, because each holds megabytes. Documented in `docs/reference/http-api.md`. */
 const LIMITS = { 'requests for blocks': 16, restores: 8 } as const
@@ -42,8 +42,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
     async pinset(signal) {
       const { records, ...rest } = await backupState.pinset(signal)
       async function* lines(): AsyncGenerator<readonly string[]> {
-        for await (const page of threadTurns.pace(records()))
-          yield page.map((record) => encodeLine(pinCodec, decodePin(record).pin).slice(0, -1))
+        for await (const page of threadTurns.pace(records())) yield page.map(lineOf)
       }
       return { ...rest, lines }
     },
@@ -58,8 +57,11 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       yield* blocks.read(cids, signal)
     },
     extra: (kind, signal) => extras[kind](signal),
-    async stored(cids, signal) {
-      const pins = (await backupState.pins(cids, signal)).map((pin) => (pin && !isExpired(pin) ? pin : undefined))
+    async stored(cids, signal, owners = []) {
+      const asked = cids.map((cid, at) => ({ cid, owner: owners[at] }))
+      const pins = (await findSaved(backupState, asked, signal)).map((pin) =>
+        pin && !isExpired(pin) ? pin : undefined
+      )
       const held = pins.filter((pin): pin is Pin => pin !== undefined && pin.type !== 'meta-pin')
       const exist = (await manyCopies.exist(held, signal)).values()
       const stored: boolean[] = []
@@ -78,6 +80,11 @@ export function backupOperations(components: BackupOperationsComponents, self: P
     async restoreExtra(kind, value, signal) {
       refuseFollower()
       return await extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
+    },
+    owners: (signal) => backupState.owners(signal),
+    async restoreOwners(json, signal) {
+      refuseFollower()
+      return await backupState.restoreOwners(json, signal)
     },
     series: (signal) => backupState.series(signal),
     async restoreSeries(json, isPartial, signal) {

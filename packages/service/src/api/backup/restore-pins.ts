@@ -9,7 +9,6 @@ import {
   type CidString,
   type PeerIdString,
   type Pin,
-  parseJson,
   type RestoredPin,
   type RestoreQuery
 } from '@quorate/client/api'
@@ -20,8 +19,8 @@ import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { holderIds, holdersOf } from '../../pins/upload/copies.ts'
 import { UploadedDag } from '../../pins/upload/uploaded-dag.ts'
 import type { BackupState, Members, Pins } from '../../ports.ts'
-import { completePin } from '../../state/complete-pin.ts'
 import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
+import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
 const PINS_PER_TURN = 128
 const CONCURRENT_WALKS = 16
@@ -45,7 +44,7 @@ export interface RestoreRequest {
 }
 
 /** A line of the request that can be read. */
-interface Entry {
+interface Entry extends SavedPin {
   readonly at: number
   /** The pin of the cluster, if it has one. */
   pin: Pin
@@ -66,13 +65,13 @@ export async function restorePins(
   for (const [at, line] of lines.entries()) {
     if (at % PINS_PER_TURN === 0) await threadTurns.next()
     try {
-      entries.push({ at, pin: completePin(parseJson(line, 'the pin') as Record<string, unknown>), exists: false })
+      entries.push({ at, ...readLine(line), exists: false })
     } catch (error) {
       results[at] = refused(errorMessage(error))
     }
   }
-  const cids = entries.map(({ pin }) => pin.cid)
-  const existing = await backupState.pins(cids, signal)
+  const asked = entries.map(({ pin, owner }) => ({ cid: pin.cid, owner }))
+  const existing = await findSaved(backupState, asked, signal)
   for (const [at, entry] of entries.entries()) entry.exists = existing[at] !== undefined
   const nodes = await chooseReceivers(parts, entries, existing, signal)
 
@@ -89,10 +88,7 @@ export async function restorePins(
       if (gap !== undefined && !allowIncomplete) results[at] = refused(gap)
       return gap === undefined || allowIncomplete
     })
-    const committed = await backupState.restorePins(
-      accepted.map(({ pin }) => pin),
-      signal
-    )
+    const committed = await commitSaved(backupState, accepted, signal)
     const awaited: Entry[] = []
     for (const [position, entry] of accepted.entries()) {
       const result = committed[position]!

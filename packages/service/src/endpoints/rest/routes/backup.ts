@@ -14,6 +14,7 @@ import {
   encodeFrames,
   encodeLine,
   FrameDecoder,
+  parseOwnerName,
   pinsetHeadCodec,
   routes,
   textFrame
@@ -71,7 +72,9 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
   })
 
   server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
-    const stored = await peer.backup.stored(await readCids(request.raw, sender, cidFromBytes), signal)
+    const owners: (string | undefined)[] = []
+    const cids = await readCids(request.raw, sender, cidFromBytes, owners)
+    const stored = await peer.backup.stored(cids, signal, owners)
     reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
     reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
   })
@@ -88,6 +91,12 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
     }
   })
 
+  server.stream(routes.backupOwners, async function* ({ signal }) {
+    for await (const json of peer.backup.owners(signal)) yield JSON.parse(json)
+  })
+  server.object(routes.backupRestoreOwners, ({ body, signal }) =>
+    peer.backup.restoreOwners(JSON.stringify(body ?? null), signal)
+  )
   server.stream(routes.backupSeries, async function* ({ signal }) {
     for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
   })
@@ -143,17 +152,21 @@ function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
 /** The lists of CIDs that are arriving. */
 let listCount = 0
 
+/** @param owners - if given, it gets the content of each frame, which is the name of an owner */
 async function readCids<T>(
   request: IncomingMessage,
   sender: Sender | undefined,
-  decode: (bytes: Uint8Array) => T
+  decode: (bytes: Uint8Array) => T,
+  owners?: (string | undefined)[]
 ): Promise<readonly T[]> {
   const cids: T[] = []
   try {
     if (++listCount > MAX_LISTS)
       throw new ApiError('too-many-streams', `this peer is receiving ${MAX_LISTS} lists of CIDs. Try again later`)
     for await (const { cid, bytes } of readFrames(request, sender)) {
-      if (bytes !== undefined) throw new BadRequestError('a frame has content, but this route takes only CIDs')
+      if (bytes !== undefined && owners === undefined)
+        throw new BadRequestError('a frame has content, but this route takes only CIDs')
+      owners?.push(bytes && parseOwnerName(new TextDecoder().decode(bytes.subarray(0, 80))))
       if (cids.push(readCid(cid, decode)) > backupLimits.cids)
         throw new ApiError('too-large', `a request may have ${backupLimits.cids} CIDs`)
     }
