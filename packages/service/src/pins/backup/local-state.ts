@@ -5,19 +5,28 @@ import { asError, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, checkPin, InvalidPinError, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../consensus/feature-levels.ts'
+import { OwnerLog } from '../../consensus/owner-log.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { SeriesWriter } from '../../names/versions/series-writer.ts'
-import type { BackupState, Pins, PinsetRecords, PinsetView, StoredToken } from '../../ports.ts'
-import { type ClaimedPin, claimOf, merge, OPERATORS } from '../../state/claims.ts'
+import type { BackupState, Pins, PinsetRecords, SavedClaim, StoredToken } from '../../ports.ts'
+import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
-import type { PinsetState } from '../../state/pinset-state.ts'
+import type { PinsetState, StateView } from '../../state/pinset-state.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 import { isMarked } from '../../state/stored-claims.ts'
 import { type AllocatePin, isExpired } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
+import {
+  findClaimed,
+  restoreClaims,
+  restoreOwners,
+  type SavedOwnersComponents,
+  savedClaimOf,
+  saveOwners
+} from './saved-owners.ts'
 import { restoreSeries, type SavedSeriesComponents, saveSeries } from './saved-series.ts'
 
 const PINS_PER_TURN = 256
@@ -25,20 +34,25 @@ const PINS_PER_TURN = 256
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
   readonly consensus: RaftConsensus
-  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names'>
+  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners'>
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
   readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
   readonly allocate: AllocatePin
 }
 
 export class LocalBackupState implements BackupState {
-  readonly #parts: LocalBackupStateComponents & SavedSeriesComponents
+  readonly #parts: LocalBackupStateComponents & SavedSeriesComponents & SavedOwnersComponents
   readonly #cluster: string
   /** Of the last view. The log index identifies a pinset only within one cluster, so it is not the version itself. */
   #known: { readonly index: number; readonly count: number; readonly version: string } | undefined
 
   constructor(components: LocalBackupStateComponents, cluster: string) {
-    this.#parts = { ...components, writer: new SeriesWriter(components) }
+    this.#parts = {
+      ...components,
+      writer: new SeriesWriter(components),
+      ownerLog: new OwnerLog(components),
+      allocated: (saved) => this.#allocated(saved)
+    }
     this.#cluster = cluster
   }
 
@@ -50,9 +64,7 @@ export class LocalBackupState implements BackupState {
     try {
       const known = this.#known?.index === view.index ? this.#known : await summaryOf(view, signal)
       this.#known = known
-      async function* records(): AsyncGenerator<readonly Uint8Array[]> {
-        for await (const page of view.pages({ signal })) yield page.map(({ record }) => record)
-      }
+      const records = () => recordsOf(view, signal)
       return { cluster: this.#cluster, ...known, records, [Symbol.asyncDispose]: close }
     } catch (error) {
       await close()
@@ -80,7 +92,7 @@ export class LocalBackupState implements BackupState {
     const { consensus, state } = this.#parts
     const cids = pins.map(({ cid }) => cid)
     await this.#parts.pins.refresh('linearizable', { signal })
-    const before = await this.#read(cids)
+    const before = (await this.#read(cids)).map(withoutOwners)
     const roots = new Set(cids)
     const records = new Map<CidString, Uint8Array>()
     const refusals = new Map<number, Error>()
@@ -116,6 +128,26 @@ export class LocalBackupState implements BackupState {
           ? new Error('it was unpinned during the restore')
           : { pin: claimed.pin, isNew: records.has(claimed.pin.cid) })
     )
+  }
+
+  async claimed(asked: Parameters<BackupState['claimed']>[0], signal: AbortSignal): ReturnType<BackupState['claimed']> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    return await findClaimed(this.#parts, asked)
+  }
+
+  async restoreClaims(claims: readonly SavedClaim[], signal: AbortSignal): ReturnType<BackupState['restoreClaims']> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    return await restoreClaims(this.#parts, claims, { signal })
+  }
+
+  async *owners(signal: AbortSignal): AsyncGenerator<string> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    yield* saveOwners(this.#parts, { signal })
+  }
+
+  async restoreOwners(json: string, signal: AbortSignal): Promise<readonly string[]> {
+    await this.#parts.pins.refresh('linearizable', { signal })
+    return await restoreOwners(this.#parts, json, { signal })
   }
 
   /** Prefers the earlier holders that are still members. The replication factors stay, so that the leader adds copies when more peers join. */
@@ -188,12 +220,26 @@ function widened(own: Pin, saved: Pin): Pin {
   return { ...merge([own, saved]), type, reference, mode, maxDepth, metadata }
 }
 
+/** No page is empty. */
+async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
+  for await (const page of view.pagesWithoutOwners({ signal }))
+    if (page.length > 0) yield page.map(({ record }) => record)
+  for await (const page of view.ownedPages({ signal })) {
+    const claims = page.flatMap((content) => savedClaimOf(content) ?? [])
+    if (claims.length > 0) yield claims
+  }
+}
+
 /** Records delimit themselves, so different pinsets never give the same bytes to hash. */
-async function summaryOf(view: PinsetView, signal: AbortSignal) {
+async function summaryOf(view: StateView, signal: AbortSignal) {
   const hash = createHash('sha256')
+  const bytesOf = (saved: Uint8Array | SavedClaim): Uint8Array =>
+    saved instanceof Uint8Array
+      ? saved
+      : Buffer.concat([Buffer.from(`/${saved.owner}/${saved.bytes}/`), encodePin(saved.pin)])
   let count = 0
-  for await (const page of view.pages({ signal })) {
-    hash.update(Buffer.concat(page.map(({ record }) => record)))
+  for await (const page of recordsOf(view, signal)) {
+    hash.update(Buffer.concat(page.map(bytesOf)))
     count += page.length
   }
   return { index: view.index, count, version: hash.digest('hex') }
