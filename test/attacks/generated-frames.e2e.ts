@@ -48,6 +48,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
   const everywhere = { replicationFactorMin: -1, replicationFactorMax: -1 }
   const token = encodeTokenRecord(createToken({ name: '', role: 'read', expireAtMs: undefined }, 1).record)
   const stamp = { session: 1, sequence: 1, answeredThrough: 0 }
+  const record = encodePin({ ...pin, ...everywhere, reference: undefined })
+  const ofOwner = { owner: 'blog', after: 1 }
   return {
     'Peer.info': null,
     'Peer.passOn': { to: 'no peer', method: 'Tracker.count', payload: Uint8Array.of(0xf6), timeoutMs: 1000 },
@@ -117,6 +119,19 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trash.restore': { selection: { cids: [cid], sinceMs: 1, by: 'a' }, after: 1 },
     'Trash.purge': { selection: { cids: [cid] }, after: 1 },
     'Trash.kept': null,
+    'Owners.list': { after: 1 },
+    'Owners.get': ofOwner,
+    'Owners.create': { ...ofOwner, limits: { quotaBytes: 1000, maxPins: 10, maxCopies: 1 }, stamp },
+    'Owners.set': { ...ofOwner, changes: { maxPins: 20 }, stamp },
+    'Owners.remove': { ...ofOwner, stamp },
+    'Owners.pin': { ...ofOwner, cid },
+    'Owners.pins': { ...ofOwner, last: '', consistency: 'local' },
+    'Owners.claim': { ...ofOwner, requests: [{ cid, options: defaultPinOptions, bytes: 1, replaces: cid }], stamp },
+    'Owners.release': { ...ofOwner, cid, by: 'a', stamp },
+    'Owners.trashed': { ...ofOwner, selection: { cids: [cid] }, last: '' },
+    'Owners.restore': { ...ofOwner, selection: { cids: [cid], sinceMs: 1, by: 'a' } },
+    'Owners.purge': { ...ofOwner, selection: { cids: [cid] } },
+    'Owners.changes': ofOwner,
     'Ipfs.checkContent': { roots: [{ cid, mode: 'recursive' }] },
     'Tracker.removals': null,
     'Tracker.statuses': { cids: [cid] },
@@ -136,7 +151,11 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Migration.unite': { pins: [] },
     'Backup.pinset': null,
     'Backup.pins': { cids: [cid] },
-    'Backup.restorePins': { pins: [encodePin({ ...pin, ...everywhere, reference: undefined })] },
+    'Backup.restorePins': { pins: [record] },
+    'Backup.claimed': { asked: [{ owner: 'blog', cid }] },
+    'Backup.restoreClaims': { claims: [{ owner: 'blog', pin: record, bytes: 1 }] },
+    'Backup.owners': null,
+    'Backup.restoreOwners': { json: '[{"version":1,"owner":"blog"}]' },
     'Backup.tokens': null,
     'Backup.restoreToken': { record: token },
     'Backup.series': null,
