@@ -7,9 +7,17 @@ import * as s from './shape.ts'
 const pinClaim = {
   /** Later releases may have further kinds. */
   holder: s.text as s.Field<
-    'operators' | 'version' | 'follow' | 'mirror' | 'root' | 'upload' | 'trash' | (string & {})
+    | 'operators'
+    | 'version'
+    | 'follow'
+    | 'mirror'
+    | 'root'
+    | 'upload'
+    | 'trash'
+    | `owner${'' | '-series' | '-upload' | '-trash'}`
+    | (string & {})
   >,
-  /** The label of the name, the followed path, the datacenter, the CID of the sharded root, or who has removed the pin. Otherwise empty. */
+  /** The label of the name, the followed path, the datacenter, the CID of the sharded root, the owner, or who has removed the pin. Otherwise empty. */
   id: s.text,
   /** The pin as it would be with only this claim. A claim of the trash keeps the content until the expiry, but makes no pin. */
   pin: pinCodec

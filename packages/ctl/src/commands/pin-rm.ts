@@ -1,6 +1,6 @@
 /** `pin rm`: removes content from the pinset, and says what else has ended with it. */
 
-import { type PinClaims, parseContentPath } from '@quorate/client'
+import { type PinClaim, type PinClaims, parseContentPath } from '@quorate/client'
 import { readContent } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
 import type { Context } from '../context.ts'
@@ -11,6 +11,8 @@ import { describeHolder } from './pin-why.ts'
 /** Undefined if the peer does not tell, like IPFS Cluster and earlier releases. */
 const claimsOf = ({ client, signal }: Context, cid: string): Promise<PinClaims | undefined> =>
   client.claims(cid, { signal }).catch(() => undefined)
+
+const isOfOwner = ({ holder }: PinClaim): boolean => holder.startsWith('owner')
 
 async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims): Promise<void> {
   for (const claim of claims) {
@@ -40,7 +42,10 @@ export const pinRm: Command = {
     const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
     const pin = await context.client.unpin(path, { signal: context.signal })
     const claims = before ?? (await claimsOf(context, pin.cid))
-    if (claims !== undefined) await warnOfOthers(context, claims)
-    await finishChange(args, context, pin, 'unpinned')
+    // An owner is told only of its own claim, which has ended.
+    const left = claims?.claims.some(isOfOwner) ? (await claimsOf(context, pin.cid))?.claims.find(isOfOwner) : undefined
+    if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
+    if (left !== undefined) await context.warn(`the content stays pinned, because ${describeHolder(left)} needs it`)
+    await finishChange(args, context, pin, left === undefined ? 'unpinned' : 'pinned')
   }
 }

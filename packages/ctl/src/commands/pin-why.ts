@@ -13,6 +13,10 @@ export function describeHolder({ holder, id }: PinClaim): string {
     ['mirror', `the mirror of datacenter ${id}`],
     ['root', `the sharded root ${id}`],
     ['upload', 'an upload that is not complete'],
+    ['owner', `the owner ${id}`],
+    ['owner-series', `a version or a follow of the owner ${id}`],
+    ['owner-upload', `an upload without a pin of the owner ${id}`],
+    ['owner-trash', `the trash of the owner ${id}`],
     ['trash', `the trash, after the removal by ${id}`]
   ])
   return printable(texts.get(holder) ?? `${holder} ${id}`)

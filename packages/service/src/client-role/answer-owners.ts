@@ -1,6 +1,7 @@
 /** The server's side of `remote-owners.ts`. Registered by `answer-clients.ts`. */
 
 import { errorCode, pause } from '@quorate/base'
+import type { OwnerChanges } from '@quorate/client/api'
 import type { Raft, SessionStamp } from '@quorate/raft'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi } from '../ports.ts'
 import { type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
@@ -57,8 +58,8 @@ export function answerOwners(components: AnswerOwnersComponents, checks: ClientC
   handle(methods.create, async ({ owner, limits, stamp }, { signal }) =>
     withIndex({ owner: await owners.create(owner, limits, writeOf(signal, stamp)) })
   )
-  handle(methods.set, async ({ owner, changes: { quotaBytes, maxPins, maxCopies }, stamp }, { signal }) =>
-    withIndex({ owner: await owners.set(owner, { quotaBytes, maxPins, maxCopies }, writeOf(signal, stamp)) })
+  handle(methods.set, async ({ owner, changes, stamp }, { signal }) =>
+    withIndex({ owner: await owners.set(owner, changes as OwnerChanges, writeOf(signal, stamp)) })
   )
   handle(methods.remove, async ({ owner, stamp }, { signal }) => {
     await owners.remove(owner, writeOf(signal, stamp))

@@ -16,6 +16,7 @@ export const FEATURE_LEVELS = {
 } as const
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
+export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'
 
 /** The highest level that this version knows. */
 export const SUPPORTED_LEVEL = 9

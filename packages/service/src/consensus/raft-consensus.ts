@@ -47,7 +47,7 @@ import type { PeerRecord } from '../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
 import { holderOf, type SeriesWrite } from '../state/series.ts'
-import { FEATURE_LEVELS, TRASH_IS_OFF } from './feature-levels.ts'
+import { FEATURE_LEVELS, OWNERS_ARE_OFF, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
@@ -293,8 +293,7 @@ export class RaftConsensus {
 
   /** @throws {ApiError} `not-ready` while a member does not know owners, because it would apply the log differently */
   requireOwners(): void {
-    if (!this.#knows('owners'))
-      throw new ApiError('not-ready', 'there are no owners yet: upgrade all servers, and start those that are down')
+    if (!this.#knows('owners')) throw new ApiError('not-ready', OWNERS_ARE_OFF)
   }
 
   #scope({ holder = OPERATORS, replaces, reference, bytes }: Partial<ClaimScope>): ClaimScope | undefined {

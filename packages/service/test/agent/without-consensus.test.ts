@@ -11,7 +11,16 @@ import { defaultDocument } from '../../src/config/document.ts'
 import { readDocument } from '../../src/config/load.ts'
 import { objectAt } from '../../src/config/schema.ts'
 import { createMetricStore } from '../../src/monitor/metric-store.ts'
-import type { BackupState, OwnNames, Pins, PinsetListener, SeriesParts, Servers, Trash } from '../../src/ports.ts'
+import type {
+  BackupState,
+  ClusterPeer,
+  OwnNames,
+  Pins,
+  PinsetListener,
+  SeriesParts,
+  Servers,
+  Trash
+} from '../../src/ports.ts'
 import { SwarmKeeper } from '../../src/swarm/swarm-keeper.ts'
 import { ipfsClusterSecret } from '../config/ipfs-cluster-folder.ts'
 import { temporaryFolder } from '../config/temporary-folder.ts'
@@ -107,6 +116,8 @@ it('a node pins what a client asks for, in a process without consensus', async (
         servers: {} as Servers,
         pins,
         ownPins: pins,
+        owners: {} as ClusterPeer['owners'],
+        ownerClaims: {} as ClusterPeer['ownerClaims'],
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,

@@ -29,6 +29,7 @@ import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
 import { nameRoutingOf, type ResolvingIpfsNode } from '../shared/names.ts'
 import { type PeerSources, repinGraceMs } from '../shared/peer.ts'
 import { openBackups } from './backups.ts'
+import { createOwners } from './owners.ts'
 import { openReplicatedState, type ReplicatedState } from './replicated-state.ts'
 import { createSeries } from './series.ts'
 
@@ -90,7 +91,8 @@ export async function openServerParts(
   const { mirrors, remoteNodes } = createDatacenterParts(node, server, monitor, ipfs)
   // The tracker releases purged content by itself when it starts.
   let tracker: LocalPinTracker | undefined
-  const trash = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
+  const { trash, content } = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
+  const { owners, ownerClaims, fetchWorker } = createOwners(server, { content, requests: server.ownerRequests })
   const series = createSeries(server, ipfs)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
@@ -107,6 +109,8 @@ export async function openServerParts(
       clusterId: group.clusterId,
       ...sourcesOf(server, monitor, alerts, config),
       trash,
+      owners,
+      ownerClaims,
       series,
       isRemoved: () => isRemoved,
       pausedFor,
@@ -124,9 +128,10 @@ export async function openServerParts(
       alerts.start()
       parts.defer(() => alerts.stop())
       server.announce()
-      server.answerClients({ monitor, peer: peer.api, trash })
+      server.answerClients({ monitor, peer: peer.api, trash, owners, ownerClaims })
       backups.records.onChange(() => peer.refreshMetric(backups.informer.name))
       for (const worker of workers) parts.use(peer.workers.run(worker))
+      parts.use(peer.workers.run(fetchWorker(peer.api, config.ipfsConnector.pinTimeoutMs)))
       parts.use(series.start(network.rpc, peer))
       void remoteNodes.start()
       parts.defer(() => remoteNodes.stop())
@@ -262,10 +267,10 @@ function createTrash(
   candidates: Candidates,
   { connector }: ResolvingIpfsNode,
   releaseHere: () => Promise<void>
-): LocalTrash {
+): { readonly trash: LocalTrash; readonly content: KeptContent } {
   const content = new KeptContent({ id, members, rpc, connector, releaseHere, logger: logger('cluster') })
   const allocate: AllocatePin = (request) => candidates.allocate(request)
-  return new LocalTrash({ state: stored, shards, consensus, pins, allocate, connector, content })
+  return { trash: new LocalTrash({ state: stored, shards, consensus, pins, allocate, connector, content }), content }
 }
 
 /** Whether a peer answers now. A process that hangs keeps its connections, and sends no metrics. */

@@ -25,6 +25,7 @@ import { RaftMembers } from '../../members/raft-members.ts'
 import type { LocalNames } from '../../names/own/local-names.ts'
 import type { Republisher } from '../../names/own/republisher.ts'
 import type { NameRouting } from '../../names/resolve/ipns-records.ts'
+import { OwnerRequests } from '../../owners/owner-request.ts'
 import { knowNames } from '../../peer-names.ts'
 import { LocalBackupState } from '../../pins/backup/local-state.ts'
 import { Expiry } from '../../pins/placement/expiry.ts'
@@ -74,8 +75,12 @@ export interface ReplicatedState extends AsyncDisposable {
   readonly pinset: ReplicatedPinset
   readonly backupState: BackupState
   /** The pinset together with the trash. */
-  readonly stored: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series'>
+  readonly stored: Pick<
+    PinsetState,
+    'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series' | 'owners'
+  >
   readonly shards: ShardClaims
+  readonly ownerRequests: OwnerRequests
   readonly tokens: AccessTokens
   readonly ownNames: LocalNames
   /** Not started yet. */
@@ -94,7 +99,7 @@ export interface ReplicatedState extends AsyncDisposable {
   /** Tells the members where this node listens, from now on. */
   announce(): void
   /** Lets clients join, read and write through this server, from now on. */
-  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash'>): void
+  answerClients(parts: Pick<AnswerClientsComponents, 'monitor' | 'peer' | 'trash' | 'owners' | 'ownerClaims'>): void
 }
 
 /** What was started is stopped again if a part fails. */
@@ -130,6 +135,11 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { consensus, state, shards, changes, allocate: init.allocate },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
+  const ownerRequests = new OwnerRequests({
+    allocate: init.allocate,
+    holderCount: () => members.holders().length,
+    replication: config.cluster
+  })
   const backupState = new LocalBackupState(
     { raft, consensus, state, pins, shards, allocate: init.allocate },
     group.clusterId
@@ -147,6 +157,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     ownPins: state,
     stored: state,
     shards,
+    ownerRequests,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     backupState,
     ownNames,

@@ -27,7 +27,8 @@ import {
   rootHolder,
   UPLOAD,
   withClaim,
-  withCopiesOfRoot
+  withCopiesOfRoot,
+  withoutOwners
 } from '../../state/claims.ts'
 import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
 import type { ClaimScope } from '../../state/ops.ts'
@@ -163,8 +164,10 @@ export class LocalPins implements Pins {
    *
    * @param source - the pin that `pinUpdate` names
    */
-  #prepare(request: PinsetRequest, claimed: ClaimedPin | undefined, source: Pin | undefined): Pin {
+  #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
     const { cid, options, stated } = request
+    // The options of owners neither conflict with those of the operators, nor stand in for them.
+    const claimed = withoutOwners(all)
     const existing = claimed?.pin
     // An expired pin only waits for its removal, so it is replaced.
     if (stated !== undefined && existing !== undefined && !isExpired(existing)) {
@@ -180,7 +183,7 @@ export class LocalPins implements Pins {
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
       preparePin(cid, options, existing, this.#init.replication, Date.now(), request.part),
-      existing
+      all?.pin
     )
   }
 

@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims } from '@quorate/client/api'
 import type { Claim } from '../../ports.ts'
-import { idIn, OPERATORS, rootHolder } from '../../state/claims.ts'
+import { idIn, OPERATORS, ownerOf, rootHolder, withoutOwners } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
 import { holderOf, pointsInto, seriesWith } from '../../state/series.ts'
@@ -28,13 +28,22 @@ export async function whyKept(
       held.push({ holder, pin: claimOfRoot(pin, claimed!.pin) })
   }
   const claims = held.map((claim) => describe(claim, state))
-  if (entry !== undefined && (entry.keptUntilMs ?? 0) > Date.now() && !keepsAllOf(claimed?.pin, entry.pin))
+  if (
+    entry !== undefined &&
+    (entry.keptUntilMs ?? 0) > Date.now() &&
+    !keepsAllOf(withoutOwners(claimed)?.pin, entry.pin)
+  )
     claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: entry.keptUntilMs } })
   const names = [...state.names().values()].filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: names.map(({ label }) => label).sort() }
 }
 
 function describe({ holder, pin }: Claim, state: WhyComponents['state']): PinClaim {
+  const owner = ownerOf(holder)
+  if (owner !== undefined) {
+    const use = holder.split(/[/:]/)[2]
+    return { holder: use === undefined ? 'owner' : `owner-${use}`, id: owner, pin }
+  }
   for (const kind of ['mirror', 'root'] as const) {
     const id = idIn(holder, kind)
     if (id !== undefined) return { holder: kind, id, pin }

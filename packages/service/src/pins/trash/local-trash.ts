@@ -14,7 +14,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Holder, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
-import { claimOf, OPERATORS, rootHolder } from '../../state/claims.ts'
+import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
 import { cidToBytes, encodePin } from '../../state/pin-codec.ts'
@@ -36,7 +36,7 @@ export interface LocalTrashComponents {
   readonly content: Pick<KeptContent, 'finder' | 'releaseEverywhere'>
 }
 
-const matches = ({ removedAtMs, by }: TrashEntry, selection: TrashSelection): boolean =>
+export const isSelected = ({ removedAtMs, by }: TrashEntry, selection: TrashSelection): boolean =>
   removedAtMs >= (selection.sinceMs ?? 0) && (selection.by === undefined || selection.by === by)
 
 export class LocalTrash implements Trash {
@@ -120,7 +120,7 @@ export class LocalTrash implements Trash {
   async *#selected(selection: TrashSelection, call: PageOptions): AsyncGenerator<readonly TrashEntry[]> {
     const cids = [...new Set(selection.cids)]
     const pages = cids.length > 0 ? [await this.#entriesOf(cids)] : this.#parts.state.trashPages(call)
-    for await (const page of pages) yield page.filter((entry) => matches(entry, selection))
+    for await (const page of pages) yield page.filter((entry) => isSelected(entry, selection))
   }
 
   async #entriesOf(cids: readonly CidString[]): Promise<readonly TrashEntry[]> {
@@ -134,7 +134,9 @@ export class LocalTrash implements Trash {
    * @param isAskedFor - with the pins that only other holders than the operators have added again
    */
   async #visible(entries: readonly TrashEntry[], isAskedFor = false): Promise<readonly TrashEntry[]> {
-    const found = await Promise.all(entries.map(({ pin }) => this.#parts.state.claims(pin.cid)))
+    const found = await Promise.all(
+      entries.map(async ({ pin }) => withoutOwners(await this.#parts.state.claims(pin.cid)))
+    )
     return entries.filter(({ pin }, at) => {
       const present = isAskedFor && found[at]?.pin.type === pin.type ? claimOf(found[at], OPERATORS) : found[at]?.pin
       return !isPart(pin) && !keepsAllOf(present, pin)
@@ -142,7 +144,8 @@ export class LocalTrash implements Trash {
   }
 
   async #whyNot(cid: CidString): Promise<string> {
-    const { pin, entry } = await this.#parts.state.withEntry(cid)
+    const { entry } = await this.#parts.state.withEntry(cid)
+    const pin = withoutOwners(await this.#parts.state.claims(cid))?.pin
     if (pin !== undefined && (entry === undefined || keepsAllOf(pin, entry.pin))) return 'it is pinned already'
     if (entry === undefined) return 'it is not in the trash'
     if (isPart(entry.pin)) return 'it is a part of sharded content. Restore the root instead'
@@ -200,9 +203,7 @@ export class LocalTrash implements Trash {
 
   /** @param peers - those that have the content. @throws {NotEnoughAllocationsError} */
   #renewed(removed: Pin, peers: readonly PeerIdString[]): Pin {
-    const timestampMs = Date.now()
-    const expireAtMs = (removed.expireAtMs ?? 0) > timestampMs ? removed.expireAtMs : undefined
-    const pin = { ...removed, metadata: withoutMarks(removed.metadata), expireAtMs, timestampMs }
+    const pin = renewed(removed)
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
     // As current holders, they get the pin even if their disks are full.
     const existing = { ...pin, allocations: peers }
@@ -212,9 +213,16 @@ export class LocalTrash implements Trash {
   }
 }
 
+/** A removed pin as it is restored. An expiry that has passed is dropped. */
+export function renewed(removed: Pin): Pin {
+  const timestampMs = Date.now()
+  const expireAtMs = (removed.expireAtMs ?? 0) > timestampMs ? removed.expireAtMs : undefined
+  return { ...removed, metadata: withoutMarks(removed.metadata), expireAtMs, timestampMs }
+}
+
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>
 
-const failure = ({ cid, name }: Pick<Pin, 'cid' | 'name'>, error: string): TrashOutcome => ({
+export const failure = ({ cid, name }: Pick<Pin, 'cid' | 'name'>, error: string): TrashOutcome => ({
   cid,
   name,
   content: 'unknown',
