@@ -145,7 +145,7 @@ export class OwnerWrites {
   #remove(step: Step, owner: StoredOwner): Performed {
     const { name, pins, unpinned, trashed } = owner
     const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
-    const left = pins + names > 0 ? `${pins} pins and ${names} names` : `${unpinned + trashed} uploads or removed pins`
+    const left = pins + names > 0 ? `pins (${pins}) or names (${names})` : `uploads or removed pins (${unpinned + trashed})`
     if (pins + names + unpinned + trashed > 0)
       return this.#failed(step, 'OWNER_IN_USE', `the owner "${name}" still has ${left}. Remove them first`)
     this.#count--
