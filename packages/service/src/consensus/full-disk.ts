@@ -6,7 +6,8 @@
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Committed, Raft } from '@quorate/raft'
-import { decodeOperation, type OpResult } from '../state/ops.ts'
+import type { OpResult } from '../state/ops.ts'
+import { decodeOperation } from '../state/read-op.ts'
 
 /** A peer that has not answered for so long cannot take over. */
 const SILENT_MS = 2000

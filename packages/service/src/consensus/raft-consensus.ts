@@ -37,7 +37,6 @@ import { isOfOwner, OPERATORS } from '../state/claims.ts'
 import {
   batchLimits,
   type ClaimScope,
-  checkCommand,
   encodeOperation,
   type Operation,
   type OpResult,
@@ -45,8 +44,10 @@ import {
 } from '../state/ops.ts'
 import type { PeerRecord } from '../state/peer-record.ts'
 import { cidToBytes, decodePin, encodePin, isProtected } from '../state/pin-codec.ts'
+import { checkCommand } from '../state/read-op.ts'
 import { MAX_BY_LENGTH } from '../state/removed-pin.ts'
 import { holderOf, type SeriesWrite } from '../state/series.ts'
+import { classifyFailure, LeaderReplacedError, SessionEndedError } from './failures.ts'
 import { FEATURE_LEVELS, OWNERS_ARE_OFF, TRASH_IS_OFF } from './feature-levels.ts'
 import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
@@ -95,55 +96,6 @@ export class ClientSessionExpiredError extends Error {
   static override readonly name = 'ClientSessionExpiredError'
   override readonly name = ClientSessionExpiredError.name
   readonly code = 'session-expired'
-}
-
-/** There is a new leader, and the old one has not answered. Internal: the write is retried. */
-class LeaderReplacedError extends Error {
-  static override readonly name = 'LeaderReplacedError'
-  override readonly name = LeaderReplacedError.name
-
-  constructor(asked: PeerIdString, now: PeerIdString) {
-    super(`${asked} did not answer, and ${now} is the leader now`)
-  }
-}
-
-/** The session of a write has expired, and the write was not applied. Internal: the write is retried in a new session. */
-class SessionEndedError extends Error {
-  static override readonly name = 'SessionEndedError'
-  override readonly name = SessionEndedError.name
-}
-
-/** Whether to retry after a failure. After `outcome-unknown`, the write may have been applied. */
-type FailureClass = 'try-again' | 'outcome-unknown' | 'final'
-
-/** Compares names and codes, because the error may come from another peer or from another copy of a package. */
-export function classifyFailure(error: unknown): FailureClass {
-  if (!(error instanceof Error)) return 'final'
-  const { code, remoteName, reason } = error as Error & { code?: unknown; remoteName?: unknown; reason?: unknown }
-  switch (error.name === 'RpcRemoteError' ? remoteName : error.name) {
-    case 'NotLeaderError':
-    case 'ProposalLostError':
-    case 'ConsensusUnavailableError':
-    case 'NoLeaderError':
-    case 'SessionEndedError':
-      return 'try-again'
-    case 'ProposalRefusedError': {
-      const why = error.name === 'RpcRemoteError' ? code : reason
-      return why === 'too-large' || why === 'illegal-change' ? 'final' : 'try-again'
-    }
-    case 'RpcUnreachableError':
-      return code === 'dial-failed' ? 'try-again' : 'outcome-unknown'
-    case 'RpcRefusedError':
-      return code === 'too-large' ? 'final' : 'try-again'
-    case 'RpcTimeoutError':
-    case 'OutcomeUnknownError':
-    case 'LeaderReplacedError':
-    // Also thrown for a write that is committed but not applied here in time.
-    case 'ReadUnavailableError':
-      return 'outcome-unknown'
-    default:
-      return 'final'
-  }
 }
 
 export class RaftConsensus {

@@ -1,5 +1,5 @@
 /**
- * Defines the commands in the log and their results. `consensus/` proposes them, and `pinset-state.ts` applies them.
+ * Defines the commands in the log and their results. `consensus/` proposes them, `read-op.ts` decodes them, and `pinset-state.ts` applies them.
  *
  * A command has a version byte, a kind byte and the data of its kind. A command in a session has a version byte, the kind "in a session",
  * the stamp, and then the kind byte and the data of the actual command. The kinds "with a scope" and "with a removal" precede a command in the same way, in this order. A command that this release cannot read gets a result like any
@@ -7,30 +7,22 @@
  * releases would apply a new kind differently, so a new kind may be proposed only once every member knows it.
  */
 
-import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
-import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin } from '@quorate/client/api'
+import { ByteWriter } from '@quorate/base'
+import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { SessionStamp } from '@quorate/raft'
 import type { Holder, Removal, StoredToken } from '../ports.ts'
-import { decodeTokenRecord, encodeTokenRecord } from './access-token.ts'
-import { idIn, isOfOwner, ownerOf } from './claims.ts'
+import { encodeTokenRecord } from './access-token.ts'
 import type { Refused } from './op-results.ts'
-import {
-  claimsIn,
-  type OwnerErrorCode,
-  type OwnerOperation,
-  readOwnerOperation,
-  writeOwnerOperation
-} from './owner-ops.ts'
-import { decodePeerRecord, encodePeerRecord, type PeerRecord } from './peer-record.ts'
-import { cidFromBytes, cidToBytes, decodePin, encodePin } from './pin-codec.ts'
-import { readRemoval, writeRemoval } from './removed-pin.ts'
-import { readSeriesWrite, type SeriesWrite, writeSeriesWrite } from './series.ts'
-import { readHolder } from './stored-claims.ts'
-import { decodeName, encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
+import { type OwnerErrorCode, type OwnerOperation, writeOwnerOperation } from './owner-ops.ts'
+import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
+import { cidToBytes, encodePin } from './pin-codec.ts'
+import { writeRemoval } from './removed-pin.ts'
+import { type SeriesWrite, writeSeriesWrite } from './series.ts'
+import { encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
-type PinRecord = Uint8Array
-type CidBytes = Uint8Array
+export type PinRecord = Uint8Array
+export type CidBytes = Uint8Array
 
 /** Whose claims a command changes. */
 export interface ClaimScope {
@@ -48,7 +40,7 @@ interface WithScope {
   readonly scope?: ClaimScope | undefined
 }
 
-interface WithRemoval extends WithScope {
+export interface WithRemoval extends WithScope {
   /** The pins that the command removes go to the trash. Only for groups of feature level 6. */
   readonly removal?: Removal | undefined
 }
@@ -193,9 +185,9 @@ export type OpErrorCode =
 /** Far above the size of any cluster. Limits the memory that a faulty member can use on all peers. */
 export const MAX_PEER_RECORDS = 4096
 
-const OP_VERSION = 1
+export const OP_VERSION = 1
 /** Stored in the log. New kinds must be added, and existing ones never changed. */
-const KIND = {
+export const KIND = {
   pin: 1,
   unpin: 2,
   peerRecord: 3,
@@ -229,52 +221,6 @@ const KIND = {
   'owner-claim': 30,
   'owner-settle': 31
 } as const
-
-const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle'] as const
-
-/** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
-const STAMP_LIMIT = 2 ** 48
-
-/** A command as read from the log. `record` contains the encoded pin, which the state stores without encoding it again. */
-export type DecodedOperation = DecodedKind &
-  WithRemoval & {
-    /** Undefined if the command is not part of a session. */
-    readonly stamp?: SessionStamp
-  }
-
-export type DecodedPinChange =
-  | { readonly kind: 'pin'; readonly pin: Pin; readonly cidBytes: CidBytes; readonly record: PinRecord }
-  | { readonly kind: 'unpin'; readonly cid: CidString; readonly cidBytes: CidBytes }
-
-type DecodedKind =
-  | SeriesWrite
-  | NameOperation
-  | OwnerOperation
-  | DecodedPinChange
-  | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
-  | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
-  | {
-      readonly kind: 'unpin-unchanged'
-      readonly cid: CidString
-      readonly cidBytes: Uint8Array
-      readonly record: PinRecord
-    }
-  | {
-      readonly kind: 'reallocate'
-      readonly cid: CidString
-      readonly cidBytes: Uint8Array
-      readonly from: readonly PeerIdString[]
-      readonly to: readonly PeerIdString[]
-    }
-  | { readonly kind: 'protect'; readonly cid: CidString; readonly cidBytes: Uint8Array; readonly protected: boolean }
-  | { readonly kind: 'peer-record' | 'client-join' | 'peer-admit'; readonly record: PeerRecord }
-  | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
-  | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
-  | { readonly kind: 'token-create' | 'token-restore'; readonly record: StoredToken }
-  | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: true }
-  | { readonly kind: 'upload-spend'; readonly id: string }
-  | { readonly kind: 'session-open' }
-  | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
 /**
  * Encodes a command.
@@ -374,195 +320,8 @@ function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter 
   return writer
 }
 
-/** Decodes a command. Returns any problem as `error`, and never throws. */
-export function decodeOperation(payload: Uint8Array): DecodedOperation {
-  const reader = new ByteReader(payload)
-  return orError(() => {
-    const version = reader.u8()
-    if (version !== OP_VERSION) {
-      return unsupported(`cannot apply a command of version ${version}: this release knows ${OP_VERSION}`)
-    }
-    const kind = reader.u8()
-    if (kind !== KIND.inSession) return decodeKind(kind, reader)
-    const stamp = { session: reader.varint(), sequence: reader.varint(), answeredThrough: reader.varint() }
-    if (Math.max(stamp.session, stamp.sequence, stamp.answeredThrough) >= STAMP_LIMIT)
-      throw new MalformedError('a number in its stamp is 2^48 or more')
-    // From here on, a problem is the result of this number in the session, like any other result.
-    return { ...orError(() => decodeInSession(reader)), stamp }
-  })
-}
-
-function orError(decode: () => DecodedOperation): DecodedOperation {
-  try {
-    return decode()
-  } catch (error) {
-    if (error instanceof MalformedError)
-      return { kind: 'error', code: 'MALFORMED', message: `cannot read the command: ${error.message}` }
-    throw error
-  }
-}
-
-const unsupported = (message: string): DecodedKind => ({ kind: 'error', code: 'UNSUPPORTED', message })
-
-const REMOVING_KINDS: readonly number[] = [
-  KIND.unpin,
-  KIND.unpinUnchanged,
-  KIND.batch,
-  KIND.batchUntil,
-  KIND.seriesWrite,
-  KIND['owner-claim'],
-  KIND['owner-settle']
-]
-
-const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING_KINDS]
-
 function writeScope(writer: ByteWriter, { holder, replaces = holder, reference = '', bytes }: ClaimScope): void {
   if (bytes === undefined) writer.u8(KIND.withScope)
   else writer.u8(KIND.withMeasuredScope).varint(bytes)
   for (const text of [holder, replaces, reference]) writer.string(text)
-}
-
-function readScope(reader: ByteReader): ClaimScope {
-  const [holder, replaces, reference] = [readHolder(reader), readHolder(reader), reader.string()]
-  if (ownerOf(holder) !== ownerOf(replaces)) throw new MalformedError(`${holder} cannot take over from ${replaces}`)
-  const root = idIn(holder, 'root')
-  try {
-    if (root !== undefined) cidToBytes(root)
-  } catch (cause) {
-    throw new MalformedError(`${JSON.stringify(root?.slice(0, 80))} is not the CID of a root`, { cause })
-  }
-  return { holder, ...(replaces !== holder && { replaces }), ...(reference !== '' && { reference }) }
-}
-
-function decodeInSession(reader: ByteReader): DecodedOperation {
-  const kind = reader.u8()
-  if (kind === KIND.sessionOpen || kind === KIND.clientJoin) {
-    throw new MalformedError('it opens a session, and is itself part of one')
-  }
-  return decodeKind(kind, reader)
-}
-
-function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
-  switch (kind) {
-    case KIND.withScope:
-    case KIND.withMeasuredScope: {
-      const scope = { ...(kind === KIND.withMeasuredScope && { bytes: reader.varint() }), ...readScope(reader) }
-      const inner = reader.u8()
-      if (!SCOPED_KINDS.includes(inner) && !(inner === KIND.purge && isOfOwner(scope)))
-        throw new MalformedError(`a command of kind ${inner} changes no claims`)
-      return { ...decodeKind(inner, reader), scope }
-    }
-    case KIND.withRemoval: {
-      const removal = readRemoval(reader)
-      const inner = reader.u8()
-      if (!REMOVING_KINDS.includes(inner)) throw new MalformedError(`a command of kind ${inner} removes no pins`)
-      return { ...decodeKind(inner, reader), removal }
-    }
-    case KIND.purge: {
-      const length = reader.count(2)
-      const entries = Array.from({ length }, () => ({ cidBytes: reader.bytes(), removedAtMs: reader.varint() }))
-      return ended(reader, { kind: 'purge', entries })
-    }
-    case KIND.pin:
-      return decodePinned(reader.raw(reader.remaining))
-    case KIND.unpin:
-      return decodeUnpinned(reader.raw(reader.remaining))
-    case KIND.batch:
-      return decodeBatch(reader, undefined)
-    case KIND.batchUntil:
-      return decodeBatch(reader, reader.varint())
-    case KIND.unpinUnchanged: {
-      const record = reader.raw(reader.remaining)
-      const { pin, cidBytes } = decodePin(record)
-      return { kind: 'unpin-unchanged', cid: pin.cid, cidBytes, record }
-    }
-    case KIND.reallocate: {
-      const cidBytes = reader.bytes()
-      const [from, to] = [readPeers(reader), readPeers(reader)]
-      reader.end()
-      return { kind: 'reallocate', cid: cidFromBytes(cidBytes), cidBytes, from, to }
-    }
-    case KIND.protect: {
-      const isProtected = reader.u8() === 1
-      const cidBytes = reader.raw(reader.remaining)
-      return { kind: 'protect', cid: cidFromBytes(cidBytes), cidBytes, protected: isProtected }
-    }
-    case KIND.peerRecord:
-      return { kind: 'peer-record', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.clientJoin:
-      return { kind: 'client-join', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.peerAdmit:
-      return { kind: 'peer-admit', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.peerDrain:
-      return ended(reader, { kind: 'peer-drain', draining: reader.u8() === 1, peerId: reader.string() })
-    case KIND.peerForget:
-      return ended(reader, { kind: 'peer-forget', peerId: reader.string() })
-    case KIND.tokenCreate:
-      return { kind: 'token-create', record: decodeTokenRecord(reader.raw(reader.remaining)) }
-    case KIND.tokenRestore:
-      return { kind: 'token-restore', record: decodeTokenRecord(reader.raw(reader.remaining)) }
-    case KIND.uploadSpend:
-      return ended(reader, { kind: 'upload-spend', id: reader.string() })
-    case KIND.tokenRevoke:
-      return ended(reader, { kind: 'token-revoke', id: reader.string() })
-    case KIND.tokenRevokeRemembered:
-      return ended(reader, { kind: 'token-revoke', id: reader.string(), isRemembered: true })
-    case KIND.seriesWrite:
-      return readSeriesWrite(reader)
-    case KIND.nameCreate:
-      return { kind: 'name-create', name: decodeName(reader.raw(reader.remaining)) }
-    case KIND.nameUpdate:
-      return { kind: 'name-update', name: decodeName(reader.raw(reader.remaining)) }
-    case KIND.nameRemove:
-      return ended(reader, { kind: 'name-remove', id: reader.string() })
-    case KIND.sessionOpen:
-      return ended(reader, { kind: 'session-open' })
-    default: {
-      const ofOwner = OWNER_KINDS.find((name) => KIND[name] === kind)
-      if (ofOwner !== undefined) return ended(reader, readOwnerOperation(ofOwner, reader))
-      return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
-    }
-  }
-}
-
-/** @throws {MalformedError} if bytes follow the operation */
-function ended(reader: ByteReader, operation: DecodedKind): DecodedKind {
-  reader.end()
-  return operation
-}
-
-function decodeBatch(reader: ByteReader, untilMs: number | undefined): DecodedKind {
-  const changes: DecodedPinChange[] = []
-  for (const decode of [decodePinned, decodeUnpinned]) {
-    for (let left = reader.count(1); left > 0; left--) changes.push(decode(reader.bytes()))
-  }
-  return ended(reader, { kind: 'batch', changes, untilMs })
-}
-
-const readPeers = (reader: ByteReader): PeerIdString[] => Array.from({ length: reader.count(1) }, () => reader.string())
-
-function decodePinned(record: PinRecord): DecodedPinChange {
-  const { pin, cidBytes } = decodePin(record)
-  return { kind: 'pin', pin, cidBytes, record }
-}
-
-const decodeUnpinned = (cidBytes: CidBytes): DecodedPinChange => ({
-  kind: 'unpin',
-  cid: cidFromBytes(cidBytes),
-  cidBytes
-})
-
-/**
- * Rejects a command from another peer if it contains a pin beyond the limits. Must be called before the command enters the log, because
- * every peer must apply what is in the log.
- *
- * @throws {BadRequestError}
- */
-export function checkCommand(payload: Uint8Array): void {
-  const operation = decodeOperation(payload)
-  const changes = operation.kind === 'batch' ? operation.changes : [operation]
-  for (const change of changes) if (change.kind === 'pin') checkPin(change.pin)
-  if (operation.kind === 'series-write' && operation.pin !== undefined) checkPin(operation.pin)
-  if ('owner' in operation) for (const { pin } of claimsIn(operation)) checkPin(pin)
-  if (operation.kind === 'reallocate') checkAllocations(operation.to)
 }

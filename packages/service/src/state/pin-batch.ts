@@ -12,10 +12,11 @@ import type { SessionTable } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
 import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
-import { type DecodedOperation, DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
+import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
 import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { type BatchAccess, PinWrites } from './pin-writes.ts'
+import type { DecodedOperation } from './read-op.ts'
 import type { Series } from './series.ts'
 import {
   NAME_PREFIX,

@@ -24,11 +24,12 @@ import {
 } from './claims.ts'
 import { isManaged } from './marks.ts'
 import { OUTCOME, type Performed, refusal } from './op-results.ts'
-import type { ClaimScope, DecodedOperation, OpErrorCode } from './ops.ts'
+import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { ownedKey } from './owned-content.ts'
 import { claimsIn } from './owner-ops.ts'
 import { OwnerWrites, type SharedChange } from './owner-writes.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
+import type { DecodedOperation } from './read-op.ts'
 import { decodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
 import {
   cidsOf,

@@ -13,51 +13,43 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type AbortOptions, Lock, MalformedError } from '@quorate/base'
+import { type AbortOptions, Lock } from '@quorate/base'
 import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
 import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import type { ClaimedPin } from './claims.ts'
-import { SnapshotUnreadableError } from './errors.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
-import { type LevelSnapshot, scan, scanPages } from './level-store.ts'
-import { decodeOperation, type OpResult } from './ops.ts'
-import { decodeOwned, isPending, type OwnedContent, ownedKey, pendingKey } from './owned-content.ts'
+import { scan, scanPages } from './level-store.ts'
+import type { OpResult } from './ops.ts'
+import { decodeOwned, type OwnedContent } from './owned-content.ts'
 import { OwnersState } from './owners-state.ts'
 import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { PinBatch } from './pin-batch.ts'
 import { cidToBytes, decodePin } from './pin-codec.ts'
 import { searchPins } from './pin-search.ts'
 import { pinKey, trashKey } from './pin-writes.ts'
+import { decodeOperation } from './read-op.ts'
 import { decodeEntry } from './removed-pin.ts'
 import { decodeSeries, type Series } from './series.ts'
-import { readSnapshot, type SnapshotRecord, type StoredRecord, writeSnapshot } from './snapshot-format.ts'
+import { writeSnapshot } from './snapshot-format.ts'
+import { fill, recordsOf } from './snapshot-records.ts'
 import {
   NAME_PREFIX,
   type OnDamagedTable,
   OWNED_PREFIX,
-  OWNER_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
-  REVOKED_PREFIX,
   SERIES_PREFIX,
   SESSION_PREFIX,
   StateStore,
-  type StoreWrite,
   TOKEN_PREFIX,
   TRASH_PREFIX
 } from './state-store.ts'
-import { decodeClaims, hasClaims, recordIn, recordWithoutOwners } from './stored-claims.ts'
+import { decodeClaims, recordIn, recordWithoutOwners } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
-import { decodeOwner } from './stored-owner.ts'
 import { TokenTable } from './token-table.ts'
-
-/** The number of entries in one batch of a restore: enough for LevelDB's full speed, and a few hundred kilobytes for most pins. */
-const RESTORE_BATCH_ENTRIES = 2000
-/** The maximum size of one batch of a restore. */
-const RESTORE_BATCH_BYTES = 4 * 1024 * 1024
 
 /** The addresses of the peers, as each peer has published its own. */
 export interface PeerRecords {
@@ -424,7 +416,7 @@ class LevelPinsetState implements PinsetState {
     const { store, snapshot, totals, close } = await this.#view()
     return {
       index: totals.appliedIndex,
-      chunks: (signal: AbortSignal) => writeSnapshot(totals, records(store, snapshot, signal)),
+      chunks: (signal: AbortSignal) => writeSnapshot(totals, recordsOf(store, snapshot, signal)),
       close
     }
   }
@@ -505,115 +497,9 @@ const toRecord = ([key, record]: [key: string, record: Uint8Array]): PinRecord =
   record: recordIn(record)
 })
 
-async function* records(store: StateStore, snapshot: LevelSnapshot, signal: AbortSignal): AsyncGenerator<StoredRecord> {
-  for await (const [, value] of scan(store.store, PIN_PREFIX, { snapshot, signal })) yield { kind: 'pin', value }
-  for await (const [, value] of scan(store.store, PEER_PREFIX, { snapshot, signal })) yield { kind: 'peer', value }
-  for await (const [key, value] of scan(store.store, SESSION_PREFIX, { snapshot, signal })) {
-    yield { kind: 'session', key: key.slice(SESSION_PREFIX.length), value }
-  }
-  for await (const [, value] of scan(store.store, TOKEN_PREFIX, { snapshot, signal })) yield { kind: 'token', value }
-  for await (const [, value] of scan(store.store, TRASH_PREFIX, { snapshot, signal })) yield { kind: 'removed', value }
-  for await (const [, value] of scan(store.store, REVOKED_PREFIX, { snapshot, signal }))
-    yield { kind: 'revoked', value }
-  for await (const [, value] of scan(store.store, NAME_PREFIX, { snapshot, signal })) yield { kind: 'name', value }
-  for await (const [, value] of scan(store.store, SERIES_PREFIX, { snapshot, signal })) yield { kind: 'series', value }
-  for await (const [, value] of scan(store.store, OWNER_PREFIX, { snapshot, signal })) yield { kind: 'owner', value }
-  for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
-}
-
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
   for await (const [key, value] of scan(store.store, SESSION_PREFIX)) {
     yield { key: key.slice(SESSION_PREFIX.length), value }
-  }
-}
-
-/** Fills an empty database from a snapshot and checks every record. @throws {SnapshotUnreadableError} */
-async function fill(store: StateStore, index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-  const filling = new Filling()
-  try {
-    // Only the last batch sets index, count and digest, because the database is not read before `makeCurrent`.
-    for await (const record of readSnapshot(index, chunks)) {
-      filling.add(record)
-      if (filling.writes.length < RESTORE_BATCH_ENTRIES && filling.bytes < RESTORE_BATCH_BYTES) continue
-      await store.load(filling.writes)
-      filling.begin()
-    }
-    SessionTable.of(filling.sessions)
-  } catch (error) {
-    // Errors of the tables mean that the snapshot has an invalid record.
-    if (!(error instanceof MalformedError || error instanceof RangeError)) throw error
-    throw new SnapshotUnreadableError(`cannot read the snapshot at index ${index}: ${error.message}`, { cause: error })
-  }
-  await store.write(filling.writes, {
-    appliedIndex: index,
-    pinCount: filling.pinCount,
-    digest: filling.digest
-  })
-}
-
-class Filling {
-  /** The writes of the current batch, and the size of their values. */
-  writes: StoreWrite[] = []
-  bytes = 0
-  pinCount = 0
-  digest: number | undefined = 0
-  /** At most a few hundred, because the session table has a limit. */
-  readonly sessions: { readonly key: string; readonly value: Uint8Array }[] = []
-
-  /** Starts the next batch. */
-  begin(): void {
-    this.writes = []
-    this.bytes = 0
-  }
-
-  /** @throws {MalformedError} if it is not a valid record of its kind */
-  add(record: SnapshotRecord): void {
-    switch (record.kind) {
-      case 'digest':
-        this.digest = record.digest
-        break
-      case 'pin':
-        if (hasClaims(record.value)) decodeClaims(record.value, new Map())
-        this.#write(pinKey(decodePin(recordIn(record.value)).cidBytes), record.value)
-        this.pinCount++
-        break
-      case 'peer':
-        this.#write(PEER_PREFIX + decodePeerRecord(record.value).peerId, record.value)
-        break
-      case 'token':
-        this.#write(TOKEN_PREFIX + decodeTokenRecord(record.value).id, record.value)
-        break
-      case 'name':
-        this.#write(NAME_PREFIX + decodeName(record.value).id, record.value)
-        break
-      case 'series':
-        this.#write(SERIES_PREFIX + decodeSeries(record.value).id, record.value)
-        break
-      case 'owner':
-        this.#write(OWNER_PREFIX + decodeOwner(record.value).name, record.value)
-        break
-      case 'owned': {
-        const content = decodeOwned(record.value)
-        this.#write(ownedKey(content.owner, content.cid), record.value)
-        if (isPending(content)) this.#write(pendingKey(content.owner, content.cid), new Uint8Array(0))
-        break
-      }
-      case 'revoked':
-        this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
-        break
-      case 'removed':
-        this.#write(trashKey(decodeEntry(record.value).cidBytes), record.value)
-        break
-      case 'session':
-        this.#write(SESSION_PREFIX + record.key, record.value)
-        this.sessions.push(record)
-        break
-    }
-  }
-
-  #write(key: string, value: Uint8Array): void {
-    this.writes.push({ key, value })
-    this.bytes += value.length
   }
 }
 

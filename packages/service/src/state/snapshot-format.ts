@@ -1,6 +1,6 @@
 /**
  * Defines the format of a snapshot: the whole state as a byte stream in chunks of at most 1 MiB. Raft stores it, and sends it to peers that
- * are far behind. `pinset-state.ts` writes and reads it.
+ * are far behind. `snapshot-records.ts` supplies and stores its records.
  *
  *   magic `QSNP`, version byte, varint index, varint digest
  *   records: kind byte, length-prefixed bytes. First the pins by the bytes of their CIDs, then the peer records by peer ID, then the
@@ -68,6 +68,19 @@ export type StoredRecord =
 
 export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number | undefined }
 
+const noCounts = (): Record<StoredRecord['kind'], number> => ({
+  pin: 0,
+  peer: 0,
+  session: 0,
+  token: 0,
+  removed: 0,
+  revoked: 0,
+  name: 0,
+  series: 0,
+  owner: 0,
+  owned: 0
+})
+
 /** Writes the stream. Holds one chunk and one record in memory. */
 export async function* writeSnapshot(
   { appliedIndex, digest }: Pick<Totals, 'appliedIndex' | 'digest'>,
@@ -78,18 +91,7 @@ export async function* writeSnapshot(
   writer.u8(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
   writer.varint(digest ?? 0)
-  const counts = {
-    pin: 0,
-    peer: 0,
-    session: 0,
-    token: 0,
-    removed: 0,
-    revoked: 0,
-    name: 0,
-    series: 0,
-    owner: 0,
-    owned: 0
-  }
+  const counts = noCounts()
   for await (const record of records) {
     counts[record.kind]++
     writer.u8(RECORD[record.kind])
@@ -161,18 +163,7 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   const digest = version === VERSION_WITHOUT_DIGEST ? undefined : written
   if (digest !== undefined && digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
   yield { kind: 'digest', digest }
-  const counts = {
-    pin: 0,
-    peer: 0,
-    session: 0,
-    token: 0,
-    removed: 0,
-    revoked: 0,
-    name: 0,
-    series: 0,
-    owner: 0,
-    owned: 0
-  }
+  const counts = noCounts()
   for (let read = 1; ; read++) {
     if (read % RECORDS_PER_TURN === 0) await turn()
     const [kind] = await source.take(1)

@@ -13,7 +13,8 @@ import type {
 } from '@quorate/raft'
 import type { RpcMethod } from '../../src/rpc/method.ts'
 import type { PeerRpc } from '../../src/rpc/peer-rpc.ts'
-import { decodeOperation, type OpResult } from '../../src/state/ops.ts'
+import type { OpResult } from '../../src/state/ops.ts'
+import { decodeOperation } from '../../src/state/read-op.ts'
 
 export const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 

@@ -11,8 +11,9 @@ import { Republisher } from '../../src/names/own/republisher.ts'
 import { signed } from '../../src/names/own/signing.ts'
 import { verifyRecord } from '../../src/names/resolve/ipns-record.ts'
 import { blankKeys } from '../../src/state/blank-keys.ts'
-import { decodeOperation, encodeOperation, type Operation } from '../../src/state/ops.ts'
+import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { openPinsetState } from '../../src/state/pinset-state.ts'
+import { decodeOperation } from '../../src/state/read-op.ts'
 import { collect, commands, stream, temporaryFolder } from '../state/fixtures.ts'
 
 const [one, two] = ['/ipfs/bafkqaa3pnzsq', '/ipfs/bafkqaa3uo5xq']

@@ -6,9 +6,10 @@ import { ByteWriter } from '@quorate/base'
 import type { Command, SessionStamp } from '@quorate/raft'
 import fc from 'fast-check'
 import { decodeResult, encodeResult, type SessionResult } from '../../src/state/op-results.ts'
-import { decodeOperation, encodeOperation, type Operation } from '../../src/state/ops.ts'
+import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { encodePin } from '../../src/state/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
+import { decodeOperation } from '../../src/state/read-op.ts'
 import { collect, stream, temporaryFolder, testCid, testPin } from './fixtures.ts'
 
 const open: Operation = { kind: 'session-open' }

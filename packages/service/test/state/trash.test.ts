@@ -6,9 +6,10 @@ import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { LocalTrash, type LocalTrashComponents } from '../../src/pins/trash/local-trash.ts'
 import { OldEntries } from '../../src/pins/trash/old-entries.ts'
-import { decodeOperation, encodeOperation, type Operation } from '../../src/state/ops.ts'
+import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { cidToBytes } from '../../src/state/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
+import { decodeOperation } from '../../src/state/read-op.ts'
 
 const DAY_MS = 86_400_000
 const cids = [
