@@ -21,6 +21,7 @@ import type {
 
 export const cidV0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 export const cidV1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
+const owner = { name: 'blog', quotaBytes: 10, maxPins: 0, maxCopies: 0, createdMs: 1000, pins: 1, bytes: 5 }
 export const peerA = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
 export const peerB = '12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5'
 
@@ -122,7 +123,13 @@ export type PeerOverrides = Partial<FlatPeer>
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
     names: {} as ClusterPeer['names'],
-    owners: {} as ClusterPeer['owners'],
+    owners: {
+      list: () => ReadableStream.from([[owner]]),
+      get: async () => owner,
+      create: async () => owner,
+      set: async () => owner,
+      remove: async () => undefined
+    } as ClusterPeer['owners'],
     ownerClaims: {} as ClusterPeer['ownerClaims'],
     ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],
