@@ -1,0 +1,97 @@
+/** The requests with which `view.e2e.ts` tries each route that the token of an owner, or one for some names, may call. */
+
+import { generateKeyPairSync } from 'node:crypto'
+import { type Routes, routes } from '@quorate/client/api'
+
+/** What a request is about. */
+export interface Target {
+  readonly cid: string
+  /** Is in the trash. */
+  readonly removed: string
+  readonly label: string
+  /** The IPNS name of the label. It points to `cid`. */
+  readonly key: string
+}
+
+export interface Request {
+  /** With the query. */
+  readonly path: string
+  readonly body?: string | FormData
+  readonly type?: string
+}
+
+export type Case = (target: Target) => readonly (string | Request)[]
+
+export function upload(path: string, text: string): Request {
+  const body = new FormData()
+  body.append('file', new Blob([text]), 'file')
+  return { path: `${path}${path.includes('?') ? '&' : '?'}cid-version=1&raw-leaves=true`, body }
+}
+
+const json = (path: string, value: object): Request => ({ path, body: JSON.stringify(value), type: 'application/json' })
+const selections =
+  (path: string): Case =>
+  ({ removed }) => [`${path}?cids=${removed}`, `${path}?all=true`]
+const withLocal = (path: string): string[] => [path, `${path}?local=true`]
+
+/** Anybody can resolve an IPNS name, so an unknown one gets another answer on these routes. */
+export const resolving: ReadonlySet<string> = new Set<keyof Routes>(['pinIpns', 'unpinIpns', 'follow'])
+
+export const cases: Readonly<Record<string, Case>> = {
+  version: () => ['/version'],
+  health: () => ['/health'],
+  healthReady: () => ['/health/ready'],
+  openapi: () => [],
+  ownOwner: () => ['/owner'],
+  events: () => ['/events?after=0', '/events?types=stats'],
+  add: () => [upload('/add?name=mine', 'of everybody')],
+  uploadUrl: () => [json('/upload-urls', { owner: 'bob' })],
+  upload: () => [],
+  content: ({ cid }) => [`/ipfs/${cid}`],
+  allocations: () => ['/allocations'],
+  allocation: ({ cid }) => [`/allocations/${cid}`],
+  statusAll: ({ cid }) => [...withLocal('/pins'), `/pins?cids=${cid}`, '/pins?filter=pinned'],
+  statusCount: () => withLocal('/pins/count'),
+  search: () => ['', '?name=secret', '?meta-secret=', '?status=pinned'].map((query) => `/pins/search${query}`),
+  sizes: ({ cid }) => ['/sizes', `/sizes?cids=${cid}`],
+  largestPins: () => ['/sizes/largest'],
+  status: ({ cid }) => withLocal(`/pins/${cid}`),
+  pinClaims: ({ cid, removed }) => [`/pins/${cid}/claims`, `/pins/${removed}/claims`],
+  pin: ({ cid, removed }) => [`/pins/${removed}?pin-update=${cid}`, `/pins/${cid}?mode=direct`, `/pins/${cid}`],
+  pinMany: ({ cid }) => [{ path: '/pins?merge=true', body: `{"cid":"${cid}"}\n`, type: 'application/x-ndjson' }],
+  pinIpfs: ({ cid }) => [`/pins/ipfs/${cid}`],
+  pinIpld: ({ cid }) => [`/pins/ipld/${cid}`],
+  pinIpns: ({ key }) => [`/pins/ipns/${key}`],
+  unpin: ({ cid }) => [`/pins/${cid}`],
+  unpinIpfs: ({ cid }) => [`/pins/ipfs/${cid}`],
+  unpinIpld: ({ cid }) => [`/pins/ipld/${cid}`],
+  unpinIpns: ({ key }) => [`/pins/ipns/${key}`],
+  recover: ({ cid }) => withLocal(`/pins/${cid}/recover`),
+  recoverAll: () => withLocal('/pins/recover'),
+  removedPins: selections('/trash'),
+  restorePins: selections('/trash/restore'),
+  purgePins: selections('/trash'),
+  names: () => ['/names'],
+  nameCreate: ({ label }) => [`/names/${label}`],
+  nameRemove: ({ label, key }) => [`/names/${key}`, `/names/${label}`],
+  namePublish: ({ label, key, removed }) => [label, key].map((name) => `/names/${name}/publish?value=${removed}`),
+  nameRename: ({ label, key }) => [label, key].map((name) => `/names/${name}/rename?to=renamed`),
+  nameImport: ({ label }) => [json(`/names/${label}/import`, { key: newKey() })],
+  nameVersions: ({ label, key }) => [`/versions/${label}`, `/versions/${key}`],
+  uploadVersion: ({ label, key }) => [label, key].map((name) => upload(`/versions/${name}/upload`, 'a version')),
+  publishVersion: ({ label, key, cid }) => [`/versions/${label}/${cid}`, `/versions/${key}/${cid}`],
+  rollBack: ({ label, key }) => [`/versions/${label}/rollback`, `/versions/${key}/rollback`],
+  follows: () => ['/follows'],
+  follow: ({ key }) => [`/follows/ipns/${key}`],
+  unfollow: ({ key }) => [`/follows/ipns/${key}`]
+}
+
+/** A private Ed25519 key as a protobuf of libp2p, in base64. */
+function newKey(): string {
+  const { d, x } = generateKeyPairSync('ed25519').privateKey.export({ format: 'jwk' })
+  const parts = [Buffer.of(8, 1, 18, 64), Buffer.from(d!, 'base64url'), Buffer.from(x!, 'base64url')]
+  return Buffer.concat(parts).toString('base64')
+}
+
+type Rule = Pick<Routes['id'], 'method' | 'path' | 'role' | 'ownerRole' | 'forNames'> & { readonly name: string }
+export const allRoutes: readonly Rule[] = Object.entries(routes).map(([name, route]) => ({ name, ...route }))

@@ -1,0 +1,284 @@
+/** Every route of the REST API with two owners and the operators, on a server and on a client: nobody learns about or changes what another has. */
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { createClient, type QuorateClient } from '@quorate/client'
+import { ownerHeader } from '@quorate/client/api'
+import { rawCid } from '../support/content.ts'
+import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
+import { allRoutes, cases, type Request, resolving, type Target, upload } from './view-cases.ts'
+
+const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
+const SHARED = 'of everybody'
+const shared = rawCid(Buffer.from(SHARED))
+
+let server: Daemon
+let peers: readonly Daemon[] = []
+/** The operators have none. */
+const tokens = { operators: '', alice: '', bob: '', reader: '', site: '', aliceSite: '' }
+type Who = keyof typeof tokens
+let targets: Record<'bob' | 'operators' | 'nobody', Target>
+/** The CIDs and IPNS names of the others. */
+const hidden: string[] = []
+let stateBefore: unknown
+
+const as = (who: Who, peer = server): QuorateClient =>
+  createClient({ baseUrl: peer.api, ...(tokens[who] !== '' && { token: tokens[who] }) })
+
+/** @returns the status and the body; of a stream of events, the part up to the state */
+async function send(peer: Daemon, who: Who, method: string, request: string | Request, more = {}): Promise<string> {
+  const { path, body = null, type } = typeof request === 'string' ? ({ path: request } as Request) : request
+  const headers = {
+    ...(tokens[who] && { authorization: `Bearer ${tokens[who]}` }),
+    ...(type && { 'content-type': type }),
+    ...more
+  }
+  const response = await fetch(peer.api + path, { method, headers, body, signal: AbortSignal.timeout(60_000) })
+  let text = ''
+  for await (const part of response.body ?? []) {
+    text += Buffer.from(part).toString()
+    if (text.includes('event: state')) break
+  }
+  return `${response.status} ${text}`
+}
+
+async function must(who: Who, method: string, request: string | Request, peer = server): Promise<string> {
+  const answer = await send(peer, who, method, request)
+  assert.match(answer, /^20/, `${who}: ${method} ${typeof request === 'string' ? request : request.path}`)
+  return answer.slice(4)
+}
+
+/** Stores a block at each peer, without a pin. */
+async function store(text: string): Promise<string> {
+  for (const peer of peers) await must('operators', 'POST', upload('/add?no-pin=true', text), peer)
+  return rawCid(Buffer.from(text))
+}
+
+const createName = async (who: Who, label: string): Promise<string> =>
+  /k51\w+/.exec(await must(who, 'POST', `/names/${label}`))![0]
+
+/** Gives a holder a pin, a removed pin, two names with versions, a follow, and a claim of the shared CID. */
+async function furnish(who: 'bob' | 'operators', mark: number): Promise<Target> {
+  const [cid, removed, old] = [
+    await store(`pinned ${mark}`),
+    await store(`removed ${mark}`),
+    await store(`old ${mark}`)
+  ]
+  const label = `secret${mark}`
+  const options = `name=secret-pin&meta-secret=${who}`
+  for (const pinned of [cid, removed, shared]) await must(who, 'POST', `/pins/${pinned}?${options}`)
+  await settled(who)
+  await must(who, 'DELETE', `/pins/${removed}`)
+  const [key, www] = [await createName(who, label), await createName(who, 'www')]
+  for (const path of [`${label}/${old}`, `${label}/${cid}`, `www/${old}`]) await must(who, 'POST', `/versions/${path}`)
+  await must(who, 'POST', `/follows/ipns/${key}?${options}`)
+  hidden.push(cid, removed, old, key, www)
+  return { cid, removed, label, key }
+}
+
+const settled = (who: Who, peer = server): Promise<boolean> =>
+  until(`the pins of ${who} are made`, async () => {
+    const { pinned: _, ...others } = (await as(who, peer).statusCount()).copies
+    return Object.values(others).every((count) => count === 0)
+  })
+
+/** What Bob and the operators have. */
+async function stateOfOthers(): Promise<unknown> {
+  const states = (['bob', 'operators'] as const).map(async (who) => {
+    const { cid, removed, label } = targets[who]
+    const claims = await Promise.all([cid, removed, shared].map((one) => as(who).claims(one)))
+    const versions = await Promise.all([label, 'www'].map((name) => must(who, 'GET', `/versions/${name}`)))
+    return {
+      claims: claims.map((found) => found.claims.filter(({ id }) => !id.includes('alice'))),
+      versions,
+      trash: await all(as(who).removedPins()),
+      follows: (await all(as(who).follows.list())).map(({ path }) => path)
+    }
+  })
+  return [await Promise.all(states), await all(as('bob').allocations()), await as('bob').ownOwner()]
+}
+
+/** Removes all that Alice has. */
+async function clearAlice(): Promise<void> {
+  const alice = as('alice')
+  for (const { path } of await all(alice.follows.list())) await must('alice', 'DELETE', `/follows${path}`)
+  for (const { label } of await alice.names.list()) await must('alice', 'DELETE', `/names/${label}`)
+  for (const { cid } of await all(alice.allocations())) await alice.unpin(cid)
+  await all(alice.purgePins({ all: true }))
+}
+
+/** Sends the requests of a route. @returns the answers, without what differs between any two requests and without the target */
+async function attempt(peer: Daemon, who: Who, name: string, method: string, target: Target): Promise<string[]> {
+  const answers: string[] = []
+  for (const request of cases[name]!(target)) {
+    let answer = await send(peer, who, method, request)
+    // A slow machine answers before the pin is measured, which changes the next answer.
+    if (method === 'POST' && who === 'alice') await settled(who, peer)
+    for (const [field, value] of Object.entries(target)) answer = answer.replaceAll(value, `<${field}>`)
+    for (const word of ['secret', 'bob', ...hidden])
+      assert.ok(!answer.includes(word), `${name} shows ${word}: ${answer}`)
+    assert.doesNotMatch(answer, /^5|"protected"/, name)
+    answers.push(answer.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z|k51\w+/g, '*'))
+  }
+  return answers
+}
+
+const anyPath = (path: string): string => path.replace(':cid', shared).replace('*', shared).replace(/:\w+/, 'bob')
+
+before(async () => {
+  const env = { CLUSTER_SECRET: secret(), CLUSTER_KEEPREMOVED: '1h' }
+  peers = await Promise.all([
+    Daemon.init({ name: 'server', env }),
+    Daemon.init({ name: 'client', env: { ...env, CLUSTER_ROLE: 'client' } })
+  ])
+  server = await peers[0]!.start().ready()
+  await peers[1]!.start(['--bootstrap', server.address]).ready()
+  await until('the cluster knows owners', () => server.client.ownerCreate('alice'))
+  await server.client.ownerCreate('bob')
+  const requests = {
+    alice: { role: 'pin', owner: 'alice' },
+    bob: { role: 'pin', owner: 'bob' },
+    reader: { role: 'read', owner: 'alice' },
+    site: { role: 'pin', names: ['docs'] },
+    aliceSite: { role: 'pin', owner: 'alice', names: ['docs'] }
+  } as const
+  for (const [who, request] of Object.entries(requests))
+    tokens[who as Who] = (await server.client.tokenCreate({ name: who, ...request })).token
+  await until('the client knows the tokens', async () =>
+    /^200/.test(await send(peers[1]!, 'aliceSite', 'GET', '/names'))
+  )
+  await store(SHARED)
+  const key = await createName('operators', 'gone')
+  await must('operators', 'DELETE', '/names/gone')
+  const nobody = { cid: await store('pinned 3'), removed: await store('removed 3'), label: 'secret3', key }
+  targets = { bob: await furnish('bob', 1), operators: await furnish('operators', 2), nobody }
+  await server.client.protect(shared)
+  await settled('operators')
+  stateBefore = await stateOfOthers()
+})
+after(() => cleanUp(peers))
+
+it('has a case for each route that does not refuse limited tokens', () => {
+  const open = allRoutes.filter(
+    ({ role, ownerRole, forNames }) => role === 'none' || ownerRole !== undefined || forNames
+  )
+  assert.deepEqual(Object.keys(cases).sort(), open.map(({ name }) => name).sort())
+})
+
+for (const [at, kind] of ['server', 'client'].entries()) {
+  describe(`on a ${kind}`, () => {
+    it('a route without a rule refuses the token, and so does another datacenter or owner', async () => {
+      for (const { name, method, path, role, ownerRole, forNames } of allRoutes.filter(({ role }) => role !== 'none')) {
+        const refuses = async (who: Who, query = '', headers = {}): Promise<void> =>
+          assert.match(
+            await send(peers[at]!, who, method, anyPath(path) + query, headers),
+            /^403/,
+            `${name} (${role}), ${who}`
+          )
+        if (ownerRole === undefined) await refuses('alice')
+        if (ownerRole !== 'read') await refuses('reader')
+        if (forNames !== true) for (const who of ['site', 'aliceSite'] as const) await refuses(who)
+        for (const who of ['alice', 'site'] as const) await refuses(who, '?dc=other')
+        await refuses('alice', '', { [ownerHeader]: 'bob' })
+      }
+    })
+
+    it('what others have looks like what nobody has', async () => {
+      for (const { name, method } of allRoutes.filter(({ ownerRole }) => ownerRole !== undefined)) {
+        const answers: string[][] = []
+        for (const target of [targets.bob, targets.operators, ...(resolving.has(name) ? [] : [targets.nobody])]) {
+          answers.push(await attempt(peers[at]!, 'alice', name, method, target))
+          if (method !== 'GET') await clearAlice()
+        }
+        // Anybody can read content, and it differs.
+        if (name !== 'content') for (const other of answers.slice(1)) assert.deepEqual(answers[0], other, name)
+      }
+      assert.deepEqual(await stateOfOthers(), stateBefore)
+    })
+
+    it('a token for one name reaches no other', async () => {
+      for (const who of ['site', 'aliceSite'] as const) {
+        for (const { name, method } of allRoutes.filter(({ forNames }) => forNames === true)) {
+          const unknown = await attempt(peers[at]!, who, name, method, targets.nobody)
+          if (name !== 'names') for (const answer of unknown) assert.match(answer, /^40[34]/, name)
+          for (const target of [targets.bob, targets.operators])
+            assert.deepEqual(await attempt(peers[at]!, who, name, method, target), unknown, `${name}, ${who}`)
+        }
+      }
+      assert.deepEqual(await stateOfOthers(), stateBefore)
+    })
+
+    it('an owner with the same CID and the same label changes only its own', async () => {
+      const removed = targets.nobody.removed
+      for (const { name, method } of allRoutes.filter(({ ownerRole }) => ownerRole !== undefined)) {
+        await must('alice', 'POST', `/pins/${shared}?name=mine`)
+        await settled('alice')
+        await send(server, 'alice', 'POST', '/names/www')
+        const key = /k51\w+/.exec(await must('alice', 'POST', `/names/www/publish?value=${shared}`))![0]
+        await attempt(peers[at]!, 'alice', name, method, { cid: shared, removed, label: 'www', key })
+        if (method !== 'GET') await clearAlice()
+      }
+      await clearAlice()
+      assert.deepEqual(await stateOfOthers(), stateBefore)
+    })
+
+    it('an owner sees no more copies than it has asked for, and its own events', async () => {
+      const alice = as('alice', peers[at])
+      const events = alice.events({ signal: AbortSignal.timeout(60_000) })
+      assert.deepEqual((await events.next()).value?.event, {
+        type: 'state',
+        pins: 0,
+        leader: undefined,
+        members: [],
+        alerts: []
+      })
+      await as('bob').pin(targets.nobody.cid, { name: 'secret' })
+      await as('bob').unpin(targets.nobody.cid)
+      await all(as('bob').purgePins({ cids: [targets.nobody.cid] }))
+      await alice.pin(shared, { name: 'mine' })
+      for await (const { event } of events) {
+        assert.match(JSON.stringify(event), new RegExp(`^(?=.*"mine")(?=.*${shared})`))
+        if (event.type === 'copy' && event.status === 'pinned') break
+      }
+      await alice.pin(shared, { name: 'mine', replicationFactorMin: 1, replicationFactorMax: 1 })
+      await settled('alice', peers[at])
+      const { allocations, peerMap, metadata } = await alice.status(shared)
+      const statuses = Object.values(peerMap).map(({ status }) => status)
+      assert.deepEqual([allocations.length, statuses.sort(), metadata], [1, ['pinned', 'remote'], {}])
+      assert.deepEqual((await alice.allocation(shared)).pin.allocations, allocations)
+      for (const option of ['protected=true', `user-allocations=${server.id}`])
+        assert.match(await send(peers[at]!, 'alice', 'POST', `/pins/${shared}?${option}`), /^403/)
+      await clearAlice()
+    })
+  })
+}
+
+it('refuses a pin beyond the quota without a trace, and recovers a failed one', async () => {
+  const alice = as('alice')
+  await server.client.ownerSet('alice', { quotaBytes: 5 })
+  // If the measurement takes longer than the wait, the pin stays as a failed one, and the next try is not new.
+  await until('the pin is refused', async () => {
+    await clearAlice()
+    return /^413/.test(await send(server, 'alice', 'POST', `/pins/${shared}`))
+  })
+  assert.deepEqual([await all(alice.allocations()), await all(alice.removedPins())], [[], []])
+  await all(alice.pinMany([{ cid: shared }]))
+  const [failed] = await until('the pin has failed', async () => {
+    const found = await all(alice.statusAll({ filter: ['pin_error'] }))
+    return found.length > 0 && found
+  })
+  assert.match(failed!.peerMap[server.id]!.error, /quota/)
+  await server.client.ownerSet('alice', { quotaBytes: 0 })
+  assert.equal((await all(alice.recoverAll())).length, 1)
+  await settled('alice')
+  assert.match(await must('alice', 'GET', '/sizes'), new RegExp(`"size":${SHARED.length}\\b`))
+})
+
+it('quorate-ctl works with the token of an owner', async () => {
+  const ctl = (...words: string[]) => peers[1]!.ctl('--token', tokens.alice, ...words)
+  const added = await ctl('pin', 'add', '--wait', '--name', 'mine', targets.nobody.cid)
+  assert.deepEqual([added.code, added.stderr], [0, ''])
+  assert.match(added.stdout, /mine.*PINNED/s)
+  const removed = await ctl('pin', 'rm', '--wait', targets.nobody.cid)
+  assert.deepEqual([removed.code, removed.stderr], [0, ''])
+})
