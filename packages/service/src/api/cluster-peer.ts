@@ -115,11 +115,16 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       versions: components.series.versions,
       content,
       status: status.one.bind(status),
+      ofOwner: (owner) => peer.ofOwner(owner).versions,
       refuseFollower
     }),
     backup,
     ...guardOwners(components, refuseFollower),
-    ofOwner: (owner) => ownerView({ ...forOwners, peer, nameContents, connector, copies, refuseFollower }, owner),
+    ofOwner: (owner) =>
+      ownerView(
+        { ...forOwners, peer, nameContents, series: components.series, connector, copies, refuseFollower },
+        owner
+      ),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
   return peer

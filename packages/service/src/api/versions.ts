@@ -3,11 +3,19 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type AbortOptions, Backoff } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
-import { ApiError, BadRequestError, type CidString, NotEnoughAllocationsError } from '@quorate/client/api'
+import {
+  ApiError,
+  BadRequestError,
+  type CidString,
+  type NameVersions,
+  NotEnoughAllocationsError,
+  type PinOptions
+} from '@quorate/client/api'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'
 import { type ChainComponents, chainOf } from '../pins/status/shard-chain.ts'
 import { leastCopies } from '../pins/upload/copies.ts'
 import type { Follows, Members, Pins, PinsApi, VersionStore, VersionsApi } from '../ports.ts'
+import { ownerIn, withoutOwner } from '../state/stored-name.ts'
 import type { ContentOperations } from './content.ts'
 
 const FIRST_PAUSE_MS = 50
@@ -43,25 +51,43 @@ export interface VersionOperationsComponents extends CopyCounters {
   readonly content: Pick<ContentOperations, 'add'>
   /** @throws {ApiError} if this peer must not change the cluster */
   readonly refuseFollower: () => void
+  /** For the operators. What they publish to the name of an owner is charged to that owner. */
+  readonly ofOwner?: (owner: string) => VersionsApi
+  /** For an owner: fetches the content and calls `claim` with its size. The blocks are kept until the result is disposed of. */
+  readonly measure?: (
+    cid: CidString,
+    pin: PinOptions,
+    claim: (bytes: number) => Promise<unknown>,
+    call: AbortOptions
+  ) => Promise<Disposable>
 }
 
-/** Lets only a peer that may change the cluster begin or end a follow. */
-export function guardFollows(follows: Follows, refuseFollower: () => void): Follows {
+/** The follows of the operators, or of an owner. Only a peer that may change the cluster begins or ends one. */
+export function guardFollows(follows: Follows, refuseFollower: () => void, owner?: string): Follows {
+  const prefix = owner ?? ''
   return {
-    list: (call) => follows.list(call),
+    async list(call) {
+      const own = (await follows.list(call)).filter(({ path }) => ownerIn(path) === owner)
+      return own.map((follow) => ({ ...follow, path: follow.path.slice(prefix.length) }))
+    },
     async add(path, pin, call) {
       refuseFollower()
-      return await follows.add(path, pin, call)
+      return await follows.add(prefix + path, pin, call)
     },
     async end(path, call) {
       refuseFollower()
-      await follows.end(path, call)
+      await follows.end(prefix + path, call)
     }
   }
 }
 
 export function versionOperations(components: VersionOperationsComponents): VersionsApi {
-  const { versions: store, content, refuseFollower } = components
+  const { versions: store, content, refuseFollower, measure } = components
+  const viewFor = (label: string): VersionsApi | undefined => {
+    const owner = ownerIn(label)
+    return owner === undefined ? undefined : components.ofOwner?.(owner)
+  }
+  const labelled = (name: string, versions: NameVersions): NameVersions => ({ ...versions, name })
   return {
     list: (which, call) => store.list(which, call),
     async *upload(which, entries, add, call = {}) {
@@ -72,18 +98,30 @@ export function versionOperations(components: VersionOperationsComponents): Vers
           'shard, no-pin, only-hash and format=car cannot be used for a version. Add the content, and publish its CID'
         )
       // A wrong name is reported before the upload.
-      const { key } = await store.list(which, call)
-      yield* content.add(entries, add, { ...call, pinRoot: (root, options) => store.stage(key, root, options, call) })
+      const { name, key } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return yield* view.upload(key, entries, add, call)
+      yield* content.add(entries, add, {
+        ...call,
+        pinRoot: (root, options, bytes) => store.stage(key, root, options, { ...call, bytes })
+      })
     },
     async publish(which, cid, { keep, pin }, call = {}) {
       refuseFollower()
-      await store.stage(which, cid, pin, call)
+      checkVersionOptions(pin)
+      const { name } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return labelled(name, await view.publish(withoutOwner(name), cid, { keep, pin }, call))
+      using _fetched = await measure?.(cid, pin, (bytes) => store.stage(which, cid, pin, { ...call, bytes }), call)
+      if (measure === undefined) await store.stage(which, cid, pin, call)
       await awaitCopies(components, which, cid, call)
       return await store.switchTo(which, { cid, keep, isRollback: false }, call)
     },
     async rollBack(which, to, call = {}) {
       refuseFollower()
       const { name, key, versions } = await store.list(which, call)
+      const view = viewFor(name)
+      if (view !== undefined) return labelled(name, await view.rollBack(key, to, call))
       const version =
         to === 0
           ? versions[versions.findIndex(({ isCurrent }) => isCurrent) + 1]

@@ -6,12 +6,15 @@ import type { SeriesParts } from '../ports.ts'
 import { type RpcRequest, type RpcResponse, rpcMethods, type UnaryMethod } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../state/pin-codec.ts'
+import { ownerIn } from '../state/stored-name.ts'
 import type { NameReceiver } from './followed-names.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'
 import type { Terms } from './server-link.ts'
 
 /** Longer than the lookup of a name and an election. */
 const TIMEOUT_MS = 120_000
+/** The server fetches the content of an owner's follow before it answers. */
+const FETCH_MS = 3_600_000
 
 const { series } = rpcMethods
 
@@ -29,9 +32,10 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
     what: string,
     method: M,
     request: RpcRequest<M>,
-    options: AbortOptions
+    options: AbortOptions,
+    timeoutMs: number = TIMEOUT_MS
   ): Promise<RpcResponse<M>> {
-    const answer = await link.call(what, method, request, options, termsOf(what))
+    const answer = await link.call(what, method, request, options, { ...termsOf(what), timeoutMs })
     seen.through((answer as { readonly index: number }).index)
     return answer
   }
@@ -40,8 +44,8 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
   return {
     versions: {
       list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
-      stage: (which, cid, pin, { by, ...options } = {}) =>
-        ask('pin a version', series.stage, { which, cid, options: pin, by }, options).then(pinIn),
+      stage: (which, cid, pin, { by, bytes, ...options } = {}) =>
+        ask('pin a version', series.stage, { which, cid, options: pin, by, bytes }, options).then(pinIn),
       async switchTo(which, to, { by, isLimited, ...options } = {}) {
         const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
         const versions = versionsIn(answer)
@@ -56,7 +60,13 @@ export function remoteSeries({ link, seen, received }: RemoteSeriesComponents): 
         return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
       },
       add: (path, pin, { by, ...options } = {}) =>
-        ask('follow a name', series.follow, { path, options: pin, by }, options).then(pinIn),
+        ask(
+          'follow a name',
+          series.follow,
+          { path, options: pin, by },
+          options,
+          ownerIn(path) === undefined ? TIMEOUT_MS : FETCH_MS
+        ).then(pinIn),
       async end(path, { by, ...options } = {}) {
         await ask('end a follow', series.unfollow, { path, by }, options)
       }
@@ -80,8 +90,8 @@ export function answerSeries(
   rpc.handle(series.list, async ({ which }, { signal }) =>
     withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })
   )
-  rpc.handle(series.stage, async ({ which, cid, options, by }, { signal }) =>
-    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { signal, by })) })
+  rpc.handle(series.stage, async ({ which, cid, options, by, bytes }, { signal }) =>
+    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { signal, by, bytes })) })
   )
   rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
     const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })

@@ -6,11 +6,12 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { NameContents } from '../api/name-content.ts'
 import type { AskCopies } from '../pins/status/chosen-copies.ts'
 import type { Copies } from '../pins/upload/copies.ts'
-import type { ClusterPeer, Members, Pins } from '../ports.ts'
+import type { ClusterPeer, Members, Pins, SeriesParts } from '../ports.ts'
 import type { Rooms } from './room.ts'
 import { ownerContent } from './view-content.ts'
 import { viewNames } from './view-names.ts'
 import { ownerPins, ownerSizes, ownerTrash } from './view-pins.ts'
+import { ownerFollows, ownerVersions } from './view-series.ts'
 
 export interface OwnerViewComponents {
   /** As the operators see it. */
@@ -24,6 +25,7 @@ export interface OwnerViewComponents {
   readonly copies: Copies
   readonly nameContents: NameContents
   readonly rooms: Rooms
+  readonly series: SeriesParts
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
 }
@@ -48,8 +50,8 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     content: only<ClusterPeer['content']>(owner, ownerContent(parts, owner)),
 
     names: viewNames(peer.names, owner, () => parts.nameContents.ofOwner(owner, peer.ownerClaims)),
-    versions: only(owner),
-    follows: only(owner),
+    versions: ownerVersions(parts, owner),
+    follows: ownerFollows(parts, owner),
 
     peers: only(owner),
     backup: only(owner),

@@ -16,6 +16,9 @@ import type { AddEntry } from '@quorate/ipfs'
 /** `by`: who asks, for the list of versions and the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
 
+/** `bytes`: the measured size of the content. The name of an owner needs it. */
+export type StageOptions = ChangeOptions & { readonly bytes?: number | undefined }
+
 /** `isLimited` is as in `PublishOptions`. */
 export type SwitchOptions = ChangeOptions & { readonly isLimited?: boolean | undefined }
 
@@ -31,11 +34,12 @@ export interface Switch {
 export interface VersionStore {
   list(which: string, options?: AbortOptions): Promise<NameVersions>
   /** Pins the content, unless it is pinned, and lists it as pending. @returns the pin */
-  stage(which: string, cid: CidString, pin: PinOptions, options?: ChangeOptions): Promise<Pin>
+  stage(which: string, cid: CidString, pin: PinOptions, options?: StageOptions): Promise<Pin>
   /** Changes the name, its versions and their pins in one step. The caller has waited for the copies. */
   switchTo(which: string, to: Switch, options?: SwitchOptions): Promise<NameVersions>
 }
 
+/** In `SeriesParts`, the paths of an owner are `<owner>/ipns/…`. */
 export interface Follows {
   /** Sorted by path. */
   list(options?: AbortOptions): Promise<readonly Follow[]>

@@ -124,7 +124,12 @@ export const clientMethods = {
   /** The operations of `VersionStore` and `Follows`, for clients. `json` and the rows are as in the HTTP API. */
   series: {
     list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
-    stage: unary('Series.stage', 'member', { which, cid, options: pinOptions, by: asker }, seriesPin),
+    stage: unary(
+      'Series.stage',
+      'member',
+      { which, cid, options: pinOptions, by: asker, bytes: count.optional() },
+      seriesPin
+    ),
     switchTo: unary(
       'Series.switchTo',
       'member',

@@ -38,7 +38,12 @@ export async function openAt(level: number, t: TestContext) {
     ttlMs: 0,
     sequences: new Map([['key', record.sequence]])
   })
-  const follows = new LocalFollows({ writer, names: { resolve }, connector: { resolve: () => assert.fail() } })
+  const follows = new LocalFollows({
+    writer,
+    names: { resolve },
+    connector: { resolve: () => assert.fail() },
+    measure: () => assert.fail()
+  })
   await names.create('blog')
   return {
     ...server,

@@ -3,6 +3,7 @@
 import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
+import { ownerIn } from '../../state/stored-name.ts'
 import type { FollowSeries, LocalFollows } from './local-follows.ts'
 
 const TICK_MS = 1000
@@ -11,13 +12,15 @@ const SHORTEST_PAUSE_MS = 5_000
 const LONGEST_PAUSE_MS = 5 * 60_000
 /** A successor that has no copies by then is reported. */
 const PATIENCE_MS = 60_000
+/** For the operators, and again for all owners together. */
 const MAX_RUNNING = 16
+const MAX_RUNNING_OF_OWNER = 2
 
 export interface FollowKeeperComponents {
   readonly follows: LocalFollows
   readonly isLeader: () => boolean
   /** Whether a pin has its minimum number of copies. */
-  readonly copiesOf: (cid: CidString, options: AbortOptions) => Promise<Verdict>
+  readonly copiesOf: (cid: CidString, options: AbortOptions, owner: string | undefined) => Promise<Verdict>
   /** Unpins what no series needs any more. */
   readonly tidy: (options: AbortOptions) => Promise<void>
 }
@@ -48,7 +51,8 @@ export class FollowKeeper extends LoopWorker {
   override status(): WorkerStatus {
     const status = this.activity.status()
     if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
-    const all = this.#parts.follows.all()
+    // An owner sees the errors of its follows in their list. They are no fault of the cluster.
+    const all = this.#parts.follows.all().filter(({ id }) => ownerIn(id) === undefined)
     const failing = all.filter(({ follow }) => follow.error !== '')
     const waiting = all.filter(({ pending }) => pending.length > 0).length
     const detail = `${all.length} followed, ${waiting} waiting for copies, ${failing.length} failing`
@@ -80,7 +84,13 @@ export class FollowKeeper extends LoopWorker {
     for (const { series, schedule } of all
       .filter((one) => dueAtMs(one) <= Date.now())
       .sort((a, b) => dueAtMs(a) - dueAtMs(b)))
-      if (this.#running.size < MAX_RUNNING) this.#run(series.id, (call) => this.#check(series, schedule, call))
+      if (this.#hasRoom(ownerIn(series.id))) this.#run(series.id, (call) => this.#check(series, schedule, call))
+  }
+
+  #hasRoom(owner: string | undefined): boolean {
+    const alike = [...this.#running].map(ownerIn).filter((other) => (other === undefined) === (owner === undefined))
+    const isOwnerBusy = owner !== undefined && alike.filter((other) => other === owner).length >= MAX_RUNNING_OF_OWNER
+    return alike.length < MAX_RUNNING && !isOwnerBusy
   }
 
   #run(id: string, work: (call: AbortOptions) => Promise<void>): void {
@@ -97,7 +107,7 @@ export class FollowKeeper extends LoopWorker {
     const problem = (await this.#awaitSuccessor(series.id, schedule, call).catch(errorMessage)) || schedule.lookUpError
     if (call.signal?.aborted === true || !this.#parts.isLeader()) return
     if (problem === '') this.activity.finish()
-    else this.activity.noteError(`${series.follow.path}: ${problem}`)
+    else if (ownerIn(series.id) === undefined) this.activity.noteError(`${series.follow.path}: ${problem}`)
     await this.#parts.follows.report(series.id, problem, call)
   }
 
@@ -120,7 +130,7 @@ export class FollowKeeper extends LoopWorker {
     if (next === undefined) return ''
     const waitedMs = Date.now() - next.atMs
     schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, PATIENCE_MS)
-    const verdict = await this.#parts.copiesOf(next.cid, call)
+    const verdict = await this.#parts.copiesOf(next.cid, call, ownerIn(id))
     if (verdict.type === 'reached') await this.#parts.follows.promote(id, next.cid, call)
     if (verdict.type === 'failed') return `the successor is unavailable: ${verdict.reason}`
     return verdict.type === 'waiting' && waitedMs > PATIENCE_MS

@@ -1,6 +1,6 @@
 /** Pins that follow a name, on a server: the requests of callers, and the steps that `follow-keeper.ts` takes on the leader. */
 
-import { type AbortOptions, Deadline } from '@quorate/base'
+import { type AbortOptions, Deadline, Lock } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -17,6 +17,7 @@ import {
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ChangeOptions, Follows, Names } from '../../ports.ts'
 import type { FollowState, Series } from '../../state/series.ts'
+import { lackOfRoom, ownerIn } from '../../state/stored-name.ts'
 import {
   checkLasting,
   checkSeriesOptions,
@@ -26,7 +27,9 @@ import {
   type SeriesWriter
 } from '../versions/series-writer.ts'
 
-export const MAX_FOLLOWS = 1000
+/** Of the operators. Owners have room of their own. */
+const MAX_FOLLOWS = 1000
+export const MAX_OWNER_FOLLOWS = { each: 20, all: 1000 } as const
 const MAX_PATH_CHARACTERS = 1024
 const MAX_OPTIONS_CHARACTERS = 8192
 const MAX_ERROR_CHARACTERS = 500
@@ -40,6 +43,19 @@ export type FollowSeries = Series & { readonly follow: FollowState }
 export const isFollowing = (series: Series | undefined): series is FollowSeries =>
   series?.follow !== undefined && series.versions.length > 0
 
+/** Why the follow with this ID cannot begin; undefined if it can. */
+export function refusalOfFollow(all: ReadonlyMap<string, Series>, id: string): string | undefined {
+  if (isFollowing(all.get(id))) return undefined
+  const ids = [...all.values()].filter(isFollowing).map((series) => series.id)
+  const owner = ownerIn(id)
+  if (owner !== undefined) return lackOfRoom(ids, owner, MAX_OWNER_FOLLOWS, 'follows')
+  const isFull = ids.filter((other) => ownerIn(other) === undefined).length >= MAX_FOLLOWS
+  return isFull ? `the cluster follows ${MAX_FOLLOWS} paths, which is its limit` : undefined
+}
+
+/** `<owner>/ipns/…` without the owner. */
+const pathIn = (which: string): string => which.slice(ownerIn(which)?.length ?? 0)
+
 /** What a path leads to. */
 interface Target {
   readonly cid: CidString
@@ -51,10 +67,20 @@ export interface LocalFollowsComponents {
   readonly writer: SeriesWriter
   readonly names: Pick<Names, 'resolve'>
   readonly connector: Pick<IpfsConnector, 'resolve'>
+  /** Fetches content for an owner, and calls `claim` with its size. */
+  readonly measure: (
+    owner: string,
+    cid: CidString,
+    options: PinOptions,
+    claim: (bytes: number) => Promise<void>,
+    call: AbortOptions
+  ) => Promise<void>
 }
 
 export class LocalFollows implements Follows {
   readonly #parts: LocalFollowsComponents
+  /** The follows of owners begin one at a time, so that parallel requests cannot pass the limit. */
+  readonly #beginning = new Lock()
 
   constructor(components: LocalFollowsComponents) {
     this.#parts = components
@@ -72,8 +98,8 @@ export class LocalFollows implements Follows {
   async list(call: AbortOptions = {}): Promise<readonly Follow[]> {
     await this.#parts.writer.refresh(call)
     return this.all()
-      .map(({ follow: { path, error }, versions: [current], pending: [next] }) => ({
-        path,
+      .map(({ id, follow: { path, error }, versions: [current], pending: [next] }) => ({
+        path: (ownerIn(id) ?? '') + path,
         cid: current!.cid,
         sinceMs: current!.atMs,
         next: next?.cid,
@@ -82,48 +108,62 @@ export class LocalFollows implements Follows {
       .sort((a, b) => (a.path < b.path ? -1 : 1))
   }
 
-  async add(path: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+  async add(which: string, pinOptions: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
     const { writer } = this.#parts
-    const id = followIdOf(path)
+    const [id, owner, path] = [followIdOf(which), ownerIn(which), pathIn(which)]
     checkSeriesOptions(pinOptions)
     const options = writePinOptions({ ...pinOptions, name: pinOptions.name || path }).toString()
     if (options.length > MAX_OPTIONS_CHARACTERS)
       throw new BadRequestError(
         `the options of a follow have ${options.length} characters, at most ${MAX_OPTIONS_CHARACTERS} are allowed`
       )
+    const checkRoom = (): void => {
+      const refusal = refusalOfFollow(writer.state.series(), id)
+      if (refusal !== undefined) throw new BadRequestError(`cannot follow ${path}: ${refusal}`)
+    }
+    checkRoom()
     const target = await this.#lookUp(path, call)
     let cid = target.cid
-    await writer.change(async () => {
+    const begin = async (bytes?: number): Promise<SeriesChange> => {
       const known = this.get(id)
       const before = writer.state.series().get(id) ?? emptySeries(id, 1)
-      if (known === undefined && this.all().length >= MAX_FOLLOWS)
-        throw new BadRequestError(`cannot follow ${path}: the cluster follows ${MAX_FOLLOWS} paths, which is its limit`)
+      checkRoom()
       const follow = { sequences: [], error: '', ...known?.follow, path, options }
-      const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow')
+      const pin = await writer.pinFor(target.cid, optionsOf(follow), 'follow', owner)
       cid = known?.versions[0]?.cid ?? target.cid
       if (known !== undefined)
-        return (await this.#towards({ ...known, follow }, target)) ?? { series: { ...known, follow } }
+        return (await this.#towards({ ...known, follow }, target, bytes)) ?? { series: { ...known, follow } }
       const versions = [{ number: 1, cid, atMs: Date.now(), by: '' }]
-      return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin }
-    }, call)
-    return await writer.pinOf(cid)
+      return { series: { ...replaced(before, { versions }), follow: withSequences(follow, target) }, pin, bytes }
+    }
+    if (owner === undefined) await writer.change(begin, call)
+    else {
+      const claim = (bytes: number) => this.#beginning.run(() => writer.change(() => begin(bytes), call))
+      await this.#parts.measure(owner, target.cid, pinOptions, claim, call)
+    }
+    return await writer.pinOf(cid, owner)
   }
 
-  async end(path: string, call: ChangeOptions = {}): Promise<void> {
-    const id = followIdOf(path)
+  async end(which: string, call: ChangeOptions = {}): Promise<void> {
+    const id = followIdOf(which)
     let wasFound = false
     await this.#parts.writer.change(() => {
       const series = this.get(id)
       wasFound ||= series !== undefined
       return series && { series: replaced({ ...series, versions: [] }, { pending: [] }) }
     }, call)
-    if (!wasFound) throw new ApiError('pin-not-found', `no pin follows ${path}. See quorate-ctl pin follows`)
+    if (!wasFound) throw new ApiError('pin-not-found', `no pin follows ${pathIn(which)}. See quorate-ctl pin follows`)
   }
 
   /** Looks the path up, and pins what it leads to as the successor. @returns how long the answer is valid, in ms */
-  async update({ id, follow }: FollowSeries, call: AbortOptions): Promise<number> {
+  async update({ id, follow, versions, pending }: FollowSeries, call: AbortOptions): Promise<number> {
     const target = await this.#lookUp(follow.path, call)
-    await this.#change(id, (series) => this.#towards(series, target), call)
+    const change = (bytes?: number) => this.#change(id, (series) => this.#towards(series, target, bytes), call)
+    const owner = ownerIn(id)
+    // An older record is refused before its content is fetched.
+    withSequences(follow, target)
+    if (owner === undefined || [...versions, ...pending].some(({ cid }) => cid === target.cid)) await change()
+    else await this.#parts.measure(owner, target.cid, optionsOf(follow), change, call)
     return target.ttlMs
   }
 
@@ -133,7 +173,7 @@ export class LocalFollows implements Follows {
       id,
       async (series) => {
         if (series.pending[0]?.cid !== cid) return undefined
-        checkLasting(await this.#parts.writer.pinOf(cid), optionsOf(series.follow))
+        checkLasting(await this.#parts.writer.pinOf(cid, ownerIn(id)), optionsOf(series.follow))
         return { series: replaced(series, { versions: [{ number: 1, cid, atMs: Date.now(), by: '' }], pending: [] }) }
       },
       call
@@ -161,14 +201,17 @@ export class LocalFollows implements Follows {
   }
 
   /** @returns undefined if the series knows the target already */
-  async #towards(before: FollowSeries, target: Target): Promise<SeriesChange | undefined> {
+  async #towards(before: FollowSeries, target: Target, bytes: number | undefined): Promise<SeriesChange | undefined> {
     const { cid } = target
     const series = { ...before, follow: withSequences(before.follow, target) }
     if (cid === (series.pending[0] ?? series.versions[0])?.cid)
       return series.follow === before.follow ? undefined : { series }
     if (cid === series.versions[0]?.cid) return { series: replaced(series, { pending: [] }) }
-    const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow')
-    return { series: replaced(series, { pending: [{ cid, atMs: Date.now() }] }), pin }
+    const owner = ownerIn(series.id)
+    // The follow has changed during the lookup. The next one measures the content.
+    if (owner !== undefined && bytes === undefined) return undefined
+    const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    return { series: replaced(series, { pending: [{ cid, atMs: Date.now() }] }), pin, bytes }
   }
 
   /** Kubo could resolve the name too, but does not tell the sequence numbers. */
@@ -196,7 +239,8 @@ export class LocalFollows implements Follows {
 const optionsOf = ({ options }: FollowState): PinOptions => readPinOptions(new URLSearchParams(options))
 
 /** The same for all spellings of a name. @throws {BadRequestError} */
-export function followIdOf(path: string): string {
+export function followIdOf(which: string): string {
+  const path = pathIn(which)
   if (path.length > MAX_PATH_CHARACTERS)
     throw new BadRequestError(
       `a followed path has ${path.length} characters, at most ${MAX_PATH_CHARACTERS} are allowed`
@@ -204,7 +248,7 @@ export function followIdOf(path: string): string {
   const parts = parseContentPath(path)
   try {
     const root = parts.root.includes('.') ? parts.root.replace(/\.$/, '').toLowerCase() : parsePeerId(parts.root)
-    return ['/ipns', root, ...parts.segments].join('/')
+    return [ownerIn(which) ?? '', 'ipns', root, ...parts.segments].join('/')
   } catch (cause) {
     throw new BadRequestError(`${JSON.stringify(parts.root)} is neither an IPNS key, such as k51…, nor a domain`, {
       cause

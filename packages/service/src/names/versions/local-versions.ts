@@ -11,17 +11,18 @@ import {
   versionLimits
 } from '@quorate/client/api'
 import type {
-  ChangeOptions,
   OwnName,
   OwnNames,
   PublishOptions,
+  StageOptions,
   Switch,
   SwitchOptions,
   VersionStore
 } from '../../ports.ts'
 import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
 import { cidsOf, isNamed, pointsInto, type Series } from '../../state/series.ts'
-import type { NameOperation } from '../../state/stored-name.ts'
+import { type NameOperation, ownerIn, withoutOwner } from '../../state/stored-name.ts'
+import { ownedId } from '../own/labels.ts'
 import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
 
 /** One more replaces the oldest, so that failed deployments cannot block a name. */
@@ -47,30 +48,42 @@ export class LocalVersions implements VersionStore {
     return this.#describe(await this.#names.get(which, call))
   }
 
-  async stage(which: string, cid: CidString, options: PinOptions, call: ChangeOptions = {}): Promise<Pin> {
+  async stage(which: string, cid: CidString, options: PinOptions, { bytes, ...call }: StageOptions = {}): Promise<Pin> {
     checkVersionOptions(options)
+    let owner: string | undefined
     await this.#writer.change(async () => {
       const { id, label } = await this.#names.get(which, call)
-      const series = this.#seriesOf(id)
-      const pin = await this.#writer.pinFor(cid, { ...options, name: options.name || label }, 'publish')
+      owner = ownerIn(label)
+      if (owner !== undefined && bytes === undefined)
+        throw new ApiError(
+          'not-ready',
+          `the name "${label}" is an owner's, and the peer that was asked has not measured the content. Upgrade that peer, or ask another`
+        )
+      const series = this.#seriesOf(ownedId({ id, label }))
+      const pin = await this.#writer.pinFor(
+        cid,
+        { ...options, name: options.name || withoutOwner(label) },
+        'publish',
+        owner
+      )
       const pending = [{ cid, atMs: Date.now() }, ...series.pending.filter((other) => other.cid !== cid)]
-      return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin }
+      return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
     }, call)
-    return await this.#writer.pinOf(cid)
+    return await this.#writer.pinOf(cid, owner)
   }
 
   async switchTo(which: string, to: Switch, call: SwitchOptions = {}): Promise<NameVersions> {
     const { cid } = to
     const name = await this.#names.get(which, call)
     await this.#writer.change(async () => {
-      const series = this.#seriesOf(name.id)
-      const update = await this.#names.prepare(name.name, `/ipfs/${cid}`, call)
+      const series = this.#seriesOf(ownedId(name))
+      const update = await this.#names.prepare(ownedId(name), `/ipfs/${cid}`, call)
       if (!cidsOf(series).includes(cid) || update.kind !== 'name-update')
         throw new ApiError(
           'pin-not-found',
           `${name.label} was not switched, because ${cid} was removed from its versions meanwhile`
         )
-      checkLasting(await this.#writer.pinOf(cid), { mode: 'recursive', expireAtMs: undefined })
+      checkLasting(await this.#writer.pinOf(cid, ownerIn(name.label)), { mode: 'recursive', expireAtMs: undefined })
       return { series: to.isRollback ? series : withVersion(series, to, call.by ?? ''), name: update.name }
     }, call)
     return this.#describe(name)
@@ -94,7 +107,8 @@ export class LocalVersions implements VersionStore {
     const names = this.#writer.state.names()
     if (series.follow === undefined) {
       // The versions stay pinned, because they have no successor.
-      if (!names.has(series.id) && cidsOf(series).length > 0) {
+      const name = names.get(withoutOwner(series.id))
+      if ((name === undefined || ownedId(name) !== series.id) && cidsOf(series).length > 0) {
         const pending = series.pending.filter(({ cid }) => !series.versions.some((version) => version.cid === cid))
         return replaced({ ...series, versions: [], pending }, { pending: [] })
       }
@@ -109,7 +123,7 @@ export class LocalVersions implements VersionStore {
   }
 
   #describe({ id, label, name }: OwnName): NameVersions {
-    const { keep, versions, pending } = this.#seriesOf(id)
+    const { keep, versions, pending } = this.#seriesOf(ownedId({ id, label }))
     const value = this.#writer.state.names().get(id)?.published?.value
     return {
       name: label,

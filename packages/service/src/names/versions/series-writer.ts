@@ -20,13 +20,22 @@ import type { Series, SeriesWrite } from '../../state/series.ts'
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
 
-export type SeriesChange = Omit<SeriesWrite, 'kind'>
+/** `bytes`: the measured size of `pin`, if the series is an owner's. */
+export type SeriesChange = Omit<SeriesWrite, 'kind'> & { readonly bytes?: number | undefined }
+
+/** What the series of owners need. Neither result tells anything of other holders. */
+export interface SeriesOwners {
+  /** An allocated claim within the owner's limit of copies. */
+  claimFor(owner: string, cid: CidString, options: PinOptions): Promise<Pin>
+  pinOf(owner: string, cid: CidString): Promise<Pin | undefined>
+}
 
 export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
   readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
+  readonly owners?: SeriesOwners
 }
 
 export const emptySeries = (id: string, keep: number): Series => ({
@@ -89,9 +98,10 @@ export class SeriesWriter {
     const { consensus } = this.#parts
     await consensus.withLeader('commit', call, (_leader, signal) => consensus.readBarrier({ signal }))
     for (let attempt = 1; ; attempt++) {
-      const write = await change()
-      if (write === undefined) return
-      const result = await consensus.logSeries({ kind: 'series-write', ...write }, call)
+      const changed = await change()
+      if (changed === undefined) return
+      const { bytes, ...write } = changed
+      const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes })
       // If the content is sharded, its shards get the copies of the new claim.
       if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
@@ -104,16 +114,25 @@ export class SeriesWriter {
   }
 
   /** The claim for a write. Below feature level 8, a pin that exists takes its place. @throws {InvalidPinError} */
-  async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow'): Promise<Pin> {
-    const existing = await this.state.get(cid)
-    if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
-    const pin = await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
+  async pinFor(cid: CidString, options: PinOptions, manager: 'publish' | 'follow', owner?: string): Promise<Pin> {
+    const pin = await (owner === undefined ? this.#planned(cid, options) : this.#owners().claimFor(owner, cid, options))
     return { ...pin, cid, metadata: { ...pin.metadata, [MANAGED_BY]: manager } }
   }
 
+  async #planned(cid: CidString, options: PinOptions): Promise<Pin> {
+    const existing = await this.state.get(cid)
+    if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
+    return await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
+  }
+
+  #owners(): SeriesOwners {
+    if (this.#parts.owners === undefined) throw new ApiError('not-ready', 'this server does not know owners')
+    return this.#parts.owners
+  }
+
   /** @throws {ApiError} `pin-not-found` */
-  async pinOf(cid: CidString): Promise<Pin> {
-    const pin = await this.state.get(cid)
+  async pinOf(cid: CidString, owner?: string): Promise<Pin> {
+    const pin = await (owner === undefined ? this.state.get(cid) : this.#owners().pinOf(owner, cid))
     if (pin === undefined) throw new ApiError('pin-not-found', `the pin of ${cid} was removed meanwhile`)
     return pin
   }

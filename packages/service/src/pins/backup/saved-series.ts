@@ -6,7 +6,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimits } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
-import { followIdOf, isFollowing, MAX_FOLLOWS } from '../../names/follow/local-follows.ts'
+import { followIdOf, refusalOfFollow } from '../../names/follow/local-follows.ts'
 import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from '../../names/versions/series-writer.ts'
 import { claimOf, OPERATORS } from '../../state/claims.ts'
 import { isManaged, MANAGED_BY } from '../../state/marks.ts'
@@ -88,7 +88,7 @@ async function withVersion(
   const current = all.get(saved.id) ?? emptySeries(saved.id, saved.keep)
   const { cid } = version
   if (current.versions.length >= current.keep || current.versions.some((other) => other.cid === cid)) return undefined
-  if (saved.follow !== undefined && [...all.values()].filter(isFollowing).length >= MAX_FOLLOWS) return undefined
+  if (saved.follow !== undefined && refusalOfFollow(all, saved.id) !== undefined) return undefined
   const pin = await claimFor(parts, saved, cid, label)
   if (pin === undefined) return undefined
   const highest = Math.max(current.lastNumber, saved.lastNumber)
