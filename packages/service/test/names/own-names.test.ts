@@ -39,7 +39,7 @@ async function setUp(t: TestContext) {
   const nothing = async () => undefined
   const names = new LocalNames({
     state,
-    consensus: { commit },
+    consensus: { commit, requireOwners: () => undefined },
     routing,
     isSupported: () => true,
     catchUp: nothing,

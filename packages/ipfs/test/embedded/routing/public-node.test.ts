@@ -94,6 +94,21 @@ describe('a public node', { timeout: 120_000 }, () => {
     assert.equal(inner.connections, 0)
   })
 
+  it('takes the origins of a fetch for addresses of a stranger', async (t) => {
+    const block = randomBlock()
+    const origin = await serve(t, (_request, response) => response.end(block.bytes))
+    const id = peerIdFromPrivateKey(await generateKeyPair('Ed25519'))
+    const origins = [origin.gateway, `/ip4/127.0.0.1/tcp/${origin.port}/p2p/${id}`]
+    const fetchAt = async (node: IpfsConnector, timeoutMs: number): Promise<Uint8Array> => {
+      const fetch = await node.openFetch!({ cid: block.cid, mode: 'direct' }, origins)
+      return await fetch.getBlock(block.cid, { signal: AbortSignal.timeout(timeoutMs) }).finally(() => fetch.release())
+    }
+    await assert.rejects(fetchAt(await publicNode(t), 1500))
+    assert.equal(origin.connections, 0)
+    const fetched = await fetchAt(await publicNode(t, { allowedNetworks: ['127.0.0.0/8'] }), 30_000)
+    assert.deepEqual(Buffer.from(fetched), Buffer.from(block.bytes))
+  })
+
   it('pins from an origin on loopback over WebSockets, whose listener survives a message that is too long', async (t) => {
     const [origin, node] = await Promise.all([
       publicNode(t, { listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0/ws'] }),

@@ -36,12 +36,13 @@ const LEVEL_PAUSE_MS = 100
 
 const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
   NAME_EXISTS: 'name-exists',
-  NAME_NOT_FOUND: 'name-not-found'
+  NAME_NOT_FOUND: 'name-not-found',
+  OWNER_NOT_FOUND: 'owner-not-found'
 }
 
 export interface LocalNamesComponents {
   readonly state: Pick<PinsetState, 'names' | 'series'>
-  readonly consensus: Pick<RaftConsensus, 'commit'>
+  readonly consensus: Pick<RaftConsensus, 'commit' | 'requireOwners'>
   /** Whether all servers know names. */
   readonly isSupported: () => boolean
   /** Resolves once the state has all that is committed. Waits for a leader as a write does. */
@@ -238,6 +239,8 @@ export class LocalNames implements OwnNames {
 
   /** @returns the index of the command; undefined if the name had changed, or the result is not known any more */
   async #commit(operation: NameOperation, { signal }: AbortOptions): Promise<number | undefined> {
+    // An older server would not check that the owner exists.
+    if ('name' in operation && ownerIn(operation.name.label) !== undefined) this.#parts.consensus.requireOwners()
     const { index, result } = await this.#parts.consensus.commit(operation, { ...(signal && { signal }) })
     if (result.ok) return index
     if (result.code === 'NAME_CHANGED' || result.code === 'RESULT_GONE') return undefined
