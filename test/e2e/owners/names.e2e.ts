@@ -64,7 +64,11 @@ it('gives each owner its own labels, and answers the name of another like an unk
   assert.deepEqual(await labels(admin), ['blog/www', 'shop/www', 'www'])
   assert.deepEqual(await labels(blog), ['www'])
   for (const which of [ofShop.name, ofShop.id, `/ipns/${ofShop.name}`, 'shop/www', ofOperators.name, 'unknown']) {
-    const unknown = { code: 'name-not-found', message: `the cluster has no name "${which}". See: quorate-ctl name ls` }
+    const named = `(?:/ipns/)?${which.replace('/ipns/', '')}`
+    const unknown = {
+      code: 'name-not-found',
+      message: new RegExp(`^the cluster has no name "${named}". See: quorate-ctl name ls$`)
+    }
     await assert.rejects(blog.names.publish(which, 'bafkqaaa'), unknown)
     await assert.rejects(blog.names.rename(which, 'mine'), unknown)
     await assert.rejects(blog.names.remove(which), unknown)

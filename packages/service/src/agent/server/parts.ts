@@ -93,7 +93,7 @@ export async function openServerParts(
   let tracker: LocalPinTracker | undefined
   const { trash, content } = createTrash(node, server, candidates, ipfs, async () => await tracker?.releaseKept())
   const { owners, ownerClaims, fetchWorker } = createOwners(server, { content, requests: server.ownerRequests })
-  const series = createSeries(server, ipfs)
+  const series = createSeries(server, ipfs, ownerClaims)
   // The background workers of a server. `quorate-ctl workers` lists them.
   const workers: readonly BackgroundWorker[] = [
     repair,
