@@ -21,6 +21,7 @@ export interface Call {
   readonly parts?: readonly Part[]
   /** For a request without parts. */
   readonly contentType?: string
+  readonly token?: string
 }
 
 export interface Answer {
@@ -54,7 +55,10 @@ export async function send(port: number, call: Call): Promise<Answer> {
     port,
     method: 'POST',
     path: urlOf(call),
-    headers: type === undefined ? {} : { 'content-type': type },
+    headers: {
+      ...(type !== undefined && { 'content-type': type }),
+      ...(call.token && { authorization: `Bearer ${call.token}` })
+    },
     agent: false,
     signal: AbortSignal.timeout(30_000)
   })

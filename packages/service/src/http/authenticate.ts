@@ -96,7 +96,8 @@ export function checkRights(sender: Sender, needed: AccessRole, rule: () => Limi
       'forbidden',
       `this request is for the operators of the cluster, not for the owner ${sender.owner}`
     )
-  checkRole(sender, sender.owner === undefined ? needed : ownerRole!)
+  // `needed` may be that of a command that goes to Kubo, which a token with names never reaches.
+  checkRole(sender, ownerRole ?? needed)
 }
 
 /** An admin acts as an owner by naming it in a header. Nobody else may name another one. */

@@ -46,6 +46,8 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
     takesBytePaths: true,
     closesStalled: true,
     roleFor: () => 'read' as const,
+    ruleFor: ({ method }: FastifyRequest) =>
+      method === 'GET' || method === 'HEAD' ? { ownerRole: 'read' as const } : undefined,
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, section)
   }

@@ -12,6 +12,7 @@ const HELD_LINES = 1_000
 export const addCommands = ({ peer }: CommandParts): Commands => ({
   add: command({
     role: 'pin',
+    ownerRole: 'pin',
     args: ['?...'],
     file: 'path',
     options: ADD_OPTIONS,

@@ -23,7 +23,7 @@ const RM_OPTIONS = { 'force|f': flag(false), 'quiet|q': flag(false) }
 
 export function blockCommands(parts: CommandParts): Commands {
   const { connector } = parts
-  const reading = { role: 'read', args: ['cid'], readsStdin: true } as const
+  const reading = { role: 'read', ownerRole: 'read', args: ['cid'], readsStdin: true } as const
   return {
     'block/get': command({
       ...reading,

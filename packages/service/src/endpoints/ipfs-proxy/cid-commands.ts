@@ -22,7 +22,7 @@ const MAX_CHARACTERS = 256
 const listOf = (entries: readonly (readonly [string, number])[]): JsonAnswer => ({
   json: only(`${JSON.stringify(entries.map(([Name, Code]) => ({ Code, Name })))}\n`)
 })
-const converting = { role: 'read', args: ['cid...'], readsStdin: true } as const
+const converting = { role: 'read', ownerRole: 'read', args: ['cid...'], readsStdin: true } as const
 
 export const cidCommands: Commands = {
   'cid/format': command({ ...converting, options: FORMAT_OPTIONS, run: (call) => formatAll(call, call.options) }),
@@ -32,16 +32,19 @@ export const cidCommands: Commands = {
   }),
   'cid/bases': command({
     role: 'read',
+    ownerRole: 'read',
     options: { prefix: noEffect, numeric: noEffect },
     run: async () => listOf(Object.values(bases).map(({ name, prefix }) => [name, prefix.codePointAt(0)!]))
   }),
   'cid/codecs': command({
     role: 'read',
+    ownerRole: 'read',
     options: CODECS_OPTIONS,
     run: async ({ options }) => listOf([...CODECS].filter(([, code]) => !options.supported || isDocumentCodec(code)))
   }),
   'cid/hashes': command({
     role: 'read',
+    ownerRole: 'read',
     options: { 'numeric|n': noEffect, 'supported|s': noEffect },
     run: async () => listOf([identityHash, ...hashFunctions].map(({ name, code }) => [name, code]))
   })

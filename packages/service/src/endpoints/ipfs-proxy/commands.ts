@@ -1,11 +1,12 @@
 /** How the commands of the IPFS proxy are declared, and what they get and return. `read-call.ts` reads a request by its declaration. */
 
 import type { IncomingMessage } from 'node:http'
-import type { AccessRole } from '@quorate/client/api'
+import type { AccessRole, CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import type { ClusterPeer } from '../../ports.ts'
+import type { LimitRule } from '../../http/authenticate.ts'
+import type { ClusterPeer, OwnedPin } from '../../ports.ts'
 import type { Options, Values } from './options.ts'
 
 /** A request before its command has read it. */
@@ -32,7 +33,8 @@ export interface ProxyCall<Given = unknown> extends RawCall {
   readonly blockCidText: CidWriter
 }
 
-export interface Declared<Own extends Options = Options, Given = never> {
+/** Without a rule, a command refuses the tokens of owners and those for some names. `limited-parts.ts` has what it works with for them. */
+export interface Declared<Own extends Options = Options, Given = never> extends LimitRule {
   readonly role: AccessRole
   /** Kubo's names. `?` follows one that may be left out, and `...` the last one if it may be repeated. */
   readonly args?: readonly string[]
@@ -53,6 +55,8 @@ export const command = <Own extends Options>(declared: Declared<Own, Values<Own>
 export interface CommandParts {
   readonly peer: ClusterPeer
   readonly connector: IpfsConnector
+  /** Only for an owner, whose `peer` shows no pins that are pending or have failed. This finds them too. */
+  readonly owned?: (cid: CidString, signal: AbortSignal) => Promise<OwnedPin | undefined>
 }
 
 /** Bytes, such as the content of a file. */

@@ -36,6 +36,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
   return {
     cat: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['ipfs-path...'],
       readsStdin: true,
       answersBytes: true,
@@ -44,6 +45,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
     }),
     get: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['ipfs-path'],
       readsStdin: true,
       answersBytes: true,
@@ -66,6 +68,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
     }),
     resolve: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['name'],
       readsStdin: true,
       options: RESOLVE_OPTIONS,
@@ -80,6 +83,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
     }),
     'files/stat': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['path'],
       options: FILES_STAT_OPTIONS,
       async run(call) {
@@ -107,6 +111,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
     }),
     'files/read': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['path'],
       answersBytes: true,
       options: FILES_READ_OPTIONS,

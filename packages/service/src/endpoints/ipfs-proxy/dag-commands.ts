@@ -33,6 +33,7 @@ export function dagCommands(parts: CommandParts): Commands {
   return {
     'dag/get': command({
       role: 'read',
+      ownerRole: 'read',
       readsStdin: true,
       args: ['ref'],
       answersBytes: true,
@@ -64,6 +65,7 @@ export function dagCommands(parts: CommandParts): Commands {
     }),
     'dag/resolve': command({
       role: 'read',
+      ownerRole: 'read',
       readsStdin: true,
       args: ['ref'],
       async run(call) {
@@ -73,6 +75,7 @@ export function dagCommands(parts: CommandParts): Commands {
     }),
     'dag/stat': command({
       role: 'read',
+      ownerRole: 'read',
       readsStdin: true,
       args: ['root...'],
       options: STAT_OPTIONS,
@@ -80,6 +83,7 @@ export function dagCommands(parts: CommandParts): Commands {
     }),
     'dag/export': command({
       role: 'read',
+      ownerRole: 'read',
       readsStdin: true,
       args: ['root'],
       answersBytes: true,

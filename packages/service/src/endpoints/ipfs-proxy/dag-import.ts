@@ -8,6 +8,7 @@ import { flag, noEffect, type Values } from './options.ts'
 
 export const DAG_IMPORT = {
   role: 'pin',
+  ownerRole: 'pin',
   file: 'path',
   options: {
     'pin-roots': flag(true),

@@ -3,6 +3,8 @@
  * cluster. Kubo answers all other commands. Without Kubo, the embedded node answers the most common ones. Created by
  * `agent/listeners/endpoints.ts`.
  *
+ * Nothing goes to Kubo for the token of an owner or of some names. Such a token gets the commands of the embedded node, with either connector.
+ *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
 
@@ -13,7 +15,7 @@ import { unescapeName } from '@quorate/base/byte-names'
 import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
-import { refusalOr, senderOf } from '../../http/authenticate.ts'
+import { refusalOr, type Sender, senderOf } from '../../http/authenticate.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
@@ -31,6 +33,7 @@ import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
+import { isLimited, limitedParts } from './limited-parts.ts'
 import { linkCommands } from './link-commands.ts'
 import { nameCommands } from './name-commands.ts'
 import { networkCommands } from './network-commands.ts'
@@ -101,14 +104,25 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)
   const { commands, choose } = commandsOf(parts, config.reportedVersion, forwarder)
+  const { commands: ruled } = commandsOf({ ...parts, hasKubo: false }, config.reportedVersion, undefined)
   const endpoint = {
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
     roleFor: ({ raw }: FastifyRequest) => findCommand(raw, commands)?.found.role ?? roleOf(commandOf(raw)),
+    ruleFor: ({ raw }: FastifyRequest) => findCommand(raw, ruled)?.found,
     errorResponse,
-    register: (app: FastifyInstance, context: EndpointContext) =>
-      register(app, context, commands, { forwarder, extracted, choose }, parts)
+    register(app: FastifyInstance, context: EndpointContext) {
+      const usual = { commands, forwarder, extracted, choose }
+      const partsFor = limitedParts(parts, context.stopping)
+      const answering = (sender: Sender | undefined): Answering =>
+        isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : usual
+      const needsPeer = (request: IncomingMessage): boolean =>
+        isLimited(senderOf(request)) || findCommand(request, commands) !== undefined
+      // Kubo answers the other commands, whatever this peer waits for.
+      holdDuringStart(app, parts, (request) => (needsPeer(request) ? 'pinset' : undefined))
+      register(app, context, answering, parts)
+    }
   }
   return new HttpListener(endpoint, listenerSection(config), parts.logger)
 }
@@ -178,18 +192,18 @@ function errorResponse(error: unknown): ErrorResponse {
   return { ...answer, status, body: JSON.stringify({ Message: errorMessage(error), Code: 0, Type: 'error' }) }
 }
 
-/** All are undefined with the embedded node. */
-interface KuboParts {
-  readonly forwarder: KuboForwarder | undefined
-  readonly extracted: ExtractedHeaders | undefined
+/** What answers a sender. Without Kubo there are only the commands. */
+interface Answering {
+  readonly commands: Commands
+  readonly forwarder?: KuboForwarder | undefined
+  readonly extracted?: ExtractedHeaders | undefined
   readonly choose: ChooseCommand | undefined
 }
 
 function register(
   app: FastifyInstance,
   { stopping, report }: EndpointContext,
-  commands: Commands,
-  { forwarder, extracted, choose }: KuboParts,
+  answering: (sender: Sender | undefined) => Answering,
   parts: IpfsProxyComponents
 ): void {
   // The commands read the body themselves, because it can be an upload.
@@ -200,13 +214,12 @@ function register(
     if (request.raw.headers['content-type'] === '') delete request.raw.headers['content-type']
     done()
   })
-  // Kubo answers the other commands, whatever this peer waits for.
-  holdDuringStart(app, parts, (request) => (findCommand(request, commands) === undefined ? undefined : 'pinset'))
   app.all('/*', async (request, reply) => {
     stopping.throwIfAborted()
     const allowance = readBudget.open(reply.raw)
     const signal = AbortSignal.any([requestSignal(reply, stopping, parts), allowance.controller.signal])
     try {
+      const { commands, forwarder, extracted, choose } = answering(senderOf(request.raw))
       const found = findCommand(request.raw, commands) ?? (choose && (await chosenCommand(request.raw, choose, signal)))
       if (found !== undefined) {
         // As in Kubo, so that a link in a web page cannot run a command.

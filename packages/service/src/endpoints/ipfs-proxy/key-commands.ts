@@ -3,9 +3,11 @@
 import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, keyFormatQuery, maxKeyFileBytes } from '@quorate/client/api'
 import { base64url } from 'multiformats/bases/base64'
+import { senderOf } from '../../http/authenticate.ts'
 import { idIn } from '../../names/own/labels.ts'
 import { MAX_MESSAGE_BYTES, publicKeyIn, verifyMessage } from '../../names/own/messages.ts'
 import type { OwnName, OwnNames } from '../../ports.ts'
+import { mayUseName } from '../publish-rights.ts'
 import { type Commands, command, type ProxyCall } from './commands.ts'
 import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless, uploadedFile } from './key-lookup.ts'
 import { flag, integer, noEffect, quoted, text } from './options.ts'
@@ -48,9 +50,12 @@ export function keyCommands(names: OwnNames): Commands {
 
   const list = command({
     role: 'read',
+    ownerRole: 'read',
+    forNames: true,
     options: LIST_OPTIONS,
     async run(call) {
-      const all = await names.list({ signal: call.signal })
+      const sender = senderOf(call.request)
+      const all = (await names.list({ signal: call.signal })).filter(({ label }) => mayUseName(sender, label))
       const self = all.find(({ label }) => label === SELF) ?? (await selfFor(call))
       const keys = [...(self === undefined ? [] : [self]), ...all.filter((name) => name !== self)]
       return { Keys: keys.map((name) => kubosKey(name, call.options)) }
@@ -61,6 +66,7 @@ export function keyCommands(names: OwnNames): Commands {
     'key/list': list,
     'key/gen': command({
       role: 'admin',
+      ownerRole: 'pin',
       args: ['name'],
       options: GEN_OPTIONS,
       async run({ args, options, signal }) {
@@ -75,6 +81,7 @@ export function keyCommands(names: OwnNames): Commands {
     }),
     'key/import': command({
       role: 'admin',
+      ownerRole: 'pin',
       args: ['name'],
       file: 'key',
       options: IMPORT_OPTIONS,
@@ -89,6 +96,7 @@ export function keyCommands(names: OwnNames): Commands {
     }),
     'key/rm': command({
       role: 'admin',
+      ownerRole: 'pin',
       args: ['name...'],
       readsStdin: true,
       options: LIST_OPTIONS,
@@ -105,6 +113,7 @@ export function keyCommands(names: OwnNames): Commands {
     }),
     'key/rename': command({
       role: 'admin',
+      ownerRole: 'pin',
       args: ['name', 'newName'],
       options: RENAME_OPTIONS,
       async run({ args: [was = '', to = ''], options, signal }) {
@@ -124,6 +133,7 @@ export function keyCommands(names: OwnNames): Commands {
     }),
     'key/sign': command({
       role: 'admin',
+      ownerRole: 'pin',
       file: 'data',
       options: { ...IPNS_BASE, ...KEY },
       async run(call) {
@@ -135,6 +145,7 @@ export function keyCommands(names: OwnNames): Commands {
     }),
     'key/verify': command({
       role: 'read',
+      ownerRole: 'read',
       file: 'data',
       options: VERIFY_OPTIONS,
       async run(call) {

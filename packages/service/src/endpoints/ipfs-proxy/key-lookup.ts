@@ -13,6 +13,7 @@ import { nameOfId } from '../../names/own/labels.ts'
 import type { OwnName, OwnNames } from '../../ports.ts'
 import { readUpload } from '../rest/upload.ts'
 import type { RawCall } from './commands.ts'
+import { isLimited } from './limited-parts.ts'
 import { type Option, quoted, text } from './options.ts'
 import { baseNamed } from './read-call.ts'
 
@@ -48,7 +49,10 @@ export const unless =
     if (errorCode(error) !== code) throw error
   }
 
-export const isAdmin = ({ request }: Pick<RawCall, 'request'>): boolean => senderOf(request)?.role === 'admin'
+export function isAdmin({ request }: Pick<RawCall, 'request'>): boolean {
+  const sender = senderOf(request)
+  return sender?.role === 'admin' && !isLimited(sender)
+}
 
 /** The key with this label or ID. An admin who asks for `self` creates it. */
 export async function keyNamed(
@@ -60,6 +64,11 @@ export async function keyNamed(
   const found = await names.get(which, { signal }).catch(unless('name-not-found'))
   if (found !== undefined) return found
   if (which !== SELF) throw new ApiError('name-not-found', `no key by the given name was found: ${quoted(which)}`)
+  if (senderOf(call.request)?.owner !== undefined)
+    throw new ApiError(
+      'name-not-found',
+      'an owner has no key "self". Create a key with "ipfs key gen", and name it with --key'
+    )
   if (!isAdmin(call))
     throw new ApiError('role-missing', 'the cluster has no key "self" yet. An admin creates it with "ipfs key ls"')
   // Of concurrent requests, the log lets one create the label.

@@ -60,6 +60,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
   return {
     ls: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['ipfs-path...'],
       readsStdin: true,
       options: LS_OPTIONS,
@@ -105,6 +106,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
     }),
     'files/ls': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['path?'],
       options: FILES_LS_OPTIONS,
       async run(call) {
@@ -128,6 +130,7 @@ export function linkCommands({ connector }: CommandParts): Commands {
     }),
     refs: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['ipfs-path...'],
       readsStdin: true,
       options: REFS_OPTIONS,

@@ -5,7 +5,7 @@ import { ApiError, BadRequestError, type ContentPath, formatContentPath } from '
 import type { IpfsConnector } from '@quorate/ipfs'
 import { senderOf } from '../../http/authenticate.ts'
 import type { Names, OwnNames } from '../../ports.ts'
-import { checkRecordTimes } from '../publish-rights.ts'
+import { allowedName, checkRecordTimes } from '../publish-rights.ts'
 import { type Commands, command } from './commands.ts'
 import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
@@ -45,6 +45,8 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
   return {
     'name/publish': command({
       role: 'pin',
+      ownerRole: 'pin',
+      forNames: true,
       args: ['ipfs-path'],
       readsStdin: true,
       options: PUBLISH_OPTIONS,
@@ -55,16 +57,19 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
             '--offline is not supported: the leader announces every record, unless it is private'
           )
         const times = { ttlMs: options.ttl, lifetimeMs: options.lifetime }
-        const limit = checkRecordTimes(senderOf(request), times)
+        const sender = senderOf(request)
+        const limit = checkRecordTimes(sender, times)
         const path = ipfsPath(args[0]!)
-        const { id } = await keyNamed(own, options.key, call)
+        const { id, label } = await keyNamed(own, await allowedName(own, sender, options.key, { signal }), call)
         if (options.resolve) await checkExists(connector, path, signal)
-        const { published } = await own.publish(id, path, { ...times, ...limit, signal })
-        return { Name: options['ipns-base'](id), Value: published?.value }
+        // The right of a token for some names ends when the name is renamed.
+        const name = await own.publish(sender?.names ? label : id, path, { ...times, ...limit, signal })
+        return { Name: options['ipns-base'](name.id), Value: name.published?.value }
       }
     }),
     'name/resolve': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['name?'],
       options: RESOLVE_OPTIONS,
       async run({ args, options, isOffline, signal }) {

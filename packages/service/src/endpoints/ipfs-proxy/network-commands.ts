@@ -2,7 +2,7 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { Lock, orUndefined, pause } from '@quorate/base'
-import { BadRequestError, formatDuration, parsePeerId } from '@quorate/client/api'
+import { ApiError, BadRequestError, formatDuration, parsePeerId } from '@quorate/client/api'
 import type { IpfsConnector, NetworkFeatures, NodeAddresses, NodeDescription } from '@quorate/ipfs'
 import { withoutPeerId } from '@quorate/wire/hosts'
 import { senderOf, whileAdmitted } from '../../http/authenticate.ts'
@@ -50,18 +50,20 @@ const kubosId = ({ id, publicKey, addresses, agentVersion, protocols }: NodeDesc
   Protocols: protocols.toSorted()
 })
 
-export function networkCommands({ peer, connector }: CommandParts): Commands {
+export function networkCommands({ peer, connector, owned }: CommandParts): Commands {
   // Each count reads the whole index.
   const counting = new Lock()
   return {
     id: command({
       role: 'read',
+      ownerRole: 'read',
       args: ['peerid?'],
       options: ID_OPTIONS,
       async run({ args: [given], options, signal }) {
         const { id: own = '', addresses } = await connector.id({ signal })
         const id = given ? orUndefined(() => parsePeerId(given)) : own
         if (id === undefined) throw new BadRequestError(`invalid peer id ${quoted(given ?? '')}`)
+        if (owned && id !== own) throw new ApiError('forbidden', 'an owner may only ask for the ID of this node')
         const described = await connector.embedded?.network?.describeNode(id, { signal })
         const node = { id, addresses: addresses.map(withoutPeerId), publicKey: '', protocols: [], ...described }
         const agentVersion = id === own ? peer.version : (described?.agentVersion ?? '')

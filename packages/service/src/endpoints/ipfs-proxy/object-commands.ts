@@ -77,18 +77,21 @@ export function objectCommands(parts: CommandParts): Commands {
   return {
     'object/patch/add-link': command({
       role: 'pin',
+      ownerRole: 'pin',
       args: ['root', 'name', 'ref'],
       options: ADD_OPTIONS,
       run: async (call) => patch(call, await cidAt(call, 2), call.options.create)
     }),
     'object/patch/rm-link': command({
       role: 'pin',
+      ownerRole: 'pin',
       args: ['root', 'name'],
       options: PATCH_OPTIONS,
       run: (call) => patch(call, undefined)
     }),
     'object/diff': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['obj_a', 'obj_b'],
       options: { 'verbose|v': noEffect },
       async run(call) {

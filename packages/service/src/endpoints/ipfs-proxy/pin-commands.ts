@@ -11,12 +11,12 @@ import { walkHeld } from './held-blocks.ts'
 import { flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
 
-/** The answer comes before the peers fetch the content, so there is no progress to report. */
+/** Other peers fetch the content, so there is no progress to report. */
 const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect }
 const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
 const PIN_UPDATE_OPTIONS = { unpin: flag(true) }
 
-export function pinCommands({ peer, connector }: CommandParts): Commands {
+export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
   /** With `--offline`, the pin must not make the cluster fetch anything. */
   const requireHeld = async (cids: readonly CidString[], call: ProxyCall): Promise<void> => {
     for await (const { cid, size } of walkHeld(peer, cids.map(parseCid), call, { readsAll: true }))
@@ -25,6 +25,7 @@ export function pinCommands({ peer, connector }: CommandParts): Commands {
   return {
     'pin/add': command({
       role: 'pin',
+      ownerRole: 'pin',
       args: ['ipfs-path...'],
       readsStdin: true,
       options: PIN_ADD_OPTIONS,
@@ -53,6 +54,7 @@ export function pinCommands({ peer, connector }: CommandParts): Commands {
     }),
     'pin/rm': command({
       role: 'pin',
+      ownerRole: 'pin',
       args: ['ipfs-path...'],
       readsStdin: true,
       options: PIN_RM_OPTIONS,
@@ -61,7 +63,7 @@ export function pinCommands({ peer, connector }: CommandParts): Commands {
         const cids = await cidsAt(connector, call)
         const [doubtful, others]: [CidString[], CidString[]] = [[], []]
         for (const cid of new Set(cids)) {
-          const pin = await pinOf(peer, cid, signal)
+          const pin = owned ? (await owned(cid, signal))?.pin : await pinOf(peer, cid, signal)
           // Programs look for these words of Kubo.
           if (pin === undefined) throw new IpfsRequestError('not pinned or pinned indirectly', 'not-found')
           if (pin.mode === 'recursive' && !call.options.recursive)
@@ -76,6 +78,7 @@ export function pinCommands({ peer, connector }: CommandParts): Commands {
     }),
     'pin/update': command({
       role: 'pin',
+      ownerRole: 'pin',
       args: ['from-path', 'to-path'],
       options: PIN_UPDATE_OPTIONS,
       async run(call) {
@@ -87,8 +90,12 @@ export function pinCommands({ peer, connector }: CommandParts): Commands {
         if (cid !== old) {
           if (call.options.unpin) refuseProtected(pin)
           if (call.isOffline) await requireHeld([cid], call)
-          await peer.pins.pinPath(`/ipfs/${cid}`, { ...defaultPinOptions, name: pin.name, pinUpdate: old }, { signal })
-          if (call.options.unpin) await peer.pins.unpin(old, { signal, by: nameOfSender(call.request) })
+          const options = { ...defaultPinOptions, name: pin.name, pinUpdate: old }
+          if (owned && call.options.unpin) await peer.pins.pin(cid, options, { signal, replaces: old })
+          else {
+            await peer.pins.pinPath(`/ipfs/${cid}`, options, { signal })
+            if (call.options.unpin) await peer.pins.unpin(old, { signal, by: nameOfSender(call.request) })
+          }
         }
         return { Pins: [old, cid].map(call.cidText) }
       }

@@ -46,6 +46,7 @@ export function pinListCommands({ peer, connector }: CommandParts): Commands {
   return {
     'pin/ls': command({
       role: 'read',
+      ownerRole: 'read',
       args: ['ipfs-path?...'],
       options: PIN_LS_OPTIONS,
       async run(call) {

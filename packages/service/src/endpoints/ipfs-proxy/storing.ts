@@ -12,6 +12,7 @@ const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }
 
 export const BLOCK_PUT = {
   role: 'pin',
+  ownerRole: 'pin',
   file: 'data',
   options: {
     ...STORING_OPTIONS,
@@ -24,6 +25,7 @@ export const BLOCK_PUT = {
 
 export const DAG_PUT = {
   role: 'pin',
+  ownerRole: 'pin',
   file: 'object data',
   options: {
     ...STORING_OPTIONS,
@@ -65,6 +67,8 @@ export async function storeBlock(
 ): Promise<void> {
   // No peer could ever complete the pin of a block whose links cannot be read.
   if (isPinned) linksOf(cid, bytes)
+  const { owned } = peer.content
+  if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal })
   try {
     if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal })

@@ -6,6 +6,9 @@ import { noEffect } from './options.ts'
 export const versionCommand = (version: string): Commands => ({
   version: command({
     role: 'read',
+    ownerRole: 'read',
+    // `ipfs` asks for it before each command.
+    forNames: true,
     options: { 'number|n': noEffect, commit: noEffect, repo: noEffect, all: noEffect },
     run: async () => ({ Version: version, Commit: '', Repo: '', System: 'quorate', Golang: '' })
   })

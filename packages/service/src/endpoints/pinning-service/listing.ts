@@ -12,6 +12,7 @@ import { approximateBytes } from '../../state/recent-list.ts'
 import {
   createdOf,
   decidingCopies,
+  detailsOf,
   jsonObject,
   type RequestStatus,
   readMeta,
@@ -42,22 +43,29 @@ export interface ListQuery {
   readonly meta: Readonly<Record<string, string>>
 }
 
+type ListedPin = Pick<Pin, 'cid' | 'type' | 'name' | 'origins' | 'metadata' | 'allocations' | 'timestampMs'>
+
 export interface Listed {
-  readonly pin: Pin
+  readonly pin: ListedPin
   readonly created: string
   readonly status: RequestStatus
+  readonly details?: string
 }
 
-/** The newest matches first. `count` includes those beyond the limit. */
+/** The newest matches first. `count` includes those beyond the limit. @param isOwner - whether `peer` is the view of an owner */
 export async function listPins(
   peer: ClusterPeer,
   query: ListQuery,
+  isOwner: boolean,
   signal: AbortSignal
 ): Promise<{ readonly count: number; readonly page: readonly Listed[] }> {
   const newest = new Newest(query.limit)
-  const candidates = query.cids.size > 0 ? pinsOf(peer, query.cids, signal) : allPins(peer, signal)
-  for await (const { pin, status } of candidates)
-    if (pin.type === 'pin' && query.statuses.has(status) && matches(pin, query)) newest.add(pin, status)
+  const candidates =
+    query.cids.size > 0 ? pinsOf(peer, query.cids, signal) : (isOwner ? ownedPins : allPins)(peer, signal)
+  for await (const candidate of candidates) {
+    const { pin, status } = candidate
+    if (pin.type === 'pin' && query.statuses.has(status) && matches(pin, query)) newest.add(candidate)
+  }
   return { count: newest.count, page: newest.page() }
 }
 
@@ -71,11 +79,22 @@ async function* pinsOf(
   for (const cid of cids) {
     try {
       const { pin } = await peer.pins.allocation(cid, 'default', { signal })
-      yield { pin, status: requestStatusOf(await peer.pins.status(cid, { local: false }, { signal })) }
+      const info = await peer.pins.status(cid, { local: false }, { signal })
+      yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
     } catch (error) {
       if (!(error instanceof PinNotFoundError)) throw error
     }
   }
+}
+
+/** For an owner, each list of statuses asks the peers about all of its pins. So one list must be enough. */
+async function* ownedPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
+  for await (const page of peer.pins.statusAll({ local: false, filter: undefined }, { signal }))
+    for (const info of page) {
+      const { cid, name, origins, metadata, allocations, createdMs: timestampMs } = info
+      const pin = { cid, type: 'pin' as const, name, origins, metadata, allocations, timestampMs }
+      yield { pin, status: requestStatusOf(info), details: detailsOf(info) }
+    }
 }
 
 async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<Candidate> {
@@ -94,14 +113,14 @@ async function* allPins(peer: ClusterPeer, signal: AbortSignal): AsyncGenerator<
   }
 }
 
-function matches(pin: Pin, { hasName, meta, before, after }: ListQuery): boolean {
+function matches(pin: ListedPin, { hasName, meta, before, after }: ListQuery): boolean {
   if (before !== undefined && compareCreated(pin, before) >= 0) return false
   if (after !== undefined && compareCreated(pin, after) <= 0) return false
   return hasName(pin.name) && Object.entries(meta).every(([key, value]) => pin.metadata[key] === value)
 }
 
 /** The digits below a millisecond cost a hash, and are rarely needed. */
-function compareCreated(pin: Pin, { ms, text }: ListTime): number {
+function compareCreated(pin: ListedPin, { ms, text }: ListTime): number {
   if (pin.timestampMs !== ms) return pin.timestampMs - ms
   const created = createdOf(pin)
   return created < text ? -1 : created > text ? 1 : 0
@@ -121,10 +140,11 @@ class Newest {
     this.#limit = limit
   }
 
-  add(pin: Pin, status: RequestStatus): void {
+  add(candidate: Candidate): void {
+    const { pin } = candidate
     this.count++
     if (pin.timestampMs < this.#oldestMs) return
-    this.#items.push({ pin, status, created: createdOf(pin) })
+    this.#items.push({ ...candidate, created: createdOf(pin) })
     this.#addedBytes += approximateBytes(pin)
     if (this.#items.length < 4 * this.#limit + 16 && this.#addedBytes < PAGE_BYTES) return
     this.#items = this.page()

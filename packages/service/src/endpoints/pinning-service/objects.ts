@@ -1,7 +1,7 @@
 /**
  * The objects of the Pinning Service API, read from requests and written to answers.
  *
- * The request ID of a pin is its CID, as in IPFS Cluster, because a cluster has one pin for each CID.
+ * The request ID of a pin is its CID, as in IPFS Cluster, because the operators, and each owner, have one pin for each CID.
  *
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */

@@ -18,7 +18,7 @@ import {
 } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection } from '../../config/sections/api.ts'
-import { nameOfSender, refusalOr, senderOf } from '../../http/authenticate.ts'
+import { type LimitRule, nameOfSender, peerFor, refusalOr, senderOf } from '../../http/authenticate.ts'
 import { cleanLocation } from '../../http/clean-path.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
@@ -28,7 +28,7 @@ import { refuseProtected } from '../../pins/requests/pin-request.ts'
 import type { AccessTokens, ClusterPeer } from '../../ports.ts'
 import { delegatesOf } from './delegates.ts'
 import { listPins, readListQuery } from './listing.ts'
-import { createdOf, detailsOf, pinStatus, readPin, requestStatusOf } from './objects.ts'
+import { createdOf, detailsOf, pinStatus, type RequestStatus, readPin, requestStatusOf } from './objects.ts'
 
 export interface PinningApiComponents extends Gated {
   readonly peer: ClusterPeer
@@ -36,6 +36,8 @@ export interface PinningApiComponents extends Gated {
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
   readonly notReady: () => string | undefined
+  /** The leader fetches the pins of owners first. @default unknown */
+  readonly leader?: () => string | undefined
 }
 
 interface Answer {
@@ -46,6 +48,24 @@ interface Answer {
 interface Call {
   readonly request: FastifyRequest
   readonly signal: AbortSignal
+  /** As the sender may see it. */
+  readonly peer: ClusterPeer
+  readonly isOwner: boolean
+}
+
+interface PinningRoute extends LimitRule {
+  readonly method: 'GET' | 'POST' | 'DELETE'
+  readonly url: string
+}
+
+/** All routes that need credentials, by the method of `PinRoutes` that answers. */
+export const pinningRoutes: Readonly<Record<keyof PinRoutes, PinningRoute>> = {
+  list: { method: 'GET', url: '/pins', ownerRole: 'read' },
+  add: { method: 'POST', url: '/pins', ownerRole: 'pin' },
+  get: { method: 'GET', url: '/pins/:requestid', ownerRole: 'read' },
+  replace: { method: 'POST', url: '/pins/:requestid', ownerRole: 'pin' },
+  remove: { method: 'DELETE', url: '/pins/:requestid', ownerRole: 'pin' },
+  token: { method: 'POST', url: '/token' }
 }
 
 export function createPinningApi(parts: PinningApiComponents, section: HttpApiSection): HttpListener {
@@ -53,7 +73,8 @@ export function createPinningApi(parts: PinningApiComponents, section: HttpApiSe
     name: 'the Pinning Service API',
     section: 'api.pinsvcapi',
     tokens: parts.tokens,
-    roleFor: roleFor,
+    roleFor,
+    ruleFor,
     errorResponse,
     register: (app: FastifyInstance, { stopping }: EndpointContext) => register(app, stopping, parts, section)
   }
@@ -66,11 +87,17 @@ function roleFor({ raw }: FastifyRequest): AccessRole | 'none' {
   return path === '/token' ? 'read' : 'pin'
 }
 
-/** The reason is the error code in capital letters, as the specification wants it. */
+const ruleFor = ({ method, routeOptions }: FastifyRequest): LimitRule | undefined =>
+  Object.values(pinningRoutes).find((route) => route.method === method && route.url === routeOptions.url)
+
+/** The reason is the error code in capital letters, as the specification wants it. It has its own answer for a quota. */
 function errorResponse(error: unknown): ErrorResponse {
   const answer = restErrorResponse(error)
-  const reason = answer.code.replaceAll('-', '_').toUpperCase()
-  return { ...answer, body: JSON.stringify({ error: { reason, details: errorMessage(error) } }) }
+  const [status, reason] =
+    answer.code === 'over-quota'
+      ? [409, 'INSUFFICIENT_FUNDS']
+      : [answer.status, answer.code.replaceAll('-', '_').toUpperCase()]
+  return { ...answer, status, body: JSON.stringify({ error: { reason, details: errorMessage(error) } }) }
 }
 
 function register(
@@ -94,7 +121,9 @@ function register(
         const signal = requestSignal(reply, stopping, parts)
         try {
           signal.throwIfAborted()
-          return send(reply, await run({ request, signal }))
+          const sender = senderOf(request.raw)
+          const [peer, isOwner] = [peerFor(parts.peer, sender), sender?.owner !== undefined]
+          return send(reply, await run({ request, signal, peer, isOwner }))
         } catch (error) {
           throw refusalOr(error, signal)
         }
@@ -105,17 +134,9 @@ function register(
     const location = cleanLocation(raw)
     return location === undefined ? undefined : reply.code(307).header('Location', location).send()
   })
-  const routes = new PinRoutes(parts.peer)
-  route('GET', '/pins', (call) => routes.list(call))
-  route('POST', '/pins', (call) => routes.add(call))
-  route('GET', '/pins/:requestid', (call) => routes.get(call))
-  route('POST', '/pins/:requestid', (call) => routes.replace(call))
-  route('DELETE', '/pins/:requestid', (call) => routes.remove(call))
-  // Not in the specification, but IPFS Cluster has it: `ipfs pin remote` sends a token, and no user and password.
-  route('POST', '/token', async ({ request }) => ({
-    status: 200,
-    body: await userToken(senderOf(request.raw)?.user, basicAuthCredentials)
-  }))
+  const routes = new PinRoutes(parts, basicAuthCredentials)
+  for (const [name, { method, url }] of Object.entries(pinningRoutes))
+    route(method, url, (call) => routes[name as keyof PinRoutes](call))
   app.get('/health', async (_request, reply) => send(reply, { status: 204 }))
 }
 
@@ -129,77 +150,111 @@ function send(reply: FastifyReply, { status, body }: Answer): FastifyReply {
 /** A list needs memory for each pin that is not finished. */
 const MAX_LISTS = 4
 
-class PinRoutes {
-  readonly #peer: ClusterPeer
-  readonly #listSlots = new Semaphore(MAX_LISTS)
+type Addresses = ReadonlyMap<string, readonly MultiaddrString[]>
 
-  constructor(peer: ClusterPeer) {
-    this.#peer = peer
+class PinRoutes {
+  readonly #parts: PinningApiComponents
+  readonly #passwords: HttpApiSection['basicAuthCredentials']
+  readonly #listSlots = new Semaphore(MAX_LISTS)
+  /** So that the operators do not wait for the lists of owners. */
+  readonly #ownerListSlots = new Semaphore(MAX_LISTS)
+
+  constructor(parts: PinningApiComponents, passwords: HttpApiSection['basicAuthCredentials']) {
+    this.#parts = parts
+    this.#passwords = passwords
   }
 
-  async list({ request, signal }: Call): Promise<Answer> {
+  /** Not in the specification, but IPFS Cluster has it: `ipfs pin remote` sends a token, and no user and password. */
+  async token({ request }: Call): Promise<Answer> {
+    return { status: 200, body: await userToken(senderOf(request.raw)?.user, this.#passwords) }
+  }
+
+  async list({ request, signal, peer, isOwner }: Call): Promise<Answer> {
     const { searchParams } = new URL(request.raw.url ?? '/', 'http://localhost')
     const query = readListQuery(searchParams)
-    const { count, page } = await this.#listSlots.run(() => listPins(this.#peer, query, signal))
+    const slots = isOwner ? this.#ownerListSlots : this.#listSlots
+    const { count, page } = await slots.run(() => listPins(peer, query, isOwner, signal))
     const addresses = page.length === 0 ? new Map() : await this.#ipfsAddresses(signal)
-    const results = page.map((item) => pinStatus(item.pin, item, delegatesOf(item.pin.allocations, addresses)))
+    const results = page.map((item) =>
+      pinStatus(item.pin, item, this.#delegates(item.pin, item.status, isOwner, addresses))
+    )
     return { status: 200, body: { count, results } }
   }
 
-  async add({ request, signal }: Call): Promise<Answer> {
+  async add(call: Call): Promise<Answer> {
+    const { request, signal, peer } = call
     const { cid, options } = readPin(bodyOf(request))
-    const pin = await this.#peer.pins.pin(cid, await this.#keepingName(cid, options, signal), { signal })
-    return { status: 202, body: await this.#describe(pin, signal) }
+    const pin = await peer.pins.pin(cid, await keepingName(cid, options, call), { signal })
+    return { status: 202, body: await this.#describe(pin, call) }
   }
 
-  async get({ request, signal }: Call): Promise<Answer> {
-    const { pin } = await this.#peer.pins.allocation(requestIdOf(request), 'default', { signal })
-    return { status: 200, body: await this.#describe(pin, signal) }
+  async get(call: Call): Promise<Answer> {
+    const { request, signal, peer } = call
+    const { pin } = await peer.pins.allocation(requestIdOf(request), 'default', { signal })
+    return { status: 200, body: await this.#describe(pin, call) }
   }
 
   /** Pins the new content before the old pin is removed, so that shared blocks are not fetched again. */
-  async replace({ request, signal }: Call): Promise<Answer> {
+  async replace(call: Call): Promise<Answer> {
+    const { request, signal, peer, isOwner } = call
     const old = requestIdOf(request)
     const { cid, options } = readPin(bodyOf(request))
-    const { pin: replaced } = await this.#peer.pins.allocation(old, 'default', { signal })
-    if (cid !== old) refuseProtected(replaced)
-    const wanted = cid === old ? options : { ...(await this.#keepingName(cid, options, signal)), pinUpdate: old }
-    const pin = await this.#peer.pins.pin(cid, wanted, { signal })
-    if (cid !== old) await this.#peer.pins.unpin(old, { signal, by: nameOfSender(request.raw) })
-    return { status: 202, body: await this.#describe(pin, signal) }
+    const { pin: replaced } = await peer.pins.allocation(old, 'default', { signal })
+    let pin: Pin
+    if (cid === old) pin = await peer.pins.pin(cid, options, { signal })
+    // The pin of an owner counts only when it is measured, and the log then removes the old one.
+    else if (isOwner) pin = await peer.pins.pin(cid, await keepingName(cid, options, call), { signal, replaces: old })
+    else {
+      refuseProtected(replaced)
+      pin = await peer.pins.pin(cid, { ...(await keepingName(cid, options, call)), pinUpdate: old }, { signal })
+      await peer.pins.unpin(old, { signal, by: nameOfSender(request.raw) })
+    }
+    return { status: 202, body: await this.#describe(pin, call) }
   }
 
-  async remove({ request, signal }: Call): Promise<Answer> {
-    await this.#peer.pins.unpin(requestIdOf(request), { signal, by: nameOfSender(request.raw) })
+  async remove({ request, signal, peer }: Call): Promise<Answer> {
+    await peer.pins.unpin(requestIdOf(request), { signal, by: nameOfSender(request.raw) })
     return { status: 202 }
   }
 
-  /** A cluster has one pin for each CID, and the first caller must still find it by its name and metadata. */
-  async #keepingName(cid: CidString, options: PinOptions, signal: AbortSignal): Promise<PinOptions> {
-    try {
-      const { pin } = await this.#peer.pins.allocation(cid, 'default', { signal })
-      return { ...options, name: pin.name || options.name, metadata: { ...options.metadata, ...pin.metadata } }
-    } catch (error) {
-      if (error instanceof ApiError && error.code === 'pin-not-found') return options
-      throw error
-    }
+  async #describe(pin: Pin, { signal, peer, isOwner }: Call): Promise<object> {
+    const info = await peer.pins.status(pin.cid, { local: false }, { signal })
+    const state = { created: createdOf(pin), status: requestStatusOf(info), details: detailsOf(info) }
+    const addresses = isOwner && state.status !== 'pinned' ? await this.#ipfsAddresses(signal) : addressesIn(info)
+    return pinStatus(pin, state, this.#delegates(pin, state.status, isOwner, addresses))
   }
 
-  async #describe(pin: Pin, signal: AbortSignal): Promise<object> {
-    const info = await this.#peer.pins.status(pin.cid, { local: false }, { signal })
-    const state = { created: createdOf(pin), status: requestStatusOf(info), details: detailsOf(info) }
-    return pinStatus(pin, state, delegatesOf(pin.allocations, addressesIn(info)))
+  /** The leader fetches the content of an owner to measure it, also if it will not hold it. */
+  #delegates(
+    { allocations }: Pick<Pin, 'allocations'>,
+    status: RequestStatus,
+    isOwner: boolean,
+    addresses: Addresses
+  ): readonly MultiaddrString[] {
+    if (!isOwner || status === 'pinned') return delegatesOf(allocations, addresses)
+    return delegatesOf([this.#parts.leader?.() ?? '', ...addresses.keys()], addresses)
   }
 
   /** The addresses of the IPFS nodes, by peer. */
-  async #ipfsAddresses(signal: AbortSignal): Promise<ReadonlyMap<string, readonly MultiaddrString[]>> {
+  async #ipfsAddresses(signal: AbortSignal): Promise<Addresses> {
     const addresses = new Map<string, readonly MultiaddrString[]>()
-    for await (const { id, ipfs } of this.#peer.peers.list({ signal })) addresses.set(id, ipfs.addresses)
+    for await (const { id, ipfs } of this.#parts.peer.peers.list({ signal })) addresses.set(id, ipfs.addresses)
     return addresses
   }
 }
 
-const addressesIn = ({ peerMap }: GlobalPinInfo): ReadonlyMap<string, readonly MultiaddrString[]> =>
+/** A CID has one pin, and the first caller must still find it by its name and metadata. */
+async function keepingName(cid: CidString, options: PinOptions, { peer, signal }: Call): Promise<PinOptions> {
+  try {
+    const { pin } = await peer.pins.allocation(cid, 'default', { signal })
+    return { ...options, name: pin.name || options.name, metadata: { ...options.metadata, ...pin.metadata } }
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'pin-not-found') return options
+    throw error
+  }
+}
+
+const addressesIn = ({ peerMap }: GlobalPinInfo): Addresses =>
   new Map(Object.entries(peerMap).map(([id, { ipfsPeerAddresses }]) => [id, ipfsPeerAddresses]))
 
 const bodyOf = ({ body }: FastifyRequest): string => (typeof body === 'string' ? body : '')
