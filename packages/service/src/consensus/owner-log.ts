@@ -11,13 +11,13 @@ import {
 } from '@quorate/client/api'
 import type { RemovalOptions, TrashEntry } from '../ports.ts'
 import { ownerHolder } from '../state/claims.ts'
-import { batchLimits, type Operation, type OpResult } from '../state/ops.ts'
+import type { Operation, OpResult } from '../state/ops.ts'
 import { ownClaim } from '../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim } from '../state/owner-ops.ts'
-import { cidToBytes } from '../state/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import { ownerIn } from '../state/stored-name.ts'
 import { errorOfOwner } from './owner-errors.ts'
+import { purgeEntries } from './purge.ts'
 import type { RaftConsensus, WriteOptions } from './raft-consensus.ts'
 
 export interface OwnerLogComponents {
@@ -111,13 +111,7 @@ export class OwnerLog {
 
   /** Deletes entries of the owner's trash, unless they were made again, and stops keeping their content. */
   async purge(owner: string, removed: readonly TrashEntry[], call: AbortOptions = {}): Promise<void> {
-    const scope = { holder: ownerHolder(owner, 'trash') }
-    for (let at = 0; at < removed.length; at += batchLimits.changes) {
-      const entries = removed
-        .slice(at, at + batchLimits.changes)
-        .map(({ pin, removedAtMs }) => ({ cidBytes: cidToBytes(pin.cid), removedAtMs }))
-      await this.#commit({ kind: 'purge', entries, scope }, call)
-    }
+    await purgeEntries(this.#parts.consensus, removed, call, owner)
   }
 
   async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {

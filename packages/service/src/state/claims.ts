@@ -120,9 +120,15 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
   const others = before?.claims.filter(({ holder }) => holder !== claim.holder && holder !== replaces) ?? []
   // Only `protect` removes a protection.
   const protection = (before?.pin.protected === true || claim.pin.protected === true) && { protected: true }
-  // A version or a mirror does not turn sharded content into one piece.
-  if (before?.pin.type === 'meta-pin' && claim.holder !== OPERATORS)
+  // A change of the form releases the present copies before the new ones exist. Only the operators may cause it, and not to content of an owner.
+  const owned = others.filter(isOfOwner)
+  const keepsShards = claim.holder !== OPERATORS || (owned.length > 0 && claim.pin.type !== 'meta-pin')
+  if (before?.pin.type === 'meta-pin' && keepsShards)
     return derivePin([...others, claim], { ...before.pin, ...protection })
+  if (claim.pin.type === 'meta-pin' && owned.some(({ pin }) => pin.type === 'pin' && pin.mode === 'recursive')) {
+    const pin = { ...claim.pin, type: 'pin', reference: undefined, mode: 'recursive', maxDepth: -1 } as const
+    return withClaim(before, { holder: claim.holder, pin }, replaces)
+  }
   if (before === undefined || others.length === 0) return derivePin([claim], { ...claim.pin, ...protection })
   // The lists of other roots lead through a shard.
   const form = isPart(before.pin) ? before.pin : claim.pin

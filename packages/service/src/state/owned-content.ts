@@ -120,6 +120,8 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
   const removed =
     reader.remaining === 0 ? undefined : { pin: readPin(), bytes: reader.varint(), ...readRemoval(reader) }
   reader.end()
+  if ([request, removed].some((part) => part !== undefined && part.pin.cid !== cid))
+    throw new MalformedError(`the record of ${cid} of the owner ${owner} has a pin of another CID`)
   return { owner, cid, claims, bytes, request, removed }
 }
 

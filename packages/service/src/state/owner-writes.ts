@@ -80,7 +80,10 @@ export interface Planned {
   write(): void
 }
 
-const missing = (owner: string): Refused => ({ code: 'OWNER_NOT_FOUND', message: `there is no owner "${owner}"` })
+export const missing = (owner: string): Refused => ({
+  code: 'OWNER_NOT_FOUND',
+  message: `there is no owner "${owner}"`
+})
 
 export class OwnerWrites {
   /** The owners that this batch has changed; undefined for one that it has removed. */
@@ -145,7 +148,8 @@ export class OwnerWrites {
   #remove(step: Step, owner: StoredOwner): Performed {
     const { name, pins, unpinned, trashed } = owner
     const names = [...this.#batch.names().values()].filter(({ label }) => ownerIn(label) === name).length
-    const left = pins + names > 0 ? `pins (${pins}) or names (${names})` : `uploads or removed pins (${unpinned + trashed})`
+    const left =
+      pins + names > 0 ? `pins (${pins}) or names (${names})` : `uploads or removed pins (${unpinned + trashed})`
     if (pins + names + unpinned + trashed > 0)
       return this.#failed(step, 'OWNER_IN_USE', `the owner "${name}" still has ${left}. Remove them first`)
     this.#count--
@@ -173,6 +177,7 @@ export class OwnerWrites {
     const invalid = (why: string): Refused => ({ code: 'INVALID_CLAIM', message: `cannot pin ${pin.cid}: ${why}` })
     if (pin.type !== 'pin' || pin.protected === true || pin.reference !== undefined)
       return invalid('an owner has no sharded or protected pins')
+    if (pin.maxDepth > 0) return invalid('the pin of an owner is direct or recursive')
     if (!isListed({ holder, pin }) && pin.expireAtMs === undefined) return invalid('an upload needs an expiry')
     const before = this.#read(name, pin.cid)
     const isPin = holder === ownerHolder(name)
@@ -183,9 +188,14 @@ export class OwnerWrites {
       size === undefined
         ? { ...before, request: { pin, error: '', replaces: replaced?.cid } }
         : ending(claiming(before, { holder, pin }, size), (other) => other.holder === how.takesOver)
-    const sparePins = replaced === undefined ? 0 : Number(endsWithPin(replaced))
-    const limited = how.isUnlimited === true ? { ...owner, quotaBytes: 0, maxPins: 0 } : owner
-    const excess = excessOf(limited, withUsage(owner, usageOf(before), usageOf(after)), sparePins)
+    const limits = how.isUnlimited === true ? { quotaBytes: 0, maxPins: 0 } : {}
+    const grown = withUsage(owner, usageOf(before), usageOf(after))
+    const replacedPins = Number(replaced !== undefined && endsWithPin(replaced))
+    // Several pending pins may replace the same one, so they get one spare pin together.
+    const excess =
+      size === undefined
+        ? excessOf({ ...owner, ...limits }, grown, replacedPins)
+        : excessOf({ ...owner, ...limits }, { ...grown, pins: grown.pins - replacedPins }, 0)
     if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
     const planned = this.#plan(step, before, after)
     if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }

@@ -25,7 +25,7 @@ const REMEMBERED_CHANGES = 10_000
 const REMEMBERED_BYTES = 16 * 1024 * 1024
 
 type ChangeListener = (change: OwnedChange) => void
-type PendingListener = (owner: string, cid: CidString) => void
+type PendingListener = (owner: string, cid: CidString, expireAtMs?: number) => void
 
 export class OwnersState {
   readonly #current: () => StateStore
@@ -110,6 +110,18 @@ export class OwnersState {
     return found.filter(({ request }) => request?.error === '')
   }
 
+  /** The records of all owners that have such a part. A page is of one owner, and is not empty. */
+  async *having(part: 'request' | 'removed', options: AbortOptions = {}): AsyncGenerator<readonly OwnedContent[]> {
+    for (const name of this.names()) {
+      const { pending = 0, failed = 0, trashed = 0 } = this.#owners.get(name) ?? {}
+      if ((part === 'request' ? pending + failed : trashed) === 0) continue
+      for await (const page of this.contentPages(name, options)) {
+        const found = page.filter((content) => content[part] !== undefined)
+        if (found.length > 0) yield found
+      }
+    }
+  }
+
   /**
    * Calls `listener` with each change of the owner's pins, from now on or after a log index. If some are no longer in memory, the first call is `restored`.
    *
@@ -176,7 +188,7 @@ export class OwnersState {
       this.#droppedAt.set(dropped.owner, Math.max(dropped.index, this.#droppedAt.get(dropped.owner) ?? 0))
     for (const listener of this.#listeners.get(owner) ?? []) listener({ change, index })
     if (before?.state === 'pending' || after?.state === 'pending')
-      for (const listener of this.#pendingListeners) listener(owner, cid)
+      for (const listener of this.#pendingListeners) listener(owner, cid, after?.pin.expireAtMs)
   }
 
   async #pinsOf(page: readonly (readonly [key: string, value: Uint8Array])[]): Promise<OwnedPin[]> {

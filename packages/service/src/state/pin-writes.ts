@@ -27,7 +27,7 @@ import { OUTCOME, type Performed, refusal } from './op-results.ts'
 import type { ClaimScope, OpErrorCode } from './ops.ts'
 import { ownedKey } from './owned-content.ts'
 import { claimsIn } from './owner-ops.ts'
-import { OwnerWrites, type SharedChange } from './owner-writes.ts'
+import { missing, OwnerWrites, type SharedChange } from './owner-writes.ts'
 import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, isProtected } from './pin-codec.ts'
 import type { DecodedOperation } from './read-op.ts'
 import { decodeEntry, keepsAllOf, nextEntry } from './removed-pin.ts'
@@ -186,13 +186,15 @@ export class PinWrites {
     const before = this.series.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
+    const needed = cidsOf(series)
+    if (needed.length > 0 && this.owners.get(owner) === undefined)
+      return this.#failed(step, 'OWNER_NOT_FOUND', missing(owner).message)
     // Before the name changes, so that it does not point to content that is refused.
     const planned = pin && this.owners.planClaim(step, owner, holder, { pin, bytes }, { takesOver })
     if (planned !== undefined && 'code' in planned) return this.#failed(step, planned.code, planned.message)
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
     if (renamed?.ok === false) return this.#failed(step, renamed.code, renamed.message)
     planned?.write()
-    const needed = cidsOf(series)
     const unneeded = [...new Set([before ?? series, series].flatMap(listedBy))].filter(
       (cid) => !needed.includes(cid) && this.owners.has(owner, holder, cid)
     )

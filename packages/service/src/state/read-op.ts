@@ -139,7 +139,10 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       const inner = reader.u8()
       if (!SCOPED_KINDS.includes(inner) && !(inner === KIND.purge && isOfOwner(scope)))
         throw new MalformedError(`a command of kind ${inner} changes no claims`)
-      return { ...decodeKind(inner, reader), scope }
+      const operation = decodeKind(inner, reader)
+      // The trash of an owner is looked up by CID. That of the operators takes any bytes, as earlier releases do.
+      if (operation.kind === 'purge') for (const { cidBytes } of operation.entries) cidFromBytes(cidBytes)
+      return { ...operation, scope }
     }
     case KIND.withRemoval: {
       const removal = readRemoval(reader)

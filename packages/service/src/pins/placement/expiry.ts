@@ -9,7 +9,7 @@ import type { CidString } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Claim, PinsetChange, PinsetListener } from '../../ports.ts'
-import { idIn, isOfOwner, OPERATORS } from '../../state/claims.ts'
+import { idIn, isOfOwner, OPERATORS, ownerHolder } from '../../state/claims.ts'
 import { SHARD_OF } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -22,7 +22,9 @@ const ROOT_MS = 60 * 60 * 1000
 export interface ExpiryComponents {
   readonly raft: Raft<OpResult>
   readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
-  readonly pinset: Pick<PinsetState, 'claims' | 'listClaims' | 'count'>
+  readonly pinset: Pick<PinsetState, 'claims' | 'listClaims' | 'count'> & {
+    readonly owners: Pick<PinsetState['owners'], 'having' | 'onPending'>
+  }
   readonly shards: Pick<ShardClaims, 'settle' | 'prepare' | 'finish' | 'isPinned'>
   /** Calls the listener with every change of the pinset. @returns stops the calls */
   readonly follow: (listener: PinsetListener) => () => void
@@ -58,6 +60,7 @@ export class Expiry extends LoopWorker {
     using listeners = new DisposableStack()
     listeners.defer(this.#parts.raft.on('role', ({ role }) => role === 'leader' && this.#sweep()))
     listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
+    listeners.defer(this.#parts.pinset.owners.onPending((_owner, _cid, expireAtMs) => this.#expiresAt(expireAtMs)))
     do this.#sweep()
     while (await pause(this.#intervalMs, signal, { ref: false }))
   }
@@ -117,7 +120,23 @@ export class Expiry extends LoopWorker {
       if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
       unpinned += await this.#end(listed.pin.cid, sweptAtMs, needs)
     }
+    unpinned += await this.#endRequests(sweptAtMs, signal)
     this.activity.finish(`${unpinned} unpinned`)
+  }
+
+  /** The pins of owners that are pending or have failed are not in the pinset. @returns how many were ended */
+  async #endRequests(nowMs: number, signal: AbortSignal): Promise<number> {
+    const { pinset, consensus } = this.#parts
+    let count = 0
+    for await (const page of pinset.owners.having('request', { signal })) {
+      for (const { owner, request } of page) {
+        const { pin } = request!
+        const call = { signal, by: 'expiry', holder: ownerHolder(owner) }
+        if ((pin.expireAtMs ?? Infinity) <= nowMs && (await consensus.logUnpinUnchanged(pin, call))) count++
+        else this.#expiresAt(pin.expireAtMs)
+      }
+    }
+    return count
   }
 
   /** @returns how many claims were ended */

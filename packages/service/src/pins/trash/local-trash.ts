@@ -12,12 +12,13 @@ import {
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
+import { purgeEntries } from '../../consensus/purge.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { Holder, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '../../ports.ts'
 import { claimOf, OPERATORS, rootHolder, withoutOwners } from '../../state/claims.ts'
 import { withoutMarks } from '../../state/marks.ts'
 import { batchLimits } from '../../state/ops.ts'
-import { cidToBytes, encodePin } from '../../state/pin-codec.ts'
+import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart, keepsAllOf } from '../../state/removed-pin.ts'
 import type { AllocatePin } from '../requests/local-pins.ts'
@@ -229,18 +230,3 @@ export const failure = ({ cid, name }: Pick<Pin, 'cid' | 'name'>, error: string)
   hadExpired: false,
   error
 })
-
-/** Deletes entries of the trash. If one of the CIDs was removed again meanwhile, its new entry stays. */
-export async function purgeEntries(
-  consensus: Pick<RaftConsensus, 'commit'>,
-  purged: readonly TrashEntry[],
-  options: AbortOptions
-): Promise<void> {
-  for (let at = 0; at < purged.length; at += batchLimits.changes) {
-    const entries = purged
-      .slice(at, at + batchLimits.changes)
-      .map(({ pin, removedAtMs }) => ({ cidBytes: cidToBytes(pin.cid), removedAtMs }))
-    const { result } = await consensus.commit({ kind: 'purge', entries }, options)
-    if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot purge removed pins: ${result.message}`)
-  }
-}

@@ -1,19 +1,19 @@
-/** Purges the entries of the trash after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
+/** Purges the entries of the trash, also those of owners, after seven days, or after `cluster.keep_removed` if that is longer. Only the leader does this. */
 
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage, LoopWorker, pause } from '@quorate/base'
 import { TRASH_IS_OFF } from '../../consensus/feature-levels.ts'
+import { purgeEntries } from '../../consensus/purge.ts'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import type { TrashEntry } from '../../ports.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { purgeEntries } from './local-trash.ts'
 
 const TRASH_MS = 7 * 24 * 3_600_000
 /** A sweep reads every entry. */
 const SWEEP_INTERVAL_MS = 3_600_000
 
 export interface OldEntriesComponents {
-  readonly state: Pick<PinsetState, 'trashPages'>
+  readonly state: Pick<PinsetState, 'trashPages' | 'owners'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
   readonly isLeader: () => boolean
   /** The time on which the members agree, because the clock of the leader alone may be days ahead. */
@@ -59,13 +59,19 @@ export class OldEntries extends LoopWorker {
     this.activity.begin('removed pins checked')
     let nowMs: number | undefined
     let purged = 0
-    for await (const page of state.trashPages(options)) {
+    const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
       const old = page.filter((entry) => endOf(entry) <= nowMs!)
-      await purgeEntries(consensus, old, options)
+      await purgeEntries(consensus, old, options, owner)
       purged += old.length
       this.activity.advance(page.length)
     }
+    for await (const page of state.trashPages(options)) await sweep(page)
+    for await (const page of state.owners.having('removed', options))
+      await sweep(
+        page.map(({ removed }) => removed!),
+        page[0]!.owner
+      )
     this.activity.finish(`${purged} purged`)
     this.#nextSweepMs = performance.now() + SWEEP_INTERVAL_MS
   }

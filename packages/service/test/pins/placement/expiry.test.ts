@@ -39,6 +39,7 @@ class Leader {
       pinset: {
         claims: async (cid) => (this.#pinset.pins.has(cid) ? claimed(this.#pinset.pins.get(cid)!) : undefined),
         count: () => this.#pinset.count(),
+        owners: { having: () => stream([]), onPending: () => () => undefined },
         listClaims: () => {
           this.reads++
           return stream([...this.#pinset.pins.values()].map(claimed))
