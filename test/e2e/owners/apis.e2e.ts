@@ -4,7 +4,9 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
 import { after, before, describe, it } from 'node:test'
+import { promisify } from 'node:util'
 import { createClient } from '@quorate/client'
 import type { OwnerLimits } from '@quorate/client/api'
 import { create } from 'kubo-rpc-client'
@@ -343,6 +345,25 @@ for (const where of places) {
     })
   })
 }
+
+it('lets a client that closes its connection send on until it has read the error of the quota', async (t) => {
+  const { token } = await newOwner(sites.server, { quotaBytes: 10_000 })
+  const socket = connect({ port: sites.server.ports.proxy, host: '127.0.0.1', allowHalfOpen: true })
+  t.after(() => socket.destroy())
+  let answer = ''
+  socket.on('error', () => undefined).on('data', (part) => (answer += part))
+  const write = promisify<string | Uint8Array, void>((part, done) => socket.write(part, done))
+  const ended = once(socket, 'end')
+  await write(
+    `POST /api/v0/add HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\nConnection: close\r\nContent-Length: 1000000000\r\n` +
+      'Content-Type: multipart/form-data; boundary=boundary\r\n\r\n--boundary\r\nContent-Disposition: form-data; name="file"; filename="a"\r\n\r\n'
+  )
+  while (answer === '') await write(randomBytes(100_000))
+  await ended
+  // Of two writes to a closed socket, the second fails.
+  for (let count = 0; count < 10; count++) await write(randomBytes(100_000))
+  assert.match(answer, /the quota is used up/)
+})
 
 describe('with Kubo as the connector', { skip: withoutKubo }, () => {
   it('fetches nothing for an owner that only reads', async () => {

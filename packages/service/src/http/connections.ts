@@ -23,6 +23,9 @@ const ACCEPTED_BEYOND_LIMIT = 64
 /** The most that Linux keeps for one connection by default. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
+/** How long the rest of an upload is read after its answer, if the connection is to be closed. */
+const LINGER_MS = 5_000
+
 export interface ConnectionLimits {
   /** Each connection takes a file descriptor, which the consensus log and the links to other peers need too. */
   readonly maxConnections: number
@@ -175,6 +178,22 @@ export class Connections {
     }).map(([name, value]) => `${name}: ${value}\r\n`)
     socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n${body}`, () => socket.destroy())
   }
+}
+
+/**
+ * For an upload with `Connection: close`, as `ipfs` sends it. Node would close the socket right after an early error, such as that of a quota, and the
+ * client would report a broken pipe instead. This closes it in stages (RFC 9112, section 9.6). The caller must resume the request.
+ */
+export function closeInStages(request: IncomingMessage, response: ServerResponse): void {
+  if (response.shouldKeepAlive || request.httpVersion !== '1.1') return
+  const { socket } = request
+  response.shouldKeepAlive = true
+  response.removeHeader('Connection')
+  response.once('finish', () => {
+    socket.end()
+    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref()
+    socket.once('close', () => clearTimeout(timer))
+  })
 }
 
 /** Whether the server waits for the rest of a request body. False while the server itself has paused an upload. */

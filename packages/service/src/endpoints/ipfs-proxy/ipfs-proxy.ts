@@ -16,6 +16,7 @@ import { type AccessRole, ApiError } from '@quorate/client/api'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
 import { refusalOr, type Sender, senderOf } from '../../http/authenticate.ts'
+import { closeInStages } from '../../http/connections.ts'
 import { type ErrorResponse, errorResponse as restErrorResponse } from '../../http/error-response.ts'
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
@@ -225,6 +226,7 @@ function register(
         // As in Kubo, so that a link in a web page cannot run a command.
         if (request.method !== 'POST' && request.method !== 'PUT')
           throw new ApiError('method-not-allowed', `commands need the method POST, not ${request.method}`)
+        if (found.found.file !== undefined) closeInStages(request.raw, reply.raw)
         const reason = parts.notReady()
         if (reason !== undefined) throw new ApiError('not-ready', reason)
         if (pathOf(request.raw).startsWith(`${PREFIX}pin/ls`)) markIfStale(reply, parts)
