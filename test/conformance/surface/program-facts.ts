@@ -6,6 +6,7 @@ import { routes } from '../../../packages/client/src/api/routes.ts'
 import { variablesOf } from '../../../packages/service/src/config/environment.ts'
 import { jsonKey, type Shape } from '../../../packages/service/src/config/field.ts'
 import { type SectionSpec, sections } from '../../../packages/service/src/config/schema.ts'
+import { pinningRoutes } from '../../../packages/service/src/endpoints/pinning-service/pinning-api.ts'
 import { metricTable } from '../../../packages/service/src/telemetry/metrics/table.ts'
 import { ctlHelp, serviceHelp } from '../help-text.ts'
 import type { Facts } from './type-facts.ts'
@@ -31,12 +32,7 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
     ['quorate-service', factsOf(await commandFacts(serviceHelp))],
     ['quorate-ctl', factsOf(await commandFacts(ctlHelp))],
     ['REST API', factsOf(Object.values(routes).map(({ method, path, query }) => [`${method} ${path}`, asked(query)]))],
-    [
-      'Pinning Service API',
-      names(
-        find(`${endpoints}/pinning-service/*.ts`, /route\('(\w+', '[^']+)'/g).map((text) => text.replace("', '", ' '))
-      )
-    ],
+    ['Pinning Service API', names(Object.values(pinningRoutes).map(({ method, url }) => `${method} ${url}`))],
     ['IPFS proxy', names(find(`${endpoints}/ipfs-proxy/*.ts`, PROXY_COMMAND))],
     [
       "Consul's HTTP API",
