@@ -143,6 +143,7 @@ function remoteChanges({ link, seen }: RemoteOwnersComponents): OwnerClaims['cha
       throw new ApiError('too-many-streams', 'this peer has too many readers of the events of owners. Ask a server')
     readers.push(owner)
     let group: OwnedChange[] = []
+    let hasBegun = false
     const request = () => {
       group = []
       return { owner, after }
@@ -157,7 +158,8 @@ function remoteChanges({ link, seen }: RemoteOwnersComponents): OwnerClaims['cha
         terms
       )) {
         if (change !== undefined) group.push({ index, change: decodeChange(change) })
-        else if (group.length > 0) {
+        else if (group.length > 0 || !hasBegun) {
+          hasBegun = true
           after = index
           yield group.splice(0)
         }
