@@ -123,10 +123,16 @@ export class OwnerRequests {
   }
 }
 
-function refuseOptions({ name, maxCopies }: Asker, options: PinOptions): void {
+function refuseOptions(owner: Asker, options: PinOptions): void {
   const what =
     options.protected === true ? 'protect a pin' : options.userAllocations.length > 0 && 'choose the peers of a pin'
-  if (what) throw new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${name}`)
+  if (what)
+    throw new ApiError('forbidden', `only the operators of the cluster can ${what}, and not the owner ${owner.name}`)
+  refuseCopies(owner, options)
+}
+
+/** Only the defaults and -1 are lowered to the limit. @throws {InvalidPinError} if the request names more copies */
+export function refuseCopies({ name, maxCopies }: Asker, options: Factors): void {
   const copies = Math.max(options.replicationFactorMin, options.replicationFactorMax)
   if (maxCopies > 0 && copies > maxCopies)
     throw new InvalidPinError(`cannot keep ${copies} copies: the limit of the owner ${name} is ${maxCopies}`)

@@ -18,6 +18,7 @@ import { isEverywhere } from '../pins/requests/pin-request.ts'
 import { type Copies, worse } from '../pins/upload/copies.ts'
 import type { AddCall, ClusterPeer, ContentApi, OwnedContent, OwnerRequest, UploadKeeper } from '../ports.ts'
 import { MAX_BLOCKS, measureDag } from './measure.ts'
+import { refuseCopies } from './owner-request.ts'
 import { NoRoomError, type Room, type Rooms } from './room.ts'
 
 /** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
@@ -50,6 +51,7 @@ export function ownerContent(
       refuseFollower()
       refuseOptions(options)
       using room = await rooms.open(owner, call)
+      refuseCopies(room.owner, options)
       const keeper = new OwnerUpload(parts, room, options.noPin, call)
       // The cluster has all blocks of an upload, so its origins have no use.
       yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, keeper })
