@@ -9,13 +9,15 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { openPinsetState } from '../state/pinset-state.ts'
+import { decodePin } from '../state/pin-codec.ts'
+import { openPinsetState, type PinsetState } from '../state/pinset-state.ts'
 import { saveOldKeys } from './old-names.ts'
 
 const FILE_NAME = 'pins.txt'
+const OWNERS_FILE_NAME = 'owners.txt'
 
 /**
- * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names.
+ * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names, and the owners.
  *
  * @param backup - the folder `raft.old.0`, with the `state` that belonged to it
  */
@@ -24,19 +26,45 @@ export async function listOldPins(backup: string, log: Logger, options: AbortOpt
   try {
     const aboutKeys = await saveOldKeys(backup, state.names())
     if (aboutKeys !== undefined) log.warn(aboutKeys)
-    const count = state.count()
-    if (count === 0) return
-    const file = join(backup, FILE_NAME)
-    const lines = async function* (): AsyncGenerator<string> {
-      for await (const pin of state.list(options)) yield `${pinAddArguments(pin).map(quoted).join(' ')}\n`
+    const write = (file: string, commands: AsyncIterable<readonly string[]>): Promise<void> =>
+      pipeline(
+        Readable.from(commands).map((words: readonly string[]) => `${words.map(quoted).join(' ')}\n`),
+        createWriteStream(file, { mode: 0o600 }),
+        options
+      )
+    if (state.owners.all.size > 0) {
+      const file = join(backup, OWNERS_FILE_NAME)
+      await write(file, ownersCommands(state, options))
+      log.warn(
+        `owners of this peer's old cluster that are not in the new one: ${state.owners.all.size}. They are listed with their pins in ${file}. ` +
+          `To create them in the new cluster, without their tokens: xargs -L 1 quorate-ctl < ${file}`
+      )
     }
-    await pipeline(Readable.from(lines()), createWriteStream(file, { mode: 0o600 }), options)
+    if (state.count() === 0) return
+    const file = join(backup, FILE_NAME)
+    let count = 0
+    const ofOperators = async function* (): AsyncGenerator<readonly string[]> {
+      for await (const [, record] of state.recordsWithoutOwners(options)) {
+        count++
+        yield pinAddArguments(decodePin(record).pin)
+      }
+    }
+    await write(file, ofOperators())
+    if (count === 0) return
     log.warn(
       `pins of this peer's old cluster that are not in the new one: ${count}. They are listed in ${file}. ` +
         `To pin them in the new cluster: xargs -L 1 quorate-ctl pin add < ${file}`
     )
   } finally {
     await state.close()
+  }
+}
+
+async function* ownersCommands({ owners }: PinsetState, options: AbortOptions): AsyncGenerator<readonly string[]> {
+  for (const { name, quotaBytes, maxPins, maxCopies } of owners.all.values()) {
+    yield ['owner', 'create', name, `--quota=${quotaBytes}`, `--max-pins=${maxPins}`, `--max-copies=${maxCopies}`]
+    for await (const page of owners.pages(name, options))
+      for (const { pin } of page) yield [`--owner=${name}`, 'pin', 'add', ...pinAddArguments(pin)]
   }
 }
 

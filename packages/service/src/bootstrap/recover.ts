@@ -38,8 +38,7 @@ import { moveFolder, syncAll } from '../data-folder/move-folder.ts'
 import { folderLayout } from '../data-folder/paths.ts'
 import { backUpRaft } from '../data-folder/raft-folder.ts'
 import { StartError } from '../errors.ts'
-import type { PinsetReader } from '../ports.ts'
-import { openPinsetState } from '../state/pinset-state.ts'
+import { openPinsetState, type PinsetState } from '../state/pinset-state.ts'
 
 const PREPARING = 'recovery.tmp'
 const PREPARED = 'recovery'
@@ -74,7 +73,7 @@ export interface FolderPosition {
 interface Opened {
   readonly position: FolderPosition
   readonly log: LoadedLog
-  readonly state: Awaited<ReturnType<typeof openPinsetState>>
+  readonly state: PinsetState
 }
 
 /** Whether an earlier recovery was interrupted after the rename, so that it has to be finished. */
@@ -143,8 +142,9 @@ async function prepare(at: RecoverFolder, awaited: readonly string[], work: stri
 
 /** The pinset of a peer that is stopped. To be disposed of, which removes the copy that it is read from. */
 export interface StoredPinset extends AsyncDisposable {
-  readonly pinset: PinsetReader
+  readonly pinset: PinsetState
   readonly nameCount: number
+  readonly ownerCount: number
   readonly position: FolderPosition
 }
 
@@ -163,7 +163,13 @@ export async function openStoredPinset(at: RecoverFolder): Promise<StoredPinset>
   const snapshots = openSnapshotStore({ folder: at.dataFolder })
   await replayLog({ log, snapshots, stateMachine: state, supportedLevel: SUPPORTED_LEVEL })
   const opened = parts.move()
-  return { pinset: state, nameCount: state.names().size, position, [Symbol.asyncDispose]: () => opened.disposeAsync() }
+  return {
+    pinset: state,
+    nameCount: state.names().size,
+    ownerCount: state.owners.all.size,
+    position,
+    [Symbol.asyncDispose]: () => opened.disposeAsync()
+  }
 }
 
 /** Puts what was prepared in its place; each step finds out whether it was done before. @returns the new cluster */

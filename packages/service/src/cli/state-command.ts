@@ -16,13 +16,18 @@ import type { CommandIo } from './io.ts'
 /** Size of each write. */
 const CHUNK_CHARACTERS = 256 * 1024
 
-/** @param file - undefined: stdout. @returns the exit code */
-export async function runStateExport(folder: string, file: string | undefined, io: CommandIo): Promise<number> {
+/** @param file - undefined: stdout. @param withoutOwners - lets it leave out the owners and their pins. @returns the exit code */
+export async function runStateExport(
+  folder: string,
+  file: string | undefined,
+  io: CommandIo,
+  withoutOwners = false
+): Promise<number> {
   const config = await loadCommandConfig(folder, io)
   const lock = await lockUnlessRunning(folder)
   try {
     const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(pins, file, io)
-    const count = lock === undefined ? await exportRunning(config, io, write) : await exportStopped(config, io, write)
+    const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
     io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
     return 0
   } finally {
@@ -33,8 +38,13 @@ export async function runStateExport(folder: string, file: string | undefined, i
 type WritePins = (pins: AsyncIterable<Pin>) => Promise<number>
 
 /** Reads the pinset from the running daemon, including all changes that the cluster has acknowledged. */
-async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {
-  const { createClient } = await import('@quorate/client')
+async function exportRunning(
+  { api }: ServiceConfig,
+  io: CommandIo,
+  write: WritePins,
+  withoutOwners: boolean
+): Promise<number> {
+  const { ApiError, createClient } = await import('@quorate/client')
   const address = api.restapi?.httpListenMultiaddress[0]
   if (address === undefined) {
     throw new Error(
@@ -54,7 +64,27 @@ async function exportRunning({ api }: ServiceConfig, io: CommandIo, write: Write
   io.err(`The peer is running: asking it at ${address}\n`)
   // A daemon of an older release has no names.
   noteNames((await client.names.list().catch(() => [])).length, io)
-  return await write(client.allocations({ consistency: 'linearizable' }))
+  const owners = await Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner).catch(
+    (error: unknown) => (error instanceof ApiError && error.code === 'route-not-found' ? [] : Promise.reject(error))
+  )
+  if (owners.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
+  checkOwners(new Set(owners).size, withoutOwners, io)
+  const { readLine } = await import('../api/backup/saved-pins.ts')
+  const pinset = await client.backup.pinset()
+  async function* ofOperators(): AsyncGenerator<Pin> {
+    for await (const lines of pinset.lines())
+      for (const { pin, owner } of lines.map(readLine)) if (owner === undefined) yield pin
+  }
+  return await write(ofOperators()).finally(() => pinset.close())
+}
+
+/** The format of the file has no owners. An import would give their pins to the operators, without their names and metadata. */
+function checkOwners(count: number, withoutOwners: boolean, io: CommandIo): void {
+  if (count === 0) return
+  const lack = `the owners of the cluster (${count}) and their pins. Save them with: quorate-ctl backup create`
+  if (!withoutOwners)
+    throw new Error(`An export cannot hold ${lack}. To export only the pins of the operators, add --without-owners`)
+  io.err(`The file will not have ${lack}\n`)
 }
 
 function noteNames(count: number, io: CommandIo): void {
@@ -64,7 +94,12 @@ function noteNames(count: number, io: CommandIo): void {
     )
 }
 
-async function exportStopped(config: ServiceConfig, io: CommandIo, write: WritePins): Promise<number> {
+async function exportStopped(
+  config: ServiceConfig,
+  io: CommandIo,
+  write: WritePins,
+  withoutOwners: boolean
+): Promise<number> {
   const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
   const { refuseNewerStores } = await import('../migrations/stored-versions.ts')
   await refuseNewerStores(config)
@@ -90,7 +125,12 @@ async function exportStopped(config: ServiceConfig, io: CommandIo, write: WriteP
     )
   }
   noteNames(stored.nameCount, io)
-  return await write(stored.pinset.list())
+  checkOwners(stored.ownerCount, withoutOwners, io)
+  const { decodePin } = await import('../state/pin-codec.ts')
+  async function* ofOperators(): AsyncGenerator<Pin> {
+    for await (const [, record] of stored.pinset.recordsWithoutOwners()) yield decodePin(record).pin
+  }
+  return await write(ofOperators())
 }
 
 async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: WritePins): Promise<number> {

@@ -75,6 +75,8 @@ export interface StateView extends PinsetView {
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
   /** The stored pins with their keys, in the order of `list`. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
+  /** The same, with the pins as they would be without owners. */
+  recordsWithoutOwners(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
@@ -283,6 +285,14 @@ class LevelPinsetState implements PinsetState {
 
   async *pages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
     for await (const page of this.#pages({ ...options, ...afterKey(after) })) yield page.map(toRecord)
+  }
+
+  async *recordsWithoutOwners(options: AbortOptions = {}): AsyncGenerator<[key: string, record: Uint8Array]> {
+    for await (const page of this.#storedPages(PIN_PREFIX, options))
+      for (const [key, stored] of page) {
+        const record = recordWithoutOwners(stored)
+        if (record !== undefined) yield [key, record]
+      }
   }
 
   async view(): Promise<StateView> {

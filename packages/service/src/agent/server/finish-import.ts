@@ -9,7 +9,7 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 export interface FinishImportInit {
   /** Where the command left them. */
   readonly folder: string
-  readonly state: Pick<PinsetState, 'records'>
+  readonly state: Pick<PinsetState, 'recordsWithoutOwners'>
   readonly consensus: Pick<RaftConsensus, 'logImport'>
   readonly logger: Logger
 }
@@ -33,6 +33,10 @@ export async function finishImport(
       }
     }
   }
-  const outcome = await commitStagedPins(folder, { records: (options) => state.records(options), commit }, { signal })
+  const outcome = await commitStagedPins(
+    folder,
+    { records: (options) => state.recordsWithoutOwners(options), commit },
+    { signal }
+  )
   logger.info(outcome, 'the pins of `state import` are in the cluster')
 }

@@ -23,6 +23,7 @@ import { Repair } from '../../pins/placement/repair.ts'
 import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
+import { withoutOwners } from '../../state/claims.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
@@ -217,7 +218,7 @@ function openServerMigration(
     members: server.members,
     leader: () => server.consensus.leader(),
     pinset: {
-      get: (cid) => server.ownPins.get(cid),
+      get: async (cid) => withoutOwners(await server.stored.claims(cid))?.pin,
       caughtUp: (options) => server.consensus.readBarrier(options),
       commit: (pins, untilMs, options) =>
         server.consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
