@@ -7,6 +7,9 @@ import { type Gossip, openGossip, type SelfDescription } from '../../packages/go
 import { newKey } from '../../packages/gossip/test/support/node.ts'
 import { PeerHttp } from '../../packages/service/src/datacenters/peer-http.ts'
 import type { ClusterHost } from '../../packages/service/src/network/host.ts'
+import { methodsByName } from '../../packages/service/src/rpc/methods.ts'
+import { writePayload } from '../../packages/service/src/rpc/payloads.ts'
+import { RPC_PROTOCOL } from '../../packages/service/src/rpc/peer-rpc.ts'
 import { cleanUp, Daemon, freePort, secret, until } from '../e2e/support/daemon.ts'
 import { Attacker } from './support/attacker.ts'
 
@@ -18,7 +21,11 @@ const HTTP = '/quorate/http/1'
 interface Outsider extends AsyncDisposable {
   readonly host: Attacker
   readonly gossip: Gossip
-  ask(method: string, target: string): Promise<{ readonly status: number; readonly body: string }>
+  ask(
+    method: string,
+    target: string,
+    headers?: Record<string, string>
+  ): Promise<{ readonly status: number; readonly body: string }>
 }
 
 describe('a server that knows other datacenters', () => {
@@ -59,9 +66,9 @@ describe('a server that knows other datacenters', () => {
     return {
       host,
       gossip,
-      async ask(method, target) {
+      async ask(method, target, headers = {}) {
         const signal = AbortSignal.timeout(30_000)
-        const answer = await http.request(daemon.id, { method, target, headers: {}, signal })
+        const answer = await http.request(daemon.id, { method, target, headers, signal })
         return { status: answer.statusCode ?? 0, body: await text(answer) }
       },
       async [Symbol.asyncDispose]() {
@@ -118,6 +125,28 @@ describe('a server that knows other datacenters', () => {
     assert.equal((await writer.ask('DELETE', `/peers/${daemon.id}`)).status, 403)
     assert.equal((await writer.ask('GET', '/pins?dc=reader')).status, 403)
     assert.equal((await other.ask('GET', '/pins')).status, 403)
+  })
+
+  it('lets no datacenter read, change or act as an owner', async () => {
+    await using writer = await open('writer')
+    assert.equal((await writer.gossip.join([address])).joined, 1)
+    assert.equal((await writer.ask('GET', '/backup/pins')).status, 200)
+    await daemon.client.ownerCreate('blog')
+    const requests = ['GET /owners', 'GET /owners/blog', 'POST /owners/blog', 'DELETE /owners/blog', 'POST /owners']
+    for (const request of [
+      ...requests,
+      'GET /backup/owners',
+      'POST /backup/owners',
+      'GET /backup/pins',
+      'GET /backup/series'
+    ]) {
+      const [method = '', target = ''] = request.split(' ')
+      assert.equal((await writer.ask(method, target)).status, 403, request)
+    }
+    assert.equal((await writer.ask('POST', `/pins/${cid}`, { 'x-quorate-owner': 'blog' })).status, 403)
+    for (const name of methodsByName.keys().filter((other) => /^(?:Owners|Backup)\./.test(other)))
+      await assert.rejects(writer.host.call(place(), RPC_PROTOCOL, name, writePayload(null)), /protocol/i, name)
+    assert.equal((await daemon.client.owner('blog')).pins, 0)
   })
 
   it('goes on while a member floods it with streams, headers without an end, and noise', async () => {

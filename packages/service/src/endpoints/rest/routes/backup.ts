@@ -36,8 +36,19 @@ const UNSENT_BYTES = 1024 * 1024
 const MAX_LISTS = 32
 
 export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
+  /** The operators of another datacenter must not learn the owners, or the names and metadata of their pins. */
+  async function keepOwnersHere(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
+    if (sender?.datacenter === undefined) return
+    for await (const _owner of peer.backup.owners(signal))
+      throw new ApiError(
+        'forbidden',
+        'a cluster with owners is not backed up through another datacenter. Ask one of its own peers'
+      )
+  }
+
   server.raw(routes.backupPins, async ({ sender, signal }, request, reply) => {
     await using pinset = await peer.backup.pinset(signal)
+    await keepOwnersHere(sender, signal)
     async function* texts(): AsyncGenerator<string> {
       yield encodeLine(pinsetHeadCodec, pinset)
       for await (const lines of pinset.lines()) if (lines.length > 0) yield `${lines.join('\n')}\n`
@@ -74,6 +85,7 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
     const owners: (string | undefined)[] = []
     const cids = await readCids(request.raw, sender, cidFromBytes, owners)
+    if (owners.some(Boolean)) await keepOwnersHere(sender, signal)
     const stored = await peer.backup.stored(cids, signal, owners)
     reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
     reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
@@ -91,13 +103,15 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
     }
   })
 
-  server.stream(routes.backupOwners, async function* ({ signal }) {
+  server.stream(routes.backupOwners, async function* ({ sender, signal }) {
+    await keepOwnersHere(sender, signal)
     for await (const json of peer.backup.owners(signal)) yield JSON.parse(json)
   })
   server.object(routes.backupRestoreOwners, ({ body, signal }) =>
     peer.backup.restoreOwners(JSON.stringify(body ?? null), signal)
   )
-  server.stream(routes.backupSeries, async function* ({ signal }) {
+  server.stream(routes.backupSeries, async function* ({ sender, signal }) {
+    await keepOwnersHere(sender, signal)
     for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
   })
   server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
