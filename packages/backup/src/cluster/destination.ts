@@ -42,8 +42,13 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
     },
     async restoreOwners(rows, signal) {
       const notes: string[] = []
-      for (const body of bodiesOf(rows))
-        notes.push(...(await calls.repeated(() => client.backup.restoreOwners(body, { signal }), signal)))
+      try {
+        for (const body of bodiesOf(rows))
+          notes.push(...(await calls.repeated(() => client.backup.restoreOwners(body, { signal }), signal)))
+      } catch (cause) {
+        if (!(cause instanceof ApiError)) throw cause
+        throw new ApiError(cause.code, `cannot restore the owners of the backup: ${cause.message}`, { cause })
+      }
       return notes
     },
     async restoreSeries(series, isPartial, signal) {

@@ -42,8 +42,8 @@ export class BatchSender implements AsyncDisposable {
     if (needs === 'nothing') this.#roots.set(cid, outcome)
   }
 
-  fail({ cid, name }: ListedPin, reason: string): void {
-    this.failed.push({ cid, name, reason })
+  fail({ cid, name, owner }: ListedPin, reason: string): void {
+    this.failed.push({ cid, name, reason: owner === undefined ? reason : `${reason} (the pin of the owner ${owner})` })
   }
 
   /** For a root of sharded content, which is pinned before its parts have their outcomes. */

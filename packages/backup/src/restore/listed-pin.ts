@@ -19,7 +19,7 @@ export function listedPin(line: string): ListedPin {
     name,
     needs,
     line,
-    owner: typeof json.owner === 'string' ? json.owner : undefined,
+    owner: json.type === 'owner-pin' && typeof json.owner === 'string' ? json.owner : undefined,
     part,
     reference,
     expireAtMs: typeof json.expire_at === 'string' && json.protected !== true ? parseTime(json.expire_at) : undefined

@@ -12,15 +12,19 @@ interface Row {
 
 /**
  * @param named - the owners of the pins that are restored
+ * @param hasNames - all names are restored, and so are their owners
  * @returns `first`: the owners, which their pins need. `last`: the waiting pins, whose content the other pins may bring
  */
 export function ownersToRestore(
   { extras }: Manifest,
   named: ReadonlySet<string>,
-  isPartial: boolean
+  isPartial: boolean,
+  hasNames: boolean
 ): { readonly first: readonly Row[]; readonly last: readonly Row[] } {
   const rows: readonly Row[] = Array.isArray(extras.owners) ? extras.owners : []
-  const owners = rows.filter(({ owner, pending }) => pending === undefined && (!isPartial || named.has(owner)))
+  const owners = rows.filter(
+    ({ owner, pending }) => pending === undefined && (!isPartial || hasNames || named.has(owner))
+  )
   // An older release saves the pins of owners, but not their limits.
   const unsaved = named.difference(new Set(owners.map(({ owner }) => owner)))
   return {

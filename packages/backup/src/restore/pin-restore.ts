@@ -62,9 +62,10 @@ export class PinRestore implements AsyncDisposable {
     const roots = plan.sharded.map(({ root }) => root)
     while (roots.length > 0) await this.#add(roots.splice(0, GROUP_PINS))
     await this.#flush()
+    const isNeeded = ({ cid, part }: ListedPin): boolean => part !== undefined && plan.neededParts.has(cid)
     for await (const group of plan.pins(GROUP_PINS, this.#signal)) {
       // A part lasts as long as its root, whatever its own line says.
-      await this.#add(group.map((pin) => (hasExpired(pin) && plan.neededParts.has(pin.cid) ? withoutExpiry(pin) : pin)))
+      await this.#add(group.map((pin) => (hasExpired(pin) && isNeeded(pin) ? withoutExpiry(pin) : pin)))
     }
     await this.#flush()
     const failed = new Set(this.sender.failed.map(({ cid }) => cid))

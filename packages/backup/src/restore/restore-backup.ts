@@ -67,7 +67,7 @@ export async function restoreBackup(
   }
 
   const isPartial = (options.select ?? []).length > 0
-  const owners = ownersToRestore(backup, plan.owners, isPartial)
+  const owners = ownersToRestore(backup, plan.owners, isPartial, extras.has('names'))
   notes.push(...(await restoreOwners(destination, owners.first, signal)))
   await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
   await restore.run(plan)

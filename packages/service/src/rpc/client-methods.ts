@@ -216,7 +216,7 @@ export const clientMethods = {
   },
   /** `BackupState`, for clients (`client-role/remote-backup-state.ts`), and the services of each node. */
   backup: {
-    /** The head, then the records, then the claims of owners. A client up to 0.9.0 fails at the first claim. */
+    /** The head, then the records, then the claims of owners. A client up to 0.10.0 fails at the first claim. */
     pinset: stream(
       'Backup.pinset',
       'member',

@@ -8,8 +8,13 @@ import { checkFactors } from './replication-factors.ts'
 
 type Members = Readonly<Record<string, unknown>>
 
+/** The `type` in the line of an owner's pin (`api/backup/saved-pins.ts`). */
+export const OWNER_PIN = 'owner-pin'
+
 /** @throws {Error} that names the invalid fields and their values */
 export function completePin(object: Members): Pin {
+  if (object.type === OWNER_PIN)
+    throw new DecodeError('pin.type', 'it is the pin of an owner, which only "quorate-ctl backup restore" brings back')
   // An export has both. It may come from a later release, so its unknown fields are ignored.
   const json = object.type !== undefined && object.max_depth !== undefined ? object : writtenByHand(object)
   checkPinDepth(json)

@@ -9,7 +9,7 @@ import type { PeerRpc } from '../../rpc/peer-rpc.ts'
 import { decodeTokenRecord, encodeTokenRecord, isLimited, tokenLimits } from '../../state/access-token.ts'
 
 const VERSION = 1
-/** If a token has an owner or names. Releases up to 0.9.0 would not read these, and refuse this version. */
+/** If a token has an owner or names. Releases up to 0.10.0 would not read these, and refuse this version. */
 const WITH_LIMITS = 2
 const TOKENS_AT_ONCE = 16
 const MAX_LISTED_TOKENS = 1000

@@ -94,10 +94,11 @@ export async function restorePins(
       const result = committed[position]!
       if (result instanceof Error) results[entry.at] = refused(result.message)
       else {
-        // A pin that exists may need more content than that of the backup.
+        // The cluster's pin may need more content than this line, for example for another holder.
         const isWhole = entry.gap === undefined && (result.pin.mode === entry.pin.mode || result.pin.mode === 'direct')
         Object.assign(entry, { pin: result.pin, exists: !result.isNew })
-        results[entry.at] = { outcome: result.isNew ? 'restored' : 'present', note: isWhole ? '' : WITHOUT_CONTENT }
+        const note = entry.gap === undefined ? '' : WITHOUT_CONTENT
+        results[entry.at] = { outcome: result.isNew ? 'restored' : 'present', note }
         if (isWhole && result.pin.type !== 'meta-pin') awaited.push(entry)
       }
     }

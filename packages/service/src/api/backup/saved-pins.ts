@@ -1,4 +1,7 @@
-/** The lines of a backup. That of an owner's pin also has `owner` and `bytes`, and is looked up and restored as the claim of that owner. */
+/**
+ * The lines of a backup. That of an owner's pin also has `owner` and `bytes`, and is looked up and restored as the claim of that owner. It has a type of
+ * its own, because releases up to 0.10.0 ignore unknown fields, and would give the pin to the operators.
+ */
 
 import {
   type CidString,
@@ -10,7 +13,7 @@ import {
   pinCodec
 } from '@quorate/client/api'
 import type { BackupState, RestoreResult, SavedClaim } from '../../ports.ts'
-import { completePin } from '../../state/complete-pin.ts'
+import { completePin, OWNER_PIN } from '../../state/complete-pin.ts'
 import { decodePin } from '../../state/pin-codec.ts'
 
 export interface SavedPin {
@@ -22,18 +25,18 @@ export interface SavedPin {
 
 export function lineOf(saved: Uint8Array | SavedClaim): string {
   if (saved instanceof Uint8Array) return encodeLine(pinCodec, decodePin(saved).pin).slice(0, -1)
-  return `${encodeLine(pinCodec, saved.pin).slice(0, -2)},"owner":${JSON.stringify(saved.owner)},"bytes":${saved.bytes}}`
+  const { owner, pin, bytes } = saved
+  return JSON.stringify({ ...JSON.parse(encodeLine(pinCodec, pin)), type: OWNER_PIN, owner, bytes })
 }
 
 export function readLine(line: string): SavedPin {
   const json = parseJson(line, 'the pin') as Record<string, unknown>
-  const pin = completePin(json)
-  const { owner, bytes } = json
-  if (owner === undefined) return { pin }
+  const { owner, bytes, ...rest } = json
+  if (json.type !== OWNER_PIN) return { pin: completePin(json) }
   if (typeof owner !== 'string') throw new DecodeError('pin.owner', 'it is not a string')
   if (typeof bytes !== 'number' || !Number.isSafeInteger(bytes) || bytes < 0)
     throw new DecodeError('pin.bytes', `${JSON.stringify(bytes)?.slice(0, 40)} is not a size`)
-  return { pin, owner: parseOwnerName(owner), bytes }
+  return { pin: completePin({ ...rest, type: 'pin' }), owner: parseOwnerName(owner), bytes }
 }
 
 /** Makes one call for the items of the operators, then one for those of owners. @returns the results in the order of the items */

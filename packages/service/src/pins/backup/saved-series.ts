@@ -1,6 +1,6 @@
 /**
- * The versions of names and the follows in a backup. The pins of a backup come back as claims of the operators. Restoring a series afterwards lists
- * them again, and takes over the claims that the operators did not have before.
+ * The versions of names and the follows in a backup. The pins of a backup come back as claims of the operators or of an owner. Restoring a series
+ * afterwards lists them again, and takes over the claims that they did not have before.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -8,27 +8,49 @@ import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimit
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { followIdOf, refusalOfFollow } from '../../names/follow/local-follows.ts'
 import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from '../../names/versions/series-writer.ts'
-import { claimOf, OPERATORS } from '../../state/claims.ts'
+import type { Holder } from '../../ports.ts'
+import { type ClaimedPin, claimOf, OPERATORS, ownerHolder, withoutOwners } from '../../state/claims.ts'
 import { isManaged, MANAGED_BY } from '../../state/marks.ts'
+import { listedPin } from '../../state/owned-content.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { holderOf, readSeries, type Series } from '../../state/series.ts'
+import { ownerIn, withoutOwner } from '../../state/stored-name.ts'
 
 const VERSION = 1
 
 type Version = Series['versions'][number]
 
 export interface SavedSeriesComponents {
-  readonly state: Pick<PinsetState, 'series' | 'names' | 'claims'>
+  readonly state: Pick<PinsetState, 'series' | 'names' | 'claims' | 'owners'>
   readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
   readonly writer: SeriesWriter
 }
 
+/** The holder of the ordinary pins of the owner of a series, or of the operators. */
+function plainHolderOf({ id }: Series): Holder {
+  const owner = ownerIn(id)
+  return owner === undefined ? OPERATORS : ownerHolder(owner)
+}
+
+/** What the owner of a series has of a CID, or the operators. `bytes`: the size that an owner is charged. */
+async function heldWith(
+  { state }: SavedSeriesComponents,
+  { id }: Series,
+  cid: CidString
+): Promise<(ClaimedPin & { readonly bytes?: number }) | undefined> {
+  const owner = ownerIn(id)
+  if (owner === undefined) return withoutOwners(await state.claims(cid))
+  const content = await state.owners.content(owner, cid)
+  const pin = content && listedPin(content)
+  return pin && { ...content, pin }
+}
+
 /** Yields JSON for each series. What waits for its copies is not listed, and comes back as an ordinary pin. */
-export async function* saveSeries({ state }: SavedSeriesComponents): AsyncGenerator<string> {
-  for (const series of state.series().values()) {
+export async function* saveSeries(parts: SavedSeriesComponents): AsyncGenerator<string> {
+  for (const series of parts.state.series().values()) {
     if (series.versions.length === 0) continue
-    const claims = await Promise.all(series.versions.map(({ cid }) => state.claims(cid)))
-    const pinned = claims.flatMap((claimed) => claimOf(claimed, OPERATORS)?.cid ?? [])
+    const claims = await Promise.all(series.versions.map(({ cid }) => heldWith(parts, series, cid)))
+    const pinned = claims.flatMap((claimed) => claimOf(claimed, plainHolderOf(series))?.cid ?? [])
     const follow = series.follow && { ...series.follow, error: '' }
     yield JSON.stringify({
       version: VERSION,
@@ -53,28 +75,32 @@ export async function restoreSeries(
   const { state, consensus, writer } = parts
   const { saved, pinned } = read(json)
   await writer.change(() => undefined, call)
-  const label = saved.follow?.path ?? state.names().get(saved.id)?.label
+  const owner = ownerIn(saved.id)
+  const label = saved.follow ? (owner ?? '') + saved.follow.path : state.names().get(withoutOwner(saved.id))?.label
   // The restore of the names says why this one is missing.
   if (label === undefined) return []
+  if (ownerIn(label) !== owner)
+    return [`${label} has another owner than in the backup, so its versions stay ordinary pins`]
   const left: CidString[] = []
   for (const version of saved.versions) {
     const { cid } = version
-    if (isPartial && (await restoredClaim(parts, cid)) === undefined) continue
+    if (isPartial && (await restoredClaim(parts, saved, cid)) === undefined) continue
     await writer.change(() => withVersion(parts, saved, version, label), call)
-    const claimed = await state.claims(cid)
-    const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, cid)
+    const claimed = await heldWith(parts, saved, cid)
+    const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
     if (claimOf(claimed, holderOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
     // Without claims, the pin is that of the series already.
-    else if (restored !== undefined && consensus.hasClaims()) await consensus.logUnpinUnchanged(restored, call)
+    else if (restored !== undefined && consensus.hasClaims())
+      await consensus.logUnpinUnchanged(restored, { ...call, holder: plainHolderOf(saved) })
   }
   if (left.length === 0) return []
   const reason = saved.follow === undefined ? 'has no room for more versions' : 'is not followed at this CID'
   return [`${label} ${reason}, so these stay ordinary pins: ${left.join(', ')}`]
 }
 
-/** The claim of the operators, if a restore has made it from that of a series. */
-async function restoredClaim({ state }: SavedSeriesComponents, cid: CidString): Promise<Pin | undefined> {
-  const claim = claimOf(await state.claims(cid), OPERATORS)
+/** The ordinary pin, if a restore has made it from the claim of a series. */
+async function restoredClaim(parts: SavedSeriesComponents, saved: Series, cid: CidString): Promise<Pin | undefined> {
+  const claim = claimOf(await heldWith(parts, saved, cid), plainHolderOf(saved))
   return claim !== undefined && isManaged(claim) ? claim : undefined
 }
 
@@ -95,24 +121,32 @@ async function withVersion(
   const number = current.versions.some((other) => other.number === version.number) ? highest + 1 : version.number
   const versions = [...current.versions, { ...version, number }].sort((a, b) => b.atMs - a.atMs || b.number - a.number)
   const series = { ...replaced(current, { versions }), lastNumber: Math.max(highest, number), follow: saved.follow }
-  return { series, pin }
+  const bytes = (await heldWith(parts, saved, cid))?.bytes
+  // An owner's claim without allocations takes those of the pin.
+  return { series, pin: bytes === undefined ? pin : { ...pin, allocations: [] }, bytes }
 }
 
 /** The series claims no new copies, because the cluster may have fewer peers than that of the backup. @returns undefined if the content is not pinned */
 async function claimFor(
   parts: SavedSeriesComponents,
-  { follow }: Series,
+  saved: Series,
   cid: CidString,
   label: string
 ): Promise<Pin | undefined> {
-  const pin = (await parts.state.claims(cid))?.pin
+  const { follow } = saved
+  const pin = (await heldWith(parts, saved, cid))?.pin
   const options = follow && readPinOptions(new URLSearchParams(follow.options))
   if (pin === undefined || (pin.mode === 'direct' && options?.mode !== 'direct')) return undefined
   const manager = follow === undefined ? 'publish' : 'follow'
-  const restored = await restoredClaim(parts, cid)
+  const restored = await restoredClaim(parts, saved, cid)
   if (restored?.metadata[MANAGED_BY] === manager && restored.mode === pin.mode) return restored
   const metadata = { ...options?.metadata, [MANAGED_BY]: manager }
-  return { ...pin, name: options?.name ?? label, metadata, expireAtMs: options?.expireAtMs && pin.expireAtMs }
+  return {
+    ...pin,
+    name: options?.name ?? withoutOwner(label),
+    metadata,
+    expireAtMs: options?.expireAtMs && pin.expireAtMs
+  }
 }
 
 /** @throws {BadRequestError} */
@@ -131,6 +165,7 @@ function read(json: string): { saved: Series; pinned: readonly unknown[] } {
   const { id, keep, versions, follow } = saved
   if (keep < 1 || keep > (follow === undefined ? versionLimits.keep : 1) || versions.length > keep)
     throw refuse(`it keeps ${keep} versions, and has ${versions.length}`)
-  if (follow !== undefined && followIdOf(follow.path) !== id) throw refuse(`${follow.path} has another ID`)
+  if (follow !== undefined && (ownerIn(id) ?? '') + followIdOf(follow.path) !== id)
+    throw refuse(`${follow.path} has another ID`)
   return { saved, pinned }
 }
