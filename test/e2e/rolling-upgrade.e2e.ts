@@ -7,25 +7,28 @@ import { copyFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { it } from 'node:test'
+import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { createClient } from '@quorate/client'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
-import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, type Programs, until } from './support/daemon.ts'
+import { bootstrapCluster, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
 import { makeLeader } from './support/released-folders.ts'
 import { addSharded, collectAll, succeed } from './support/sharded.ts'
 import { tier } from './support/tier.ts'
 
-/** The latest release with a lower feature level is tested with each change, and the oldest one that can share a cluster with this one before each release. */
-const RELEASE = tier === 'release' ? { commit: 'b79663d2', version: '0.1.0' } : { commit: '14112792', version: '0.7.0' }
+/** The latest release with a lower feature level is tested with each change. The last one without claims, and the oldest one that can share a cluster with this one, are tested before each release. */
+const LATEST = { commit: '6b8fab1f', version: '0.10.0' }
+const OLDEST = { commit: 'b79663d2', version: '0.1.0' }
+const RELEASES = tier === 'release' ? [{ commit: '14112792', version: '0.7.0' }, OLDEST] : [LATEST]
 /** Limits the load, so that the test can read every file from every peer. */
 const PAUSE_MS = 100
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Builds the sources of the release with the libraries of its own lock file. */
-function buildRelease(folder: string): Programs {
+function buildRelease(folder: string, commit: string): Programs {
   const archive = join(folder, 'release.tar')
-  execFileSync('git', ['-C', root, 'archive', '-o', archive, RELEASE.commit])
+  execFileSync('git', ['-C', root, 'archive', '-o', archive, commit])
   execFileSync('tar', ['-xf', archive, '-C', folder])
   // The root has only the tools of the tests.
   const options = ['--workspaces', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
@@ -53,7 +56,9 @@ async function shareContent(peer: Daemon, folder: string): Promise<(peers: reado
   await peer.ctl('backup', 'create', target)
 
   return async (peers) => {
-    await until('the cluster has claims', async () => /level\D*8/i.test((await peer.ctl('peers', 'raft')).stdout))
+    await until('the cluster has its new feature level', async () =>
+      /level\D*9/i.test((await peer.ctl('peers', 'raft')).stdout)
+    )
     await peer.client.unpin(grown)
     for (const number of [3, 4]) await publish(number)
     const pinned = await allocationsOf(peer, 'linearizable')
@@ -70,12 +75,42 @@ async function shareContent(peer: Daemon, folder: string): Promise<(peers: reado
   }
 }
 
-it('loses no acknowledged file while the peers are upgraded, and one goes back in between', async (t) => {
+/** A client of the release knows no owners. It must refuse their tokens, store their content, and give none of their pins to the operators. */
+async function checkOwners(server: Daemon, old: Daemon, folder: string): Promise<void> {
+  await old.start(['--client', '--bootstrap', server.address]).ready()
+  const linesAt = async ({ client }: Daemon) => (await Array.fromAsync((await client.backup.pinset()).lines())).flat()
+  assert.deepEqual(await linesAt(server), await linesAt(old))
+
+  await succeed(server, 'owner', 'create', 'blog')
+  const { token } = await server.client.tokenCreate({ role: 'pin', owner: 'blog' })
+  const [blog, blogAtOld] = [createClient({ baseUrl: server.api, token }), createClient({ baseUrl: old.api, token })]
+  const content = randomBytes(600_000)
+  const cid = (await Array.fromAsync(blog.add([{ path: 'file', content }], { name: 'of blog' }))).at(-1)!.cid!
+  await untilStatus([old], cid, 'pinned')
+  await assert.rejects(blogAtOld.pin(inlineCid(9)), { status: 401 })
+  await assert.rejects(Array.fromAsync(blogAtOld.allocations()), { status: 401 })
+
+  const target = join(folder, 'owners')
+  await succeed(server, 'backup', 'create', target, '--include', 'tokens')
+  await blog.unpin(cid)
+  const { code, stdout, stderr } = await old.ctl('backup', 'restore', target, '--include', 'tokens')
+  assert.notEqual(code, 0)
+  assert.match(stdout + stderr, /cannot read the tokens of the backup/)
+  const refused = await old.ctl('backup', 'restore', target, 'of blog')
+  assert.match(refused.stdout + refused.stderr, /"owner-pin" is not a type of pin/)
+  await assert.rejects(blog.allocation(cid), { status: 404 })
+  await assert.rejects(server.client.unpin(cid))
+  await succeed(old, 'backup', 'prune', target)
+  await succeed(server, 'backup', 'verify', target)
+}
+
+async function upgrade(t: TestContext, from: typeof LATEST): Promise<void> {
   await using parts = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
-  const release = buildRelease(folder)
-  const peers = await bootstrapCluster(3, { programs: release })
+  const release = buildRelease(folder, from.commit)
+  const env = { CLUSTER_SECRET: secret() }
+  const peers = await bootstrapCluster(3, { programs: release, env })
   parts.defer(() => cleanUp(peers))
 
   const acknowledged = new Map<string, Buffer>()
@@ -110,18 +145,20 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
   const [first, second, third] = peers as [Daemon, Daemon, Daemon]
 
   await moreFiles()
-  const checkShared = tier === 'release' ? undefined : await shareContent(first, folder)
+  const checkShared = from === OLDEST ? undefined : await shareContent(first, folder)
   await restart(first, defaultPrograms)
   const { version } = await first.client.id()
   await until('`members` shows both versions', async () => {
     const { stdout } = await first.ctl('members')
-    return stdout.includes(` ${RELEASE.version}`) && stdout.includes(` ${version}`) && version !== RELEASE.version
+    return stdout.includes(` ${from.version}`) && stdout.includes(` ${version}`) && version !== from.version
   })
   await restart(second, defaultPrograms)
   await makeLeader(first, peers)
   const large = randomBytes(1_500_000)
   const sharded = await addSharded(first, large)
   await moreFiles()
+  const refused = await first.ctl('owner', 'create', 'blog')
+  assert.match(refused.stdout + refused.stderr, /there are no owners yet: upgrade all servers/)
   await restart(first, release)
   await restart(first, defaultPrograms)
   await restart(third, defaultPrograms)
@@ -144,4 +181,12 @@ it('loses no acknowledged file while the peers are upgraded, and one goes back i
       for (const [cid, content] of acknowledged) assert.deepEqual(await readContent(peer, cid), content)
     })
   }
-})
+  if (from !== LATEST) return
+  const old = await Daemon.init({ name: 'client', programs: release, env })
+  parts.defer(() => old.remove())
+  await checkOwners(second, old, folder)
+}
+
+for (const from of RELEASES)
+  it(`loses no acknowledged file while the peers of ${from.version} are upgraded, and one goes back in between`, (t) =>
+    upgrade(t, from))
