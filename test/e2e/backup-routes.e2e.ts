@@ -238,7 +238,7 @@ describe('the routes of backups', () => {
       ['blocks', await encode(Array(4097).fill({ cid, bytes: undefined })), 413, /4096 CIDs/],
       ['blocks', await encode([{ cid: Buffer.from('no'), bytes: undefined }]), 400, /not a CID/],
       ['stored', good, 400, /only CIDs/],
-      ['extras/tokens', Buffer.from('{"version":2}'), 400, /cannot read the tokens.*version/],
+      ['extras/tokens', Buffer.from('{"version":3}'), 400, /cannot read the tokens.*version/],
       ['extras/secrets', Buffer.from('{}'), 400, /neither/]
     ]
     for (const [path, body, status, message] of cases) {

@@ -178,7 +178,7 @@ async function readCids<T>(
     if (++listCount > MAX_LISTS)
       throw new ApiError('too-many-streams', `this peer is receiving ${MAX_LISTS} lists of CIDs. Try again later`)
     for await (const { cid, bytes } of readFrames(request, sender)) {
-      if (bytes !== undefined && owners === undefined)
+      if (bytes !== undefined && (owners === undefined || cid.length === 0))
         throw new BadRequestError('a frame has content, but this route takes only CIDs')
       owners?.push(bytes && parseOwnerName(new TextDecoder().decode(bytes.subarray(0, 80))))
       if (cids.push(readCid(cid, decode)) > backupLimits.cids)
