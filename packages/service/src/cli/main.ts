@@ -232,12 +232,10 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
       'export',
       'write all pins as JSON, one a line, as ipfs-cluster-service does',
       (command) =>
-        command
-          .option('file', textOption('write to this file, also -f [default: stdout]'))
-          .option('without-owners', {
-            type: 'boolean',
-            describe: 'in a cluster with owners, write only the pins of the operators'
-          }),
+        command.option('file', textOption('write to this file, also -f [default: stdout]')).option('without-owners', {
+          type: 'boolean',
+          describe: 'in a cluster with owners, write only the pins of the operators'
+        }),
       async (parsed) => {
         const { runStateExport } = await import('./state-command.ts')
         exit(await runStateExport(folderOf(parsed), last(parsed.file), io, parsed['without-owners'] === true))

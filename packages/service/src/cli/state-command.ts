@@ -70,12 +70,13 @@ async function exportRunning(
   if (owners.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
   const { readLine } = await import('../api/backup/saved-pins.ts')
-  const pinset = await client.backup.pinset()
   async function* ofOperators(): AsyncGenerator<Pin> {
+    const pinset = await client.backup.pinset()
+    await using _open = { [Symbol.asyncDispose]: () => pinset.close() }
     for await (const lines of pinset.lines())
       for (const { pin, owner } of lines.map(readLine)) if (owner === undefined) yield pin
   }
-  return await write(ofOperators()).finally(() => pinset.close())
+  return await write(ofOperators())
 }
 
 /** The format of the file has no owners. An import would give their pins to the operators, without their names and metadata. */
