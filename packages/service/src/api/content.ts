@@ -10,13 +10,13 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { type Allowance, readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
+import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import { readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
 import type { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { AddCall, ContentApi, Pins } from '../ports.ts'
+import type { AddCall, CatCall, ContentApi, Pins } from '../ports.ts'
 import { PARTS_UNTIL } from '../state/marks.ts'
 import { resolvePath } from './resolve-path.ts'
 
@@ -54,6 +54,22 @@ interface PinningOfUpload {
 }
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
+
+function withoutFetching(
+  connector: IpfsConnector,
+  elsewhere: NonNullable<CatCall['elsewhere']>,
+  signal: AbortSignal
+): Pick<IpfsConnector, 'getBlock'> {
+  return {
+    getBlock: (cid) =>
+      connector.getBlock(cid, { signal, isLocal: true }).catch(async (error: unknown) => {
+        if (!(error instanceof IpfsRequestError && error.code === 'not-found')) throw error
+        const bytes = await elsewhere(cid, signal)
+        if (bytes !== undefined) return bytes
+        throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
+      })
+  }
+}
 
 export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #parts: ContentOperationsComponents
@@ -220,13 +236,18 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     return shortfall
   }
 
-  async *cat(path: string, call: AbortOptions & { readonly allowance?: Allowance } = {}): AsyncIterable<Uint8Array> {
+  async *cat(path: string, { elsewhere, ...call }: CatCall = {}): AsyncIterable<Uint8Array> {
     const { connector } = this.#parts
-    const { allowance, signal } = call
+    const { allowance, signal = new AbortController().signal } = call
     // Kubo reads the DAG in its own process.
-    if (connector.embedded === undefined || allowance === undefined || signal === undefined)
+    if (elsewhere === undefined && (connector.embedded === undefined || allowance === undefined))
       return yield* connector.cat(await resolvePath(connector, path, call), call)
-    const { read } = readableBlocks(connector, signal, undefined, allowance)
+    const { read } = readableBlocks(
+      elsewhere ? withoutFetching(connector, elsewhere, signal) : connector,
+      signal,
+      undefined,
+      allowance
+    )
     yield* readFile(await resolveInBlocks(path, read, signal), read, signal, allowance)
   }
 

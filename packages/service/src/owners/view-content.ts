@@ -44,7 +44,8 @@ export function ownerContent(
 ): Pick<ContentApi, 'add' | 'cat'> & { readonly owned: OwnedContent } {
   const { peer, connector, rooms, refuseFollower } = parts
   return {
-    cat: (path, call) => peer.content.cat(path, call),
+    // A node keeps each block that it fetches, and no quota would count it.
+    cat: (path, call) => peer.content.cat(path, { elsewhere: async () => undefined, ...call }),
 
     async *add(entries, options, call = {}) {
       if (options.onlyHash === true) return yield* peer.content.add(entries, options, call)

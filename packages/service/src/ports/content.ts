@@ -69,6 +69,12 @@ export interface OwnedContent {
   awaitCopy(cid: CidString, call?: AbortOptions): Promise<void>
 }
 
+export interface CatCall extends AbortOptions {
+  readonly allowance?: Allowance
+  /** Reads a block that this node lacks. With it, the node fetches and stores nothing. */
+  readonly elsewhere?: (cid: CidString, signal: AbortSignal) => Promise<Uint8Array | undefined>
+}
+
 /** Uploads, downloads and the repositories of the IPFS nodes (`api/content.ts`). */
 export interface ContentApi {
   /** Defined in the view of an owner. */
@@ -87,7 +93,7 @@ export interface ContentApi {
   /** The sizes of all repositories together. Peers that do not answer do not count. */
   repoStat(call?: AbortOptions): Promise<RepoStat>
   /** The bytes of a UnixFS file, from this peer's IPFS node. */
-  cat(path: string, call?: AbortOptions & { readonly allowance?: Allowance }): AsyncIterable<Uint8Array>
+  cat(path: string, call?: CatCall): AsyncIterable<Uint8Array>
 }
 
 /** A part of the result of garbage collection on one peer. Its parts follow each other, and only the last can have an error. */

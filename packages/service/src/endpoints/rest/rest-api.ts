@@ -154,7 +154,7 @@ function register(
   addRoute(server, parts.peer)
   versionRoutes(server, parts.peer)
   sizeRoutes(server, parts.peer)
-  ipfsRoutes(server, parts.peer)
+  ipfsRoutes(server, parts.peer, stopping)
   backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   ownerRoutes(server, parts.peer)

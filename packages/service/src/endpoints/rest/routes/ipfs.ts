@@ -1,15 +1,20 @@
 /** Garbage collection on the IPFS nodes (`/ipfs/gc`), and the content of files (`/ipfs/<cid>`). */
 
 import { routes } from '@quorate/client/api'
+import { parseCid } from '@quorate/ipfs/dag'
 import { peerFor } from '../../../http/authenticate.ts'
 import { readBudget } from '../../../http/read-budget.ts'
-import type { ClusterPeer } from '../../../ports.ts'
+import type { CatCall, ClusterPeer } from '../../../ports.ts'
 import { INERT_HEADERS } from '../../gateway/answer.ts'
+import { NearBlocks } from '../../gateway/near-blocks.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerBytes } from '../stream-answer.ts'
 
-export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
+export function ipfsRoutes(server: RouteServer, peer: ClusterPeer, stopping: AbortSignal): void {
+  const near = new NearBlocks((cids, signal) => peer.backup.blocks(cids, signal), stopping)
+  const elsewhere: CatCall['elsewhere'] = (cid, signal) => near.get(parseCid(cid), signal)
+
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
     const { maxKeys, ...scope } = query
     const start = (): void => void reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
@@ -32,6 +37,8 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer): void {
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
       })
     }
-    await answerBytes(response, start, peerFor(peer, sender).content.cat(params.path, { signal, allowance }), signal)
+    const view = peerFor(peer, sender)
+    const call = { signal, allowance, ...(view !== peer && { elsewhere }) }
+    await answerBytes(response, start, view.content.cat(params.path, call), signal)
   })
 }
