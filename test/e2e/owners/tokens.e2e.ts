@@ -110,3 +110,40 @@ it('takes uploads from a page of another origin', { skip: !chromium && 'Chromium
   )
   assert.deepEqual(statuses, [200, 200, 401])
 })
+
+it('charges an upload URL to its owner, within the quota', async () => {
+  await server.client.ownerCreate('blog', { quotaBytes: 1000 })
+  await server.client.ownerCreate('shop')
+  const token = (await succeed(client, 'token', 'create', '--role', 'pin', '--owner', 'blog')).stdout.trim()
+  const blog = createClient({ baseUrl: client.api, token })
+  const url = (await succeed(client, 'upload-url', '--owner', 'blog', '--max-size', '20MB')).stdout.trim()
+  const cids = [
+    await cidOf(await post(`${url}?cid-version=1`, 'c'.repeat(400))),
+    await cidOf(await post(`${(await blog.uploadUrl()).url}?cid-version=1`, 'd'.repeat(500)))
+  ]
+  assert.deepEqual((await Array.fromAsync(blog.allocations())).map(({ cid }) => cid).sort(), cids.toSorted())
+  await assert.rejects(server.client.unpin(cids[0]!), /owner/)
+  const refused = await post((await blog.uploadUrl()).url, 'e'.repeat(101))
+  assert.deepEqual([refused.status, refused.headers.get('x-quorate-error')], [413, 'over-quota'])
+  assert.equal((await blog.ownOwner()).bytes, 900)
+  await assert.rejects(blog.uploadUrl({ owner: 'shop' }), { status: 403 })
+  const ofShop = await client.client.uploadUrl({ owner: 'shop' })
+  await server.client.ownerRemove('shop')
+  await server.client.ownerCreate('shop')
+  assert.equal((await post(ofShop.url, 'x')).status, 401)
+})
+
+it('limits a token of an owner to some of the names of that owner', async () => {
+  await server.client.ownerCreate('site')
+  for (const label of ['www', 'site/www', 'site/docs']) await server.client.names.create(label)
+  const token = (await succeed(client, 'token', 'create', '--owner', 'site', '--names', 'www')).stdout.trim()
+  const ci = createClient({ baseUrl: client.api, token })
+  const upload = (name: string) =>
+    Array.fromAsync(ci.versions.upload(name, [{ path: 'a', content: Buffer.from('page') }], { cidVersion: 1 }))
+  const cid = (await upload('www')).at(-1)!.cid!
+  await ci.versions.publish('www', cid)
+  await assert.rejects(upload('docs'), { code: 'forbidden' })
+  await assert.rejects(ci.pin(cid), { status: 403 })
+  const published = (await server.client.names.list()).filter((name) => name.published?.value === `/ipfs/${cid}`)
+  assert.deepEqual([published.map(({ label }) => label), (await server.client.owner('site')).bytes], [['site/www'], 4])
+})

@@ -20,7 +20,8 @@ export interface Request {
   readonly type?: string
 }
 
-export type Case = (target: Target) => readonly (string | Request)[]
+/** @param uploadPath - of a new upload URL of the caller, for the route `upload` */
+export type Case = (target: Target, uploadPath: string) => readonly (string | Request)[]
 
 export function upload(path: string, text: string): Request {
   const body = new FormData()
@@ -41,12 +42,15 @@ export const cases: Readonly<Record<string, Case>> = {
   version: () => ['/version'],
   health: () => ['/health'],
   healthReady: () => ['/health/ready'],
-  openapi: () => [],
+  openapi: () => ['/openapi.json'],
   ownOwner: () => ['/owner'],
-  events: () => ['/events?after=0', '/events?types=stats'],
+  events: () => ['/events', '/events?types=stats'],
   add: () => [upload('/add?name=mine', 'of everybody')],
   uploadUrl: () => [json('/upload-urls', { owner: 'bob' })],
-  upload: () => [],
+  upload: (_target, uploadPath) => [
+    { path: `${uploadPath}?name=mine&cid-version=1&raw-leaves=true`, body: 'of everybody' },
+    { path: uploadPath, body: 'again' }
+  ],
   content: ({ cid }) => [`/ipfs/${cid}`],
   allocations: () => ['/allocations'],
   allocation: ({ cid }) => [`/allocations/${cid}`],
@@ -95,3 +99,6 @@ function newKey(): string {
 
 type Rule = Pick<Routes['id'], 'method' | 'path' | 'role' | 'ownerRole' | 'forNames'> & { readonly name: string }
 export const allRoutes: readonly Rule[] = Object.entries(routes).map(([name, route]) => ({ name, ...route }))
+export const ownerRoutes: readonly Rule[] = allRoutes.filter(
+  ({ role, ownerRole }) => role === 'none' || ownerRole !== undefined
+)

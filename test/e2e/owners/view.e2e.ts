@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { ownerHeader } from '@quorate/client/api'
-import { rawCid } from '../support/content.ts'
+import { inlineCid, rawCid } from '../support/content.ts'
 import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
-import { allRoutes, cases, type Request, resolving, type Target, upload } from './view-cases.ts'
+import { allRoutes, cases, ownerRoutes, type Request, resolving, type Target, upload } from './view-cases.ts'
 
 const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
 const SHARED = 'of everybody'
@@ -110,15 +110,20 @@ async function clearAlice(): Promise<void> {
 /** Sends the requests of a route. @returns the answers, without what differs between any two requests and without the target */
 async function attempt(peer: Daemon, who: Who, name: string, method: string, target: Target): Promise<string[]> {
   const answers: string[] = []
-  for (const request of cases[name]!(target)) {
+  const uploadPath = name === 'upload' ? new URL((await as(who, peer).uploadUrl()).url).pathname : ''
+  const requests = cases[name]!(target, uploadPath)
+  assert.ok(requests.length > 0, `the case of ${name} has no request`)
+  for (const request of requests) {
     let answer = await send(peer, who, method, request)
+    // The document has all the words of the API, and is the same for a caller without a token.
+    if (name === 'openapi') answer = answer.replace(await send(peer, 'operators', method, request), '')
     // A slow machine answers before the pin is measured, which changes the next answer.
     if (method === 'POST' && who === 'alice') await settled(who, peer)
     for (const [field, value] of Object.entries(target)) answer = answer.replaceAll(value, `<${field}>`)
     for (const word of ['secret', 'bob', ...hidden])
       assert.ok(!answer.includes(word), `${name} shows ${word}: ${answer}`)
     assert.doesNotMatch(answer, /^5|"protected"/, name)
-    answers.push(answer.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z|k51\w+/g, '*'))
+    answers.push(answer.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z|k51\w+|(?<="id":")12D3\w+/g, '*'))
   }
   return answers
 }
@@ -159,9 +164,7 @@ before(async () => {
 after(() => cleanUp(peers))
 
 it('has a case for each route that does not refuse limited tokens', () => {
-  const open = allRoutes.filter(
-    ({ role, ownerRole, forNames }) => role === 'none' || ownerRole !== undefined || forNames
-  )
+  const open = allRoutes.filter((route) => ownerRoutes.includes(route) || route.forNames)
   assert.deepEqual(Object.keys(cases).sort(), open.map(({ name }) => name).sort())
 })
 
@@ -184,7 +187,7 @@ for (const [at, kind] of ['server', 'client'].entries()) {
     })
 
     it('what others have looks like what nobody has', async () => {
-      for (const { name, method } of allRoutes.filter(({ ownerRole }) => ownerRole !== undefined)) {
+      for (const { name, method } of ownerRoutes) {
         const answers: string[][] = []
         for (const target of [targets.bob, targets.operators, ...(resolving.has(name) ? [] : [targets.nobody])]) {
           answers.push(await attempt(peers[at]!, 'alice', name, method, target))
@@ -210,7 +213,7 @@ for (const [at, kind] of ['server', 'client'].entries()) {
 
     it('an owner with the same CID and the same label changes only its own', async () => {
       const removed = targets.nobody.removed
-      for (const { name, method } of allRoutes.filter(({ ownerRole }) => ownerRole !== undefined)) {
+      for (const { name, method } of ownerRoutes) {
         await must('alice', 'POST', `/pins/${shared}?name=mine`)
         await settled('alice')
         await send(server, 'alice', 'POST', '/names/www')
@@ -220,6 +223,18 @@ for (const [at, kind] of ['server', 'client'].entries()) {
       }
       await clearAlice()
       assert.deepEqual(await stateOfOthers(), stateBefore)
+    })
+
+    it('an owner that asks for past events gets only its own', async () => {
+      await server.client.ownerCreate(kind)
+      const { token } = await peers[at]!.client.tokenCreate({ role: 'pin', owner: kind })
+      const owner = createClient({ baseUrl: peers[at]!.api, token })
+      await owner.pin(inlineCid(at), { name: 'mine' })
+      for await (const { event } of owner.events({ after: 0, signal: AbortSignal.timeout(60_000) })) {
+        if (event.type === 'state') continue
+        assert.equal(event.type === 'pin' && event.pin.cid, inlineCid(at))
+        break
+      }
     })
 
     it('an owner sees no more copies than it has asked for, and its own events', async () => {
