@@ -138,6 +138,9 @@ export class OwnerStatus {
   ): Promise<GlobalPinInfo[]> {
     const { members, askCopies } = this.#parts
     const rows = owned.map((one) => ({ ...one, holders: withHolders(one.pin, members).allocations }))
+    const sharded = new Map<CidString, Promise<TrackerStatus>>()
+    const ofShards = (cid: CidString): Promise<TrackerStatus> =>
+      sharded.get(cid) ?? sharded.set(cid, this.#ofShards(cid, call)).get(cid)!
     const copiesAt = async (peer: Member): Promise<PinInfoShort[]> => {
       const holds = ({ holders }: (typeof rows)[number]): boolean =>
         holders.length === 0 ? peer.holdsPins : holders.includes(peer.id)
@@ -147,7 +150,8 @@ export class OwnerStatus {
         answer = await askCopies(peer, cids, call).catch(() => void silentPeers.add(peer.id))
         call.signal?.throwIfAborted()
       }
-      const statuses = answer?.statuses.values()
+      const ofCopy = (status: TrackerStatus, at: number) => (status === 'sharded' ? ofShards(cids[at]!) : status)
+      const statuses = answer && (await Promise.all(answer.statuses.map(ofCopy))).values()
       const shown = (row: (typeof rows)[number]): Shown => {
         // A pin that is not in the pinset has no holders, so the peer that was asked shows its state.
         if (!holds(row) && (row.state === 'pinned' || !local)) return remote
@@ -167,6 +171,12 @@ export class OwnerStatus {
       const peerMap = Object.fromEntries(peers.map(({ id }, column) => [id, copies[column]![at]!]))
       return globalOf(pin.cid, state === 'pinned' ? { ...pin, allocations: holders } : pin, peerMap, pin.timestampMs)
     })
+  }
+
+  /** The operators have added the same content in shards. Its status is `sharded` only while each shard has a copy. */
+  async #ofShards(cid: CidString, call: AbortOptions): Promise<TrackerStatus> {
+    const { peerMap } = await this.#parts.peer.pins.status(cid, { local: false }, call)
+    return Object.values(peerMap).some(({ status }) => status === 'sharded') ? 'pinned' : 'pin_queued'
   }
 
   #peers(local: boolean): readonly Member[] {

@@ -103,8 +103,9 @@ export class Copies {
    * @throws {NotEnoughAllocationsError} if there is no copy at all. This peer may delete the blocks then, unless it is to hold the pin
    */
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
-    const { members, blockerTo, logger } = this.#components
+    const { members, pins, blockerTo, logger } = this.#components
     const { cid } = pin
+    if (pin.type === 'meta-pin') return await this.#waitForShards(cid, call)
     const sinceMs = performance.now()
     const count = leastCopies(pin, members)
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
@@ -112,13 +113,23 @@ export class Copies {
     const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
     /** Why a holder has no copy, by peer. */
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
+    const statusOf = copyStatusOf(cid, this.#self, this.#components)
+    /** The claim of an owner does not say that the cluster has the content in shards. */
+    let isSharded = false
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
-      statusOf: copyStatusOf(cid, this.#self, this.#components),
+      async statusOf(peer, signal) {
+        const answer = await statusOf(peer, signal)
+        // A peer may be behind, or lie.
+        if (answer.status !== 'sharded' || (await pins.get(cid))?.type !== 'meta-pin') return answer
+        isSharded = true
+        return { ...answer, status: 'pinned' }
+      },
       signal: call.signal ?? new AbortController().signal
     }
     let copies = await awaitCopies({ ...asking, holders, count })
+    if (isSharded) return await this.#waitForShards(cid, call)
     // Storing members may claim copies that they do not have, so their word alone is not enough.
     const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
     if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
@@ -146,6 +157,12 @@ export class Copies {
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
     if (copies >= count && causes.length === 0) return undefined
     return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
+  }
+
+  async #waitForShards(root: CidString, call: AbortOptions): Promise<Shortfall | undefined> {
+    let shortfall: Shortfall | undefined
+    for await (const shard of this.#withShards([root])) shortfall = worse(shortfall, await this.wait(shard, call))
+    return shortfall
   }
 
   /**
