@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import type { Claim, Entry, Holder } from './model.ts'
+import type { SavedOwner } from './owners.ts'
 import { demand, type World } from './world.ts'
 
 /** The exit codes for missing content, and for a damaged target. */
@@ -24,6 +25,7 @@ export interface Backup {
   readonly isComplete: boolean
   readonly isEmpty: boolean
   readonly pins: ReadonlyMap<Entry, SavedPin>
+  readonly owners: ReadonlyMap<string, SavedOwner>
   readonly lists: Lists
   /** If they were included. */
   readonly names: Pick<World, 'names' | 'feed'> | undefined

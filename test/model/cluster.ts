@@ -96,10 +96,14 @@ export class Cluster {
     return among[(Number(number) - 1) % among.length]!
   }
 
-  /** The API of a running member. */
-  client(number?: string): QuorateClient {
+  /** The API of a running member. @param owner - acts as that owner */
+  client(number?: string, owner?: string): QuorateClient {
     // A collection waits half a minute for each block that a pin has lost.
-    return createClient({ baseUrl: this.peer(number, this.running).daemon.api, timeoutMs: 300_000 })
+    return createClient({
+      baseUrl: this.peer(number, this.running).daemon.api,
+      timeoutMs: 300_000,
+      ...(owner && { owner })
+    })
   }
 
   /** The pinset with the status of each copy, after all running members have applied each acknowledged write. */

@@ -29,7 +29,11 @@ export async function untilExpired(world: World, endMs = Date.now() + 60_000): P
     entry.release('operator')
     await world.eventually(async () => {
       const isPinned = (await cluster.pins()).some(({ cid }) => cid === entry.item.cid)
-      demand(!isPinned || entry.mayBePinned, 'surplus', `${entry.item.name} has expired, and is still pinned`)
+      demand(
+        !isPinned || entry.mayBePinned || entry.isOwned,
+        'surplus',
+        `${entry.item.name} has expired, and is still pinned`
+      )
     })
   }
   return true

@@ -6,6 +6,7 @@ import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from
 import { untilExpired } from './expiry.ts'
 import type { Block } from './items.ts'
 import { ALL, type Entry, NOTHING } from './model.ts'
+import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { demand, Violation, type World } from './world.ts'
 
@@ -38,6 +39,8 @@ export async function judge(world: World): Promise<void> {
     await checkReports(world, pinset, copiesOf)
     for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
     checkSurplus(world, pinset)
+    await checkOwners(world)
+    await checkOwnersStatus(world)
     for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
       for (const [path, content] of item.files)
         demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
@@ -88,8 +91,9 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
   const { name, cid } = entry.item
   const shown = pinset.find((pin) => pin.cid === cid)
   const { extent, copies, isProtected } = entry.pin
-  if (entry.claims.size === 0) return
-  demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${[...entry.claims.keys()]}`)
+  if (extent === NOTHING) return
+  const holders = [...entry.claims.keys(), ...(entry.isOwned ? ['an owner'] : [])]
+  demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
   if (entry.owed < extent) return
@@ -126,7 +130,9 @@ function checkSurplus({ entries, mayHaveLeftovers }: World, pinset: Pinset): voi
   const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
   for (const { cid, type, name } of pinset) {
     const entry = entries.find(({ item }) => item.cid === cid)
-    const isAllowed = entry?.mayBePinned ?? (mayHaveLeftovers || (type === 'shard-pin' && hasShardedRoot))
+    const isAllowed = entry
+      ? entry.mayBePinned || entry.isOwned
+      : mayHaveLeftovers || (type === 'shard-pin' && hasShardedRoot)
     demand(isAllowed, 'surplus', `nobody needs the ${type} ${entry?.item.name ?? `${cid} "${name}"`}`)
   }
 }
@@ -135,6 +141,7 @@ function checkSurplus({ entries, mayHaveLeftovers }: World, pinset: Pinset): voi
 export async function judgeRemoval(world: World): Promise<void> {
   const { cluster } = world
   const client = cluster.client()
+  await removeOwners(world)
   for (const { cid, type, protected: isProtected } of await cluster.pins()) {
     if (type !== 'pin' && type !== 'meta-pin') continue
     if (isProtected) await world.request(true, () => client.unprotect(cid))

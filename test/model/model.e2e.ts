@@ -20,7 +20,8 @@ const SCRIPTS = [
   'cluster keep-removed; add item=a; add item=ab; rm item=ab; block-rm item=ab; block-rm item=chunk; restore item=ab',
   'cluster; add item=a; pin-unfetchable; backup; rm-all scheduled; prune keep=last-2',
   'cluster; add item=a; backup; backup damage=blocks-empty; rm-all direct; restore-backup',
-  'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names'
+  'cluster; publish item=a keep=2; follow item=tiny; backup names; lose-all scheduled; restore-backup names',
+  'cluster; add item=a shard; owner-add item=a; rm item=a; gc; add item=a; rm item=a'
 ]
 
 for (const script of SCRIPTS)

@@ -4,6 +4,7 @@
  * Where the manual leaves a result open, the model demands the least, and allows the most.
  */
 
+import { Holding } from './holding.ts'
 import type { Block, Item } from './items.ts'
 
 /** How much of a DAG: nothing, its first block, or all blocks. */
@@ -31,7 +32,10 @@ export function merge(claims: readonly Claim[]): Claim {
 
 export class Entry {
   readonly item: Item
+  /** Those of the operators, their names and their follows. */
   readonly claims = new Map<Holder, Claim>()
+  /** By owner. */
+  readonly holdings = new Map<string, Holding>()
   /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, kept, inherited)`. */
   owed = NOTHING
   /** The extent that `keep_removed` keeps. */
@@ -53,10 +57,18 @@ export class Entry {
   }
 
   get pin(): Claim {
-    return merge([...this.claims.values()])
+    return merge([...this.claims.values(), ...this.#ofOwners])
   }
 
-  /** Whether the pinset may have a pin of this CID. */
+  get #ofOwners(): Claim[] {
+    return [...this.holdings.values()].flatMap(({ claims }) => claims)
+  }
+
+  get isOwned(): boolean {
+    return this.#ofOwners.length > 0
+  }
+
+  /** Whether the pinset may have a pin of this CID, apart from owners. */
   get mayBePinned(): boolean {
     return this.claims.size > 0 || this.mayStay
   }
@@ -68,6 +80,10 @@ export class Entry {
 
   blocks(extent: number): readonly Block[] {
     return extent === ALL ? this.item.blocks : this.item.blocks.slice(0, extent)
+  }
+
+  bytes(extent: number): number {
+    return this.blocks(extent).reduce((sum, { bytes }) => sum + bytes.length, 0)
   }
 
   /** The blocks of one of three CAR files. */
@@ -87,12 +103,33 @@ export class Entry {
 
   /** Ends claims. What they kept goes to the trash. */
   release(...holders: Holder[]): void {
-    const before = this.pin.extent
+    const before = merge([...this.claims.values()]).extent
     for (const holder of holders) this.claims.delete(holder)
-    if (this.pin.extent < before && !this.mayStay) {
+    if (merge([...this.claims.values()]).extent < before && !this.mayStay) {
       if (this.#keepsRemoved) this.kept = Math.max(this.kept, before)
       this.isInTrash = this.claims.size === 0
     }
+    this.#changed()
+  }
+
+  holding(owner: string): Holding {
+    if (!this.holdings.has(owner)) this.holdings.set(owner, new Holding(this.#keepsRemoved))
+    return this.holdings.get(owner)!
+  }
+
+  claimFor(owner: string, use: 'pin' | 'upload', claim: Claim, bytes = this.bytes(claim.extent)): void {
+    this.holding(owner).claim(use, claim, bytes)
+    this.inherited = NOTHING
+    this.#changed()
+  }
+
+  /** Ends claims of an owner. The operators take over what a protected pin would lose. */
+  changeFor(owner: string, change: (holding: Holding) => unknown): void {
+    const holding = this.holding(owner)
+    const hadClaims = holding.claims.length > 0
+    change(holding)
+    if (!hadClaims) return
+    this.mayStay ||= this.pin.isProtected
     this.#changed()
   }
 
@@ -121,6 +158,7 @@ export class Entry {
     this.inherited = this.owed
     this.mayStay = false
     this.claims.clear()
+    this.holdings.clear()
     this.purge()
   }
 

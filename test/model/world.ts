@@ -1,7 +1,7 @@
 /** What an operation works with: the cluster, the model, and the ways to wait and to fail. */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { ApiError } from '@quorate/client'
+import { ApiError, type OwnerLimits } from '@quorate/client'
 import type { Backup } from './backups.ts'
 import type { Cluster } from './cluster.ts'
 import type { Block, Items } from './items.ts'
@@ -37,6 +37,8 @@ export class World {
   readonly harmed = new Map<Peer, Set<string>>()
   /** The IPNS names of the cluster, by their labels. */
   readonly names = new Map<string, string>()
+  /** By name. */
+  readonly owners = new Map<string, OwnerLimits>()
   /** What the name `feed` points to. */
   feed: Entry | undefined
   /** The backups in the target, the oldest first. */
@@ -83,8 +85,9 @@ export class World {
     return this.#entries.get(item.cid)!
   }
 
-  /** The cluster has no pins, names or content any more. */
+  /** The cluster has no pins, names, owners or content any more. */
   clear(): void {
+    this.owners.clear()
     this.names.clear()
     this.feed = undefined
     for (const entry of this.entries) {

@@ -16,6 +16,7 @@ import {
   targetOf
 } from '../backups.ts'
 import { UNFETCHABLE } from '../items.ts'
+import { saveOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
 import { demand, type World } from '../world.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
@@ -54,7 +55,8 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   const { cluster, entries } = world
   const pinned = entries.filter(({ claims }) => claims.size > 0)
   if (!cluster.isWhole || entries.some(({ mayStay }) => mayStay)) return false
-  if (pinned.length === 0 && world.backups.at(-1)?.isEmpty !== false) return false
+  if (pinned.length === 0 && !entries.some(({ isOwned }) => isOwned) && world.backups.at(-1)?.isEmpty !== false)
+    return false
   if (args.damage) await damageTarget(world, args.damage)
   if (args.names && !existsSync(targetOf(world))) await writeFile(identityOf(world), IDENTITY)
   const hasNames = args.names !== undefined && existsSync(identityOf(world))
@@ -82,6 +84,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
     isEmpty: made.pin_count === 0,
     isHarmed: false,
     pins,
+    owners: saveOwners(world),
     lists: await readLists(world),
     names: hasNames ? { names: new Map(world.names), feed: world.feed } : undefined
   })

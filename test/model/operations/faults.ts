@@ -115,6 +115,7 @@ export const faultOperations: Operations = {
       if (cluster.peers.length > 0) await world.eventually(() => cluster.client().peerRemove(peer.daemon.id))
       else {
         world.names.clear()
+        world.owners.clear()
         for (const entry of world.entries) entry.orphan()
       }
       await cluster.join(peer.disks)

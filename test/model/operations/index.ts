@@ -6,6 +6,7 @@ import { backupOperations } from './backups.ts'
 import { faultOperations } from './faults.ts'
 import { nameOperations } from './names.ts'
 import type { Operations } from './operation.ts'
+import { ownerOperations } from './owners.ts'
 import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
 import { restoreOperations } from './restore.ts'
@@ -17,6 +18,7 @@ export const OPERATIONS: Operations = {
   ...backupOperations,
   ...restoreOperations,
   ...nameOperations,
+  ...ownerOperations,
   ...peerOperations,
   ...faultOperations,
   'await-expiry': { run: (world) => untilExpired(world) }
@@ -38,7 +40,7 @@ export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['cop
 export const FEATURES: Readonly<Record<string, Feature>> = {
   shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 12) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
-  uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on'] },
+  uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
   pins: { operations: ['pin', 'pin-update', 'pin-import'], options: ['direct', 'merge'] },
   marks: { operations: ['pin'], options: ['mark'] },
   expiry: { operations: ['await-expiry', 'protect'], options: ['expire'], weight: () => 3 },
@@ -47,6 +49,35 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   purges: { operations: ['rm', 'restore', 'purge'], options: ['all'] },
   blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 2 },
   versions: { operations: ['publish', 'publish', 'rollback', 'name-rm'], options: ['by-cid'], weight: () => 2 },
+  owners: {
+    operations: [
+      'owner-add',
+      'owner-pin',
+      'owner-pin',
+      'owner-unpin',
+      'owner-unpin',
+      'owner-restore',
+      'owner-purge',
+      'owner-expire',
+      'owner-rm'
+    ],
+    options: ['direct'],
+    weight: () => 5
+  },
+  quotas: {
+    operations: [
+      'owner-set',
+      'owner-add',
+      'owner-add',
+      'owner-pin',
+      'owner-pin-unfetchable',
+      'owner-unpin',
+      'owner-restore',
+      'owner-purge'
+    ],
+    options: ['quota', 'max-pins', 'max-copies'],
+    weight: () => 3
+  },
   follows: { operations: ['follow', 'unfollow'] },
   parts: { operations: ['add-part', 'add-part', 'add-part'] },
   backups: { operations: ['backup', 'rm-all', 'restore-backup'], options: ['direct', 'age'], weight: () => 2 },

@@ -37,8 +37,9 @@ export const pinOperations: Operations = {
         ...(args.car && { format: 'car' }),
         local: args.local !== undefined
       }
-      // Options may contradict the pin that exists.
-      const mayRefuse = entry.mayBePinned || lacksPeers(world, entry, claim)
+      // Options may contradict the pin that exists. Content that an owner has in one piece stays so.
+      const mayRefuse =
+        entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || lacksPeers(world, entry, claim)
       if (await world.request(mayRefuse, () => upload(world.cluster.client(args.at), entry, { ...options, ...how }))) {
         entry.claim('operator', claim)
         entry.store(ALL)
@@ -177,7 +178,12 @@ export const pinOperations: Operations = {
     args: { item: ITEM, at: PEER },
     async run(world, args) {
       const entry = await world.entry(args.item)
-      if (entry.claims.size === 0) return false
+      if (entry.claims.size === 0) {
+        // The operators cannot end the claim of an owner.
+        if (!entry.isOwned || entry.mayStay) return false
+        await world.request(true, () => world.cluster.client(args.at).unpin(entry.item.cid))
+        return true
+      }
       const { isProtected } = entry.pin
       const removed = await world.request(isProtected, () => world.cluster.client(args.at).unpin(entry.item.cid))
       demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)

@@ -14,6 +14,7 @@ import {
 import type { ShownPin } from '../cluster.ts'
 import { judge, judgeRemoval } from '../judge.ts'
 import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
+import { restoreOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
 import { demand, Undecided, type World } from '../world.ts'
 import { AGE, backupOf } from './backups.ts'
@@ -39,8 +40,9 @@ function restorePin(world: World, entry: Entry, saved: SavedPin, shown: ShownPin
   // The manual leaves open whether a pin without all its content comes back.
   if (!saved.isWhole && (shown === undefined || (shown.mode === 'direct' && pin.extent === ALL))) return
   const own = entry.claims.get('operator')
-  if (!entry.mayBePinned) entry.claim('operator', pin)
-  else if (own === undefined || entry.pin.extent > own.extent) entry.mayStay = true
+  if (!saved.isWhole && entry.isOwned) entry.mayStay = true
+  else if (!entry.mayBePinned) entry.claim('operator', pin)
+  else if (own === undefined || merge([...entry.claims.values()]).extent > own.extent) entry.mayStay = true
   else if (own.extent < pin.extent) entry.claim('operator', merge([own, pin]))
   if (saved.isWhole && !world.cluster.peers.some((peer) => world.isHarmed(peer, entry.item.blocks)))
     entry.store(pin.extent)
@@ -100,6 +102,7 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   world.mayHaveLeftovers ||= report.failed.length > 0
 
   const pins = await world.cluster.pins()
+  await restoreOwners(world, backup.owners, code === 0)
   for (const [entry, { claims, isWhole }] of backup.pins) {
     const { isProtected, expiresAtMs } = merge([...claims.values()])
     if (!isProtected && expiresAtMs <= startMs) continue
