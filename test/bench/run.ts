@@ -22,6 +22,7 @@ import { runDnsBench } from './dns.ts'
 import { runImportBench } from './import.ts'
 import { runInstallBench, shortInstall } from './install.ts'
 import { runMembershipBench, shortMembership } from './membership/run.ts'
+import { runOwnersBench } from './owners.ts'
 import { runPageBench } from './page.ts'
 import { runFailoverBench, shortFailover } from './peers/failover.ts'
 import { runGrowthBench } from './peers/growth.ts'
@@ -37,6 +38,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   snapshot: (short) => runSnapshotBench(short ? shortSnapshot : {}),
   growth: (short) => runGrowthBench(short ? [1_000, 10_000] : undefined),
   import: (short) => runImportBench(short ? 10_000 : undefined),
+  owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
   membership: (short) => runMembershipBench(short ? shortMembership : {}),
   'ctl-start': async (short) => runCtlStartBench(short ? 3 : undefined),
   clients: (short) => runClientsBench(short ? shortClients : {}),

@@ -11,7 +11,7 @@ import { pipeline } from 'node:stream/promises'
 import { absentCid } from './content.ts'
 import { type Daemon, run } from './daemon.ts'
 
-const ABSENT_PEER = '12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust'
+export const ABSENT_PEER = '12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust'
 /** For `initPeers` and `Daemon.init`. */
 export const withoutRepair: NodeJS.ProcessEnv = { CLUSTER_DISABLEREPINNING: 'true' }
 
