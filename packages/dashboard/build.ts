@@ -3,15 +3,26 @@
  * (`service/src/endpoints/dashboard/`).
  */
 
+import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build, type Metafile, stop } from 'esbuild'
+import { build, type Metafile, type Plugin, stop } from 'esbuild'
 
 export interface DashboardBuild {
   /** The contents by file name. `index.html` loads the others. */
   readonly files: ReadonlyMap<string, Uint8Array>
   /** The libraries in the page, for their licences. */
   readonly metafile: Metafile
+}
+
+/** The tables of routes and errors have a text for the manual in each row, which the page never shows. */
+const withoutManual: Plugin = {
+  name: 'without-manual',
+  setup: (bundler) =>
+    bundler.onLoad({ filter: /client.src.api.(error-codes|routes.[\w-]+)\.ts$/ }, async ({ path }) => ({
+      contents: (await readFile(path, 'utf8')).replace(/\bmeaning:\s+'[^'\\\n]*'/g, "meaning: ''"),
+      loader: 'ts'
+    }))
 }
 
 export async function buildDashboard(): Promise<DashboardBuild> {
@@ -23,6 +34,7 @@ export async function buildDashboard(): Promise<DashboardBuild> {
     outdir: 'dist',
     loader: { '.html': 'copy', '.svg': 'copy' },
     bundle: true,
+    plugins: [withoutManual],
     format: 'esm',
     target: 'es2022',
     conditions: ['quorate-source'],
