@@ -1,16 +1,42 @@
 /** The client for the peer that serves this page. */
 
 import { createClient, type QuorateClient } from '@quorate/client'
+import { type Session, session, signOut, token } from './session.ts'
 
 /** The page is at `ui/` of the API, which a reverse proxy may serve under a path. Without a slash at the end. */
 const baseUrl = location.origin + location.pathname.replace(/\/ui\/[^/]*$/, '')
 
-export const client = createClient({ baseUrl, rateLimitWaitMs: 30_000, fetch: (...request) => fetch(...request) })
+/** Like `fetch`, with the token of the user. It signs out if the peer refuses that token. */
+async function send(url: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
+  if (token === undefined) return await fetch(url, init)
+  const response = await fetch(url, { ...init, headers: { ...init.headers, Authorization: `Bearer ${token}` } })
+  // A peer that is starting refuses every token.
+  if (response.status === 401 && (await fetch(`${baseUrl}/health/ready`)).ok) signOut(await reasonOf(response.clone()))
+  return response
+}
+
+async function reasonOf(response: Response): Promise<string> {
+  const body = (await response.json().catch(() => ({}))) as { message?: string }
+  return body.message ?? `the peer answers with status ${response.status}`
+}
+
+/** For the addresses for which the client has no method. */
+async function get(path: string): Promise<Response> {
+  const response = await send(baseUrl + path)
+  if (!response.ok) throw new Error(await reasonOf(response))
+  return response
+}
+
+export const readSession = async (): Promise<Session> => (await (await get('/ui/session')).json()) as Session
+export const readContent = async (cid: string): Promise<Blob> => await (await get(`/ipfs/${cid}`)).blob()
+
+export const client = createClient({ baseUrl, rateLimitWaitMs: 30_000, fetch: send })
 
 /** A client for one upload, which reports the progress. `fetch` cannot do that. */
 export function uploadClient(onProgress: (sentBytes: number, totalBytes: number) => void): QuorateClient {
   return createClient({
     baseUrl,
+    ...(token !== undefined && { token }),
     fetch: (url, init = {}) =>
       new Promise((resolve, reject) => {
         const request = new XMLHttpRequest()
@@ -37,7 +63,7 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
 
 /** The origin of the gateway, if a browser on this machine can reach it. */
 function gatewayOrigin(): string | undefined {
-  const gateway = URL.parse(document.documentElement.dataset.gateway ?? '')
+  const gateway = URL.parse(session.value?.gateway ?? '')
   if (gateway === null) return undefined
   const isLocal = /^(127\.|\[::1\]$|localhost$)/
   if (/^(0\.0\.0\.0|\[::\])$/.test(gateway.hostname)) gateway.hostname = location.hostname
@@ -46,6 +72,9 @@ function gatewayOrigin(): string | undefined {
 
 /** The address of the content for other people. The gateway shows files and directories. Without it, the API sends files as downloads. */
 export const contentUrl = (cid: string): string => `${gatewayOrigin() ?? baseUrl}/ipfs/${cid}`
+
+/** A link cannot carry the token that the API needs. */
+export const linksNeedToken = (): boolean => token !== undefined && gatewayOrigin() === undefined
 
 /** Only the gateway resolves names. */
 export function nameUrl(id: string): string | undefined {

@@ -3,6 +3,7 @@
 import { signal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { refresh } from './live.ts'
 
 interface Notice {
   readonly text: string
@@ -47,14 +48,16 @@ export function Notices() {
   )
 }
 
+export const textOf = (values: FormData, field: string): string => String(values.get(field) ?? '').trim()
+
 export interface DialogProps {
   readonly title: string
   readonly children: ComponentChildren
   /** The label of the button that runs `onSubmit`. Without it there is only a button to close the dialog. */
   readonly action?: string
   readonly isDangerous?: boolean
-  /** The dialog closes when this resolves. Errors are shown in the dialog. */
-  readonly onSubmit?: (values: FormData) => Promise<void>
+  /** The dialog closes when this resolves, unless the result is `stay`. Errors are shown in the dialog. */
+  readonly onSubmit?: (values: FormData) => Promise<unknown>
   readonly onClose: () => void
 }
 
@@ -68,8 +71,9 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
     setError('')
     setBusy(true)
     try {
-      await onSubmit?.(new FormData(event.currentTarget as HTMLFormElement))
-      dialog.current?.close()
+      const result = await onSubmit?.(new FormData(event.currentTarget as HTMLFormElement))
+      refresh()
+      if (result !== 'stay') dialog.current?.close()
     } catch (failure) {
       setError(messageOf(failure))
     } finally {
@@ -99,6 +103,18 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
       </form>
     </dialog>
   )
+}
+
+/** The browser may read the file after the click has returned. */
+const DOWNLOAD_MS = 60_000
+
+export function saveFile(name: string, content: BlobPart): void {
+  const link = document.createElement('a')
+  // With its own type, the content of a user could run as a page of this origin.
+  link.href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
+  link.download = name
+  link.click()
+  setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
 }
 
 /** Copies a text, and says so. */

@@ -10,7 +10,8 @@ import {
   summarize,
   updateOverview
 } from '@quorate/client'
-import { client } from './api.ts'
+import { client, readSession } from './api.ts'
+import { isOperator, session } from './session.ts'
 
 export const overview = signal<ClusterOverview>(emptyOverview)
 export const summary = computed(() => summarize(overview.value))
@@ -35,6 +36,8 @@ const STORED_SAMPLES = 'samples'
 /** Of the last five minutes, the oldest first. */
 export const samples = signal<readonly Sample[]>(readSamples())
 
+/** Increases when the user has changed something. */
+export const changes = signal(0)
 /** Increases when copies have changed, or may have. */
 const copiesVersion = signal(0)
 /** When `stats` increased it last. */
@@ -61,7 +64,55 @@ function readSamples(): readonly Sample[] {
   }
 }
 
-export function startEvents(): void {
+/** Finds out who the user is, and keeps up to date what that user may see. */
+export async function start(): Promise<void> {
+  try {
+    session.value = await readSession()
+  } catch (error) {
+    lose(error)
+    setTimeout(() => void start(), SILENCE_MS)
+    return
+  }
+  connection.value = 'connecting'
+  refusal.value = ''
+  if (isOperator()) startEvents()
+  else void poll()
+}
+
+function lose(error: unknown): void {
+  connection.value = 'lost'
+  refusal.value = error instanceof Error ? error.message : String(error)
+}
+
+/** Only operators get `stats`. The page of another user asks again, and soon after a change. */
+const POLL_MS = { first: 1_000, longest: 8_000 }
+let pollMs = POLL_MS.first
+let polling: ReturnType<typeof setTimeout> | undefined
+
+async function poll(): Promise<void> {
+  if (!document.hidden || connection.value === 'connecting') {
+    try {
+      await readSession()
+      connection.value = 'live'
+      copiesVersion.value++
+    } catch (error) {
+      lose(error)
+    }
+  }
+  clearTimeout(polling)
+  polling = setTimeout(() => void poll(), pollMs)
+  pollMs = Math.min(2 * pollMs, POLL_MS.longest)
+}
+
+/** Reads again what the page shows, after the user has changed something. */
+export function refresh(): void {
+  changes.value++
+  pollMs = POLL_MS.first
+  if (isOperator()) copiesVersion.value++
+  else void poll()
+}
+
+function startEvents(): void {
   addEventListener('pagehide', () => sessionStorage.setItem(STORED_SAMPLES, JSON.stringify(samples.value)))
   document.addEventListener('visibilitychange', () => {
     clearTimeout(hidden)
@@ -88,8 +139,7 @@ async function follow(): Promise<void> {
     }
   } catch (error) {
     if (signal.aborted) return
-    connection.value = 'lost'
-    refusal.value = error instanceof Error ? error.message : String(error)
+    lose(error)
     // The peer may answer differently after a restart or a new configuration.
     setTimeout(() => void follow(), SILENCE_MS)
   } finally {

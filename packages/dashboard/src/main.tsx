@@ -1,32 +1,50 @@
 /** The frame of the web page. `build.ts` bundles this file, and the peer serves it at `/ui/`. */
 
-import { effect } from '@preact/signals'
-import { emptyOverview, nameOf } from '@quorate/client'
+import { computed, effect } from '@preact/signals'
+import { emptyOverview, nameOf, routes } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Cluster } from './cluster.tsx'
 import { Notices } from './dialog.tsx'
-import { connection, overview, refusal, startEvents, summary } from './live.ts'
+import { DropZone } from './file-input.tsx'
+import { connection, overview, refusal, start, summary } from './live.ts'
 import { Names } from './names.tsx'
 import { Overview } from './overview.tsx'
+import { Owners } from './owners.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
+import { isOperator, may, needsToken } from './session.ts'
+import { SignIn, User } from './sign-in.tsx'
+import { Tokens } from './tokens.tsx'
 import { Trash } from './trash.tsx'
-import { DropZone, Uploads } from './uploads.tsx'
+import { Uploads } from './uploads.tsx'
 import { useRead } from './use-read.ts'
 
-const pages: Readonly<Record<PageRoute['page'], { readonly title: string; readonly Page: ComponentType }>> = {
-  overview: { title: 'Overview', Page: Overview },
-  pins: { title: 'Pins', Page: Pins },
-  names: { title: 'Names', Page: Names },
-  trash: { title: 'Trash', Page: Trash },
-  cluster: { title: 'Cluster', Page: Cluster }
+interface PageEntry {
+  readonly title: string
+  readonly Page: ComponentType
+  readonly isAllowed: () => boolean
 }
 
+const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
+  overview: { title: 'Overview', Page: Overview, isAllowed: isOperator },
+  pins: { title: 'Pins', Page: Pins, isAllowed: () => may(routes.search) },
+  names: { title: 'Names', Page: Names, isAllowed: () => may(routes.names) },
+  trash: { title: 'Trash', Page: Trash, isAllowed: () => may(routes.removedPins) },
+  cluster: { title: 'Cluster', Page: Cluster, isAllowed: isOperator },
+  owners: { title: 'Owners', Page: Owners, isAllowed: () => may(routes.ownerCreate) },
+  tokens: { title: 'Tokens', Page: Tokens, isAllowed: () => may(routes.tokens) }
+}
+
+const allowed = computed(() => (Object.keys(pages) as PageRoute['page'][]).filter((name) => pages[name].isAllowed()))
+/** The first allowed page takes the place of one that the user may not see. */
+const shown = computed(() => allowed.value.find((name) => name === route.value.page) ?? allowed.value[0])
+
 function App() {
-  const { page } = route.value
-  const { Page } = pages[page]
+  const page = shown.value
+  const isKnown = page !== undefined && !(isOperator() && overview.value === emptyOverview)
+  const Page = needsToken ? SignIn : isKnown ? pages[page].Page : Start
   return (
     <>
       <header class="top">
@@ -40,19 +58,16 @@ function App() {
           Quorate
         </a>
         <nav aria-label="Pages">
-          {Object.entries(pages).map(([name, { title }]) => (
-            <a
-              key={name}
-              href={linkTo({ page: name as PageRoute['page'] })}
-              aria-current={name === page ? 'page' : undefined}
-            >
-              {title}
+          {allowed.value.map((name) => (
+            <a key={name} href={linkTo({ page: name })} aria-current={name === page ? 'page' : undefined}>
+              {pages[name].title}
             </a>
           ))}
         </nav>
-        <Connection />
+        {!needsToken && <Connection />}
+        {!needsToken && <User />}
       </header>
-      {overview.value === emptyOverview ? <Start /> : <Page />}
+      <Page />
       <Uploads />
       <Notices />
       <DropZone />
@@ -64,7 +79,7 @@ function App() {
 function Connection() {
   const state = connection.value
   const [name, setName] = useState('')
-  useRead(async () => state === 'live' && setName(nameOf(await client.id())), [state])
+  useRead(async () => state === 'live' && isOperator() && setName(nameOf(await client.id())), [state])
   return (
     <p class={`connection ${state}`} role="status">
       {state === 'live' ? 'Live' : state === 'lost' ? 'No connection' : 'Connecting…'}
@@ -80,12 +95,13 @@ const ASK_AGAIN_MS = 5_000
 function Start() {
   const [reason, setReason] = useState('')
   const isLost = connection.value === 'lost'
-  const ask = () =>
+  const ask = async () =>
+    isOperator() &&
     client.agent().then(
       ({ waitingFor }) => setReason(waitingFor),
       () => isLost && setReason('The peer does not answer.')
     )
-  useRead(ask, [isLost], ASK_AGAIN_MS)
+  useRead(ask, [isLost, isOperator()], ASK_AGAIN_MS)
   return (
     <main>
       {isLost || reason !== '' ? (
@@ -103,8 +119,8 @@ function Start() {
 
 // The state is visible in the tab, too.
 effect(() => {
-  const isGood = summary.value.level === 'good' || summary.value.level === 'busy'
-  document.title = `${connection.value === 'live' && !isGood ? '! ' : ''}${pages[route.value.page].title} – Quorate`
+  const isGood = !isOperator() || summary.value.level === 'good' || summary.value.level === 'busy'
+  document.title = `${connection.value === 'live' && !isGood ? '! ' : ''}${needsToken ? 'Sign in' : pages[shown.value ?? 'overview'].title} – Quorate`
 })
-startEvents()
+if (!needsToken) void start()
 render(<App />, document.body)

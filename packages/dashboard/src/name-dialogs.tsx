@@ -2,14 +2,12 @@
 
 import { type ClusterName, maxKeyFileBytes } from '@quorate/client'
 import { client } from './api.ts'
-import { Dialog, tell } from './dialog.tsx'
+import { Dialog, saveFile, tell, textOf } from './dialog.tsx'
 
 export interface NameDialogProps {
   readonly name: ClusterName
   readonly onClose: () => void
 }
-
-const textOf = (values: FormData, field: string): string => String(values.get(field) ?? '').trim()
 
 const LabelField = () => (
   <label>
@@ -64,17 +62,9 @@ export function PublishName({ name, onClose }: NameDialogProps) {
   )
 }
 
-/** The browser may read the file after the click has returned. */
-const DOWNLOAD_MS = 60_000
-
 export function ExportKey({ name, onClose }: NameDialogProps) {
   const download = async (): Promise<void> => {
-    const key = await client.names.export(name.label)
-    const link = document.createElement('a')
-    link.href = URL.createObjectURL(new Blob([key.slice()], { type: 'application/octet-stream' }))
-    link.download = `${name.label}.key`
-    link.click()
-    setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS)
+    saveFile(`${name.label}.key`, (await client.names.export(name.label)).slice())
   }
   return (
     <Dialog title={`Export the key of ${name.label}?`} action="Download" onSubmit={download} onClose={onClose}>

@@ -1,11 +1,12 @@
-/** The dialog with the versions that `quorate-ctl publish` has kept of a name. It goes back to one of them. */
+/** The dialog with the versions that the cluster keeps of a name. It goes back to one of them. */
 
-import type { NameVersion } from '@quorate/client'
+import { type NameVersion, routes } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, messageOf, tell } from './dialog.tsx'
 import { formatDate, shortCid, shortName } from './format.ts'
 import type { NameDialogProps } from './name-dialogs.tsx'
+import { may } from './session.ts'
 import { useRead } from './use-read.ts'
 
 export function Versions({ name: { label }, onClose }: NameDialogProps) {
@@ -15,7 +16,7 @@ export function Versions({ name: { label }, onClose }: NameDialogProps) {
     client.versions.list(label, { signal }).then(
       (list) => {
         setVersions(list.versions)
-        setNote(list.versions.length === 0 ? 'There are none. "quorate-ctl publish" adds a folder as a version.' : '')
+        setNote(list.versions.length === 0 ? 'There are none. Each folder that you publish becomes a version.' : '')
       },
       (failure) => setNote(messageOf(failure))
     )
@@ -25,7 +26,8 @@ export function Versions({ name: { label }, onClose }: NameDialogProps) {
     await client.versions.rollBack(label, { to })
     tell(`${label} leads to version ${to}`)
   }
-  const choice = versions.some(({ isCurrent }) => !isCurrent) && { action: 'Switch', onSubmit: switchTo }
+  const choice = may(routes.rollBack) &&
+    versions.some(({ isCurrent }) => !isCurrent) && { action: 'Switch', onSubmit: switchTo }
   return (
     <Dialog title={`Versions of ${label}`} {...choice} onClose={onClose}>
       {note !== '' && <p role="status">{note}</p>}
@@ -33,7 +35,7 @@ export function Versions({ name: { label }, onClose }: NameDialogProps) {
         <label key={number} class="choice">
           <input type="radio" name="version" value={number} disabled={isCurrent} required />
           <span>
-            Version {number} {isCurrent && <b>current</b>} <code title={cid}>{shortCid(cid)}</code>
+            Version {number} {isCurrent && <b class="badge">Live</b>} <code title={cid}>{shortCid(cid)}</code>
             <small>
               {formatDate(publishedAtMs)}, by <bdi>{shortName(by)}</bdi>
             </small>

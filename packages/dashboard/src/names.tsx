@@ -1,23 +1,26 @@
 /** The page of the cluster's own IPNS names. */
 
-import type { ClusterName, NameAnnouncement } from '@quorate/client'
+import { type ClusterName, type NameAnnouncement, routes } from '@quorate/client'
 import type { ComponentType } from 'preact'
 import { useState } from 'preact/hooks'
 import { client, nameUrl } from './api.ts'
 import { copyText, reporting } from './dialog.tsx'
+import { FileChooser } from './file-input.tsx'
 import { formatDate } from './format.ts'
+import { changes } from './live.ts'
 import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
 import { Versions } from './name-versions.tsx'
+import { may } from './session.ts'
 import { useRead } from './use-read.ts'
 
 /** A change of a name causes no event. */
 const ASK_AGAIN_MS = 5_000
 
-const actions: readonly (readonly [string, ComponentType<NameDialogProps>])[] = [
-  ['Publish', PublishName],
-  ['Versions', Versions],
-  ['Export', ExportKey],
-  ['Remove', RemoveName]
+const actions: readonly (readonly [string, ComponentType<NameDialogProps>, Parameters<typeof may>[0]])[] = [
+  ['Publish', PublishName, routes.namePublish],
+  ['Versions', Versions, routes.nameVersions],
+  ['Export', ExportKey, routes.nameExport],
+  ['Remove', RemoveName, routes.nameRemove]
 ]
 
 const announcementTexts: Readonly<Record<NameAnnouncement['state'], string>> = {
@@ -35,21 +38,29 @@ export function Names() {
   const [error, setError] = useState('')
   const [open, setOpen] = useState<Open | undefined>(undefined)
   const read = reporting(setError, (signal) => client.names.list({ signal }).then(setNames))
-  useRead(read, [open], ASK_AGAIN_MS)
+  useRead(read, [changes.value], ASK_AGAIN_MS)
+  const mayUpload = may(routes.uploadVersion)
   const onClose = (): void => setOpen(undefined)
   return (
     <main class="names">
       <div class="heading">
         <h1>Names</h1>
         <div class="actions">
-          <button type="button" onClick={() => setOpen('import')}>
-            Import a key
-          </button>
-          <button type="button" class="primary" onClick={() => setOpen('create')}>
-            Create a name
-          </button>
+          {may(routes.nameImport) && (
+            <button type="button" onClick={() => setOpen('import')}>
+              Import a key
+            </button>
+          )}
+          {may(routes.nameCreate) && (
+            <button type="button" class="primary" onClick={() => setOpen('create')}>
+              Create a name
+            </button>
+          )}
         </div>
       </div>
+      {mayUpload && (names?.length ?? 0) > 0 && (
+        <p class="quiet">Drop a folder on a name to publish it as the next version.</p>
+      )}
       {error !== '' ? (
         <div class="empty" role="alert">
           <h2>The names cannot be read</h2>
@@ -65,10 +76,15 @@ export function Names() {
       ) : (
         <ul aria-label="Names">
           {names.map((name) => (
-            <li key={name.id}>
+            <li key={name.id} data-site={mayUpload ? name.label : undefined}>
               <h2>{name.label}</h2>
               <Facts name={name} />
               <div class="actions">
+                {mayUpload && (
+                  <FileChooser label={`Folder for ${name.label}`} isFolder site={name.label}>
+                    Upload a folder
+                  </FileChooser>
+                )}
                 <button
                   type="button"
                   aria-label={`Copy address of ${name.label}`}
@@ -76,16 +92,18 @@ export function Names() {
                 >
                   Copy address
                 </button>
-                {actions.map(([verb, Action]) => (
-                  <button
-                    key={verb}
-                    type="button"
-                    aria-label={`${verb} ${name.label}`}
-                    onClick={() => setOpen({ name, Action })}
-                  >
-                    {verb}
-                  </button>
-                ))}
+                {actions
+                  .filter(([, , route]) => may(route))
+                  .map(([verb, Action]) => (
+                    <button
+                      key={verb}
+                      type="button"
+                      aria-label={`${verb} ${name.label}`}
+                      onClick={() => setOpen({ name, Action })}
+                    >
+                      {verb}
+                    </button>
+                  ))}
               </div>
             </li>
           ))}

@@ -1,24 +1,28 @@
-import type { GlobalPinInfo, Pin } from '@quorate/client'
+import { type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
-import { client, contentUrl } from './api.ts'
-import { copyText, Dialog, reporting, tell, tellError } from './dialog.tsx'
+import { client, contentUrl, linksNeedToken, readContent } from './api.ts'
+import { copyText, Dialog, reporting, saveFile, tell, tellError } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
-import { followCopies } from './live.ts'
+import { followCopies, refresh } from './live.ts'
+import { ChangeCopies, copiesWanted } from './pin-copies.tsx'
 import { copiesOf, failuresOf } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { go, linkTo, route } from './route.ts'
+import { isOperator, may } from './session.ts'
 import { CopyState } from './status.tsx'
 
 export function PinDetails({ cid }: { readonly cid: string }) {
   const { search, filter } = route.value
   const [pin, setPin] = useState<Pin | undefined>(undefined)
   const [status, setStatus] = useState<GlobalPinInfo | undefined>(undefined)
+  const [claims, setClaims] = useState<readonly PinClaim[]>([])
   const [error, setError] = useState('')
-  const [isUnpinning, setUnpinning] = useState(false)
+  const [open, setOpen] = useState<'unpin' | 'copies' | undefined>(undefined)
   const read = reporting(setError, async (signal) => {
     const [found, copies] = await Promise.all([client.allocation(cid, { signal }), client.status(cid, { signal })])
     setPin(found.pin)
     setStatus(copies)
+    if (isOperator()) setClaims((await client.claims(cid, { signal })).claims)
   })
   useEffect(() => followCopies(read), [cid])
 
@@ -31,6 +35,13 @@ export function PinDetails({ cid }: { readonly cid: string }) {
     tell('Unpinned')
     go({ page: 'pins', search, filter })
   }
+  const isProtected = pin?.protected === true
+  const toggleProtection = async (): Promise<void> => {
+    setPin(await (isProtected ? client.unprotect(cid) : client.protect(cid)))
+    tell(isProtected ? 'The pin can be removed again.' : 'The pin is protected against removal.')
+    refresh()
+  }
+  const download = async (): Promise<void> => saveFile(pin?.name || cid, await readContent(cid))
   const copies = copiesOf(status).toSorted((a, b) => a.peername.localeCompare(b.peername, 'en', { numeric: true }))
   const title = pin === undefined || pin.name === '' ? 'No name' : shortName(pin.name)
   return (
@@ -55,20 +66,38 @@ export function PinDetails({ cid }: { readonly cid: string }) {
         </p>
       )}
       <div class="actions">
-        <a class="button primary" href={contentUrl(cid)} target="_blank" rel="noreferrer">
-          Open
-        </a>
+        {linksNeedToken() ? (
+          <button type="button" class="primary" onClick={() => void download().catch(tellError)}>
+            Download
+          </button>
+        ) : (
+          <a class="button primary" href={contentUrl(cid)} target="_blank" rel="noreferrer">
+            Open
+          </a>
+        )}
         <button type="button" onClick={() => void copyText(contentUrl(cid), 'Link')}>
           Copy link
         </button>
-        {failuresOf(status).length > 0 && (
+        {failuresOf(status).length > 0 && may(routes.recover) && (
           <button type="button" onClick={() => void retry().catch(tellError)}>
             Retry
           </button>
         )}
-        <button type="button" class="danger" onClick={() => setUnpinning(true)}>
-          Unpin
-        </button>
+        {pin !== undefined && may(routes.pinMany) && (
+          <button type="button" onClick={() => setOpen('copies')}>
+            Change copies
+          </button>
+        )}
+        {pin !== undefined && may(isProtected ? routes.unprotect : routes.protect) && (
+          <button type="button" onClick={() => void toggleProtection().catch(tellError)}>
+            {isProtected ? 'Unprotect' : 'Protect'}
+          </button>
+        )}
+        {may(routes.unpinIpfs) && (
+          <button type="button" class="danger" disabled={isProtected} onClick={() => setOpen('unpin')}>
+            Unpin
+          </button>
+        )}
       </div>
       <h3>Copies</h3>
       {status === undefined && error === '' && <p class="quiet">Asking the peers…</p>}
@@ -87,14 +116,17 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           </li>
         ))}
       </ul>
-      {pin !== undefined && <Facts pin={pin} />}
-      {isUnpinning && (
+      {pin !== undefined && <Facts pin={pin} claims={claims} />}
+      {open === 'copies' && pin !== undefined && (
+        <ChangeCopies pin={pin} claims={claims} onClose={() => setOpen(undefined)} />
+      )}
+      {open === 'unpin' && (
         <Dialog
           title="Unpin this content?"
           action="Unpin"
           isDangerous
           onSubmit={unpin}
-          onClose={() => setUnpinning(false)}
+          onClose={() => setOpen(undefined)}
         >
           <p>
             The cluster no longer keeps <strong class="name">{title}</strong>. The pin goes to the trash. Unless the
@@ -106,11 +138,14 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   )
 }
 
-function Facts({ pin }: { readonly pin: Pin }) {
-  const { replicationFactorMin: min, replicationFactorMax: max } = pin
+function Facts({ pin, claims }: { readonly pin: Pin; readonly claims: readonly PinClaim[] }) {
+  const owners = new Set(
+    claims.filter(({ holder }) => holder === 'owner' || holder === 'owner-series').map(({ id }) => id)
+  )
   const sizes = useSizes([pin])
   const facts: readonly (readonly [string, string])[] = [
-    ['Copies wanted', max === -1 ? 'on every peer' : min === max ? `${max}` : `${min} to ${max}`],
+    ...(owners.size > 0 ? [['Owners', [...owners].join(', ')] as const] : []),
+    ['Copies wanted', copiesWanted(pin)],
     ['Mode', pin.mode],
     ...(pin.protected === true ? [['Protected', 'yes'] as const] : []),
     ['Added', formatDate(pin.timestampMs)],

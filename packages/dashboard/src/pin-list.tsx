@@ -1,13 +1,15 @@
 /** The list of pins. It loads while the user scrolls, and renders only the visible rows. */
 
-import type { GlobalPinInfo, Pin } from '@quorate/client'
+import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
 import { formatAgo, formatCount, shortCid } from './format.ts'
 import { followCopies, overview } from './live.ts'
+import { LiveMark, useLiveNames } from './live-names.tsx'
 import { copiesOf, failuresOf, readPins, readStatuses, sizeGaps } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { linkTo, route } from './route.ts'
+import { isOperator, may } from './session.ts'
 import { State } from './status.tsx'
 
 /** As in `style.css`. */
@@ -108,7 +110,8 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
       </>
     )
   const { pins } = overview.value
-  const isWhole = search === '' && filter === ''
+  // Only operators know the number of pins.
+  const isWhole = isOperator() && search === '' && filter === ''
   return (
     <>
       <PinTable rows={rows} isComplete={state === 'all'} onScroll={onScroll} onNearEnd={() => void readMore()} />
@@ -162,6 +165,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
 
   const statuses = useStatuses(visible)
   const sizes = useSizes(visible)
+  const liveNames = useLiveNames()
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key]
     const row = (event.target as HTMLElement).closest('[data-row]')
@@ -194,9 +198,12 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
               aria-rowindex={first + at + 2}
             >
               <td class="name">
-                <a href={linkTo({ page: 'pins', cid: row.cid, search, filter })}>
-                  {row.name === '' ? <i>No name</i> : row.name}
-                </a>
+                <div class="marked">
+                  <a href={linkTo({ page: 'pins', cid: row.cid, search, filter })}>
+                    {row.name === '' ? <i>No name</i> : row.name}
+                  </a>
+                  <LiveMark labels={liveNames.get(row.cid)} />
+                </div>
               </td>
               <td>
                 <code title={row.cid}>{shortCid(row.cid)}</code>
@@ -231,11 +238,11 @@ function Empty({ isFiltered }: { readonly isFiltered: boolean }) {
   return (
     <div class={isFiltered ? 'empty' : 'empty target'}>
       <h2>{isFiltered ? 'No pin matches' : 'No pins yet'}</h2>
-      <p>
-        {isFiltered
-          ? 'Change the search or the filter to see others.'
-          : 'Drop files or folders here, or pin a CID. The peers then keep copies.'}
-      </p>
+      {isFiltered ? (
+        <p>Change the search or the filter to see others.</p>
+      ) : (
+        may(routes.add) && <p>Drop files or folders here, or pin a CID. The peers then keep copies.</p>
+      )}
     </div>
   )
 }

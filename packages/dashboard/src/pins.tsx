@@ -1,14 +1,17 @@
 /** The page of the pins: the search, the list, and the open pin beside it. */
 
+import { routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, tell } from './dialog.tsx'
+import { Dialog, tell, textOf } from './dialog.tsx'
+import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
 import { go, linkTo, route } from './route.ts'
-import { AddFiles } from './uploads.tsx'
+import { may } from './session.ts'
+import { Usage } from './usage.tsx'
 
 export function Pins() {
   const { cid, search, filter } = route.value
@@ -19,6 +22,7 @@ export function Pins() {
     <main class={cid === '' ? 'pins' : 'pins open'}>
       <h1 class="hidden">Pins</h1>
       <div class="list">
+        <Usage />
         <div class="toolbar">
           <SearchField search={search} filter={filter} />
           <nav class="filters" aria-label="Filter">
@@ -32,12 +36,17 @@ export function Pins() {
               </a>
             ))}
           </nav>
-          <div class="actions">
-            <AddFiles />
-            <button type="button" onClick={() => setPinning(true)}>
-              Pin a CID
-            </button>
-          </div>
+          {may(routes.add) && (
+            <div class="actions">
+              <FileChooser label="Files">Add files</FileChooser>
+              <FileChooser label="Folder" isFolder>
+                Add folder
+              </FileChooser>
+              <button type="button" onClick={() => setPinning(true)}>
+                Pin a CID
+              </button>
+            </div>
+          )}
         </div>
         <PinList key={`${filter} ${wanted}`} search={wanted} filter={filter} />
       </div>
@@ -68,7 +77,7 @@ function SearchField({ search, filter }: { readonly search: string; readonly fil
 
 function PinDialog({ onClose }: { readonly onClose: () => void }) {
   const pin = async (values: FormData): Promise<void> => {
-    const text = (name: string): string => String(values.get(name) ?? '').trim()
+    const text = (name: string): string => textOf(values, name)
     const copies = Number(text('copies'))
     const { cid } = await client.pin(text('content'), {
       name: text('name'),
@@ -89,7 +98,7 @@ function PinDialog({ onClose }: { readonly onClose: () => void }) {
       </label>
       <label>
         Number of copies <small>empty: as configured</small>
-        <input name="copies" type="number" min="1" max={Math.max(1, overview.value.members.length)} />
+        <input name="copies" type="number" min="1" max={overview.value.members.length || undefined} />
       </label>
     </Dialog>
   )

@@ -2,11 +2,13 @@
 
 import { signal } from '@preact/signals'
 
+const pageNames = ['overview', 'pins', 'names', 'trash', 'cluster', 'owners', 'tokens'] as const
+
 export interface PageRoute {
-  readonly page: 'overview' | 'pins' | 'names' | 'trash' | 'cluster'
+  readonly page: (typeof pageNames)[number]
   /** The open pin. */
   readonly cid: string
-  /** Of the list of pins. */
+  /** Of the list. */
   readonly search: string
   readonly filter: string
 }
@@ -16,7 +18,7 @@ function read(): PageRoute {
   const [page, cid = ''] = path.split('/')
   const parameters = new URLSearchParams(query)
   return {
-    page: page === 'pins' || page === 'names' || page === 'trash' || page === 'cluster' ? page : 'overview',
+    page: pageNames.find((name) => name === page) ?? 'overview',
     cid,
     search: parameters.get('search') ?? '',
     filter: parameters.get('filter') ?? ''

@@ -1,12 +1,14 @@
 /** The page of the removed pins, which brings them back. */
 
-import type { RemovedPin, TrashSelection } from '@quorate/client'
+import { type RemovedPin, routes, type TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, reporting, tell, tellError } from './dialog.tsx'
 import { formatAgo, formatCount, formatDate, shortCid, shortName } from './format.ts'
-import { followCopies } from './live.ts'
+import { followCopies, refresh } from './live.ts'
 import { linkTo, route } from './route.ts'
+import { isOperator, may } from './session.ts'
+import { Usage } from './usage.tsx'
 
 /** Only the newest are shown. All are counted, and can be restored. */
 const MAX_ROWS = 200
@@ -54,20 +56,27 @@ async function restore(selection: Partial<TrashSelection>): Promise<void> {
   tell(sentences.filter((sentence) => sentence !== '').join(' '), collected + unknown + failed > 0)
 }
 
+/** For owners, because content that the trash keeps counts for their quota. */
+async function empty(): Promise<void> {
+  let count = 0
+  for await (const _removed of client.purgePins({ all: true })) count++
+  tell(`${pinsOf(count)} deleted.`)
+}
+
 export function Trash() {
   const period = periods.find(({ name }) => name === route.value.filter) ?? periods[0]!
   const [listing, setListing] = useState<Listing | undefined>(undefined)
   const [error, setError] = useState('')
-  const [restores, setRestores] = useState(0)
   const [asked, setAsked] = useState<Listing | undefined>(undefined)
+  const [isEmptying, setEmptying] = useState(false)
   const read = reporting(setError, (signal) => readTrash(period.ms, signal).then(setListing))
-  useEffect(() => followCopies(read), [period, restores])
-  const bringBack = (selection: Partial<TrashSelection>): Promise<void> =>
-    restore(selection).finally(() => setRestores((count) => count + 1))
+  useEffect(() => followCopies(read), [period])
+  const bringBack = (selection: Partial<TrashSelection>): Promise<void> => restore(selection).finally(refresh)
   return (
     <main class="pins trash">
       <h1 class="hidden">Trash</h1>
       <div class="list">
+        <Usage />
         <div class="toolbar">
           <nav class="filters" aria-label="Filter">
             {periods.map(({ name, label }) => (
@@ -81,9 +90,16 @@ export function Trash() {
             ))}
           </nav>
           <div class="actions">
-            <button type="button" disabled={(listing?.count ?? 0) === 0} onClick={() => setAsked(listing)}>
-              Restore all of these
-            </button>
+            {!isOperator() && may(routes.purgePins) && (
+              <button type="button" class="danger" onClick={() => setEmptying(true)}>
+                Empty the trash
+              </button>
+            )}
+            {may(routes.restorePins) && (
+              <button type="button" disabled={(listing?.count ?? 0) === 0} onClick={() => setAsked(listing)}>
+                Restore all of these
+              </button>
+            )}
           </div>
         </div>
         {error !== '' ? (
@@ -105,6 +121,11 @@ export function Trash() {
           onClose={() => setAsked(undefined)}
         >
           <p>They come back with their options. Expired pins come back without their expiry.</p>
+        </Dialog>
+      )}
+      {isEmptying && (
+        <Dialog title="Empty the trash?" action="Empty" isDangerous onSubmit={empty} onClose={() => setEmptying(false)}>
+          <p>None of the removed pins can be restored afterwards. Their content stops counting for your quota.</p>
         </Dialog>
       )}
     </main>
@@ -149,9 +170,15 @@ function Removed({ listing, onRestore }: { readonly listing: Listing; readonly o
                   {by}
                 </td>
                 <td>
-                  <button type="button" aria-label={`Restore ${shortName(name || cid)}`} onClick={() => onRestore(cid)}>
-                    Restore
-                  </button>
+                  {may(routes.restorePins) && (
+                    <button
+                      type="button"
+                      aria-label={`Restore ${shortName(name || cid)}`}
+                      onClick={() => onRestore(cid)}
+                    >
+                      Restore
+                    </button>
+                  )}
                 </td>
               </tr>
             ))}

@@ -1,19 +1,26 @@
-/** Adds dropped and chosen files, one pin for each file or folder, and shows the progress. */
+/** Sends each file or folder as one pin, or as the next version of a name, and shows the progress. */
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type AddSource, describeShortfall } from '@quorate/client'
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { contentUrl, uploadClient } from './api.ts'
-import { copyText, messageOf, tellError } from './dialog.tsx'
+import { type AddSource, describeShortfall, routes } from '@quorate/client'
+import { client, contentUrl, uploadClient } from './api.ts'
+import { copyText, messageOf, tell } from './dialog.tsx'
 import { shortCid } from './format.ts'
+import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
+import { may } from './session.ts'
 import { Mark } from './status.tsx'
 
 interface Upload {
   readonly id: number
   readonly name: string
   readonly sources: readonly AddSource[]
+  /** The label of the name that is switched to it. */
+  readonly site: string | undefined
+  /** The number of files that are left out. */
+  readonly hidden: number
+  /** Set once the name leads to it. */
+  readonly version?: number | undefined
   readonly bytes: number
   readonly sentBytes: number
   readonly cid: string
@@ -31,119 +38,49 @@ const change = (id: number, values: Partial<Upload>): void => {
   uploads.value = uploads.value.map((upload) => (upload.id === id ? { ...upload, ...values } : upload))
 }
 
+/** Like `quorate-ctl publish`, the page leaves these out of a site, because `.git` and `.env` must not become public. */
+const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
+
 /** Uploads run one after the other. */
-function enqueue(name: string, sources: readonly AddSource[]): void {
-  const id = ++lastId
-  const bytes = sources.reduce((sum, { content }) => sum + (content instanceof Blob ? content.size : 0), 0)
+export function enqueue(name: string, all: readonly AddSource[], site?: string): void {
+  const sources = site === undefined ? all : all.filter((source) => !isHidden(source))
+  const filesOf = (some: readonly AddSource[]) =>
+    some.map(({ content }) => content).filter((file) => file instanceof Blob)
+  const files = filesOf(sources)
+  const hidden = filesOf(all).length - files.length
+  // A build that has failed must not replace the site.
+  if (site !== undefined && files.length === 0) {
+    tell(`${name} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
+    return
+  }
+  const bytes = files.reduce((sum, { size }) => sum + size, 0)
   const controller = new AbortController()
-  uploads.value = [...uploads.value, { id, name, sources, bytes, sentBytes: 0, cid: '', error: '', controller }]
-  queue = queue.then(() => send(id, name, sources, controller.signal))
+  const upload = { id: ++lastId, name, sources, site, hidden, bytes, sentBytes: 0, cid: '', error: '', controller }
+  uploads.value = [...uploads.value, upload]
+  queue = queue.then(() => send(upload))
 }
 
-async function send(id: number, name: string, sources: readonly AddSource[], signal: AbortSignal): Promise<void> {
+async function send({ id, name, sources, site, controller: { signal } }: Upload): Promise<void> {
   if (signal.aborted) return
   try {
-    const client = uploadClient((sentBytes) => change(id, { sentBytes }))
+    const sender = uploadClient((sentBytes) => change(id, { sentBytes }))
     // The answer comes at once at the end, with a status that tells about errors.
+    const options = { cidVersion: 1, streamChannels: false } as const
+    const entries =
+      site === undefined
+        ? sender.add(sources, { ...options, name }, { signal })
+        : sender.versions.upload(site, sources, options, { signal })
     let cid = ''
-    for await (const entry of client.add(sources, { name, cidVersion: 1, streamChannels: false }, { signal })) {
+    for await (const entry of entries) {
       cid = entry.cid ?? cid
       if (entry.shortfall !== undefined) change(id, { warning: describeShortfall(entry.shortfall) })
     }
-    change(id, { cid })
+    const published = site === undefined ? undefined : await client.versions.publish(site, cid, { signal })
+    change(id, { cid, version: published?.versions.find((version) => version.cid === cid)?.number })
   } catch (error) {
     if (!signal.aborted) change(id, { error: messageOf(error) })
   }
-}
-
-/** The files of a folder, with their paths. */
-async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly AddSource[]> {
-  if (entry.isFile) {
-    const content = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))
-    return [{ path, content }]
-  }
-  const reader = (entry as FileSystemDirectoryEntry).createReader()
-  const found: (readonly AddSource[])[] = [[{ path, type: 'directory' }]]
-  for (;;) {
-    // Returns some of the entries at a time.
-    const entries = await new Promise<readonly FileSystemEntry[]>((resolve, reject) =>
-      reader.readEntries(resolve, reject)
-    )
-    if (entries.length === 0) return found.flat()
-    // The browser takes milliseconds for each file, and works on many at the same time.
-    found.push(...(await Promise.all(entries.map((child) => sourcesOf(child, `${path}/${child.name}`)))))
-  }
-}
-
-/** Chosen files, or the files of one chosen folder. */
-export function addFiles(files: Iterable<File>): void {
-  const folders = new Map<string, AddSource[]>()
-  for (const file of files) {
-    const [folder = '', ...rest] = file.webkitRelativePath.split('/')
-    if (rest.length === 0) enqueue(file.name, [{ path: file.name, content: file }])
-    else folders.set(folder, [...(folders.get(folder) ?? []), { path: file.webkitRelativePath, content: file }])
-  }
-  for (const [name, sources] of folders) enqueue(name, sources)
-}
-
-/** Accepts files that are dropped anywhere on the page. */
-export function DropZone() {
-  const [isOver, setOver] = useState(false)
-  useEffect(() => {
-    let leaving: ReturnType<typeof setTimeout> | undefined
-    const onOver = (event: DragEvent): void => {
-      if (event.dataTransfer?.types.includes('Files') !== true) return
-      event.preventDefault()
-      setOver(true)
-      // `dragleave` also fires between the elements of the page, so the end is the absence of `dragover`.
-      clearTimeout(leaving)
-      leaving = setTimeout(() => setOver(false), 200)
-    }
-    const onDrop = (event: DragEvent): void => {
-      // The browser puts a dropped text into the text field.
-      if (event.dataTransfer?.types.includes('Files') !== true) return
-      event.preventDefault()
-      setOver(false)
-      const entries = [...(event.dataTransfer?.items ?? [])]
-        .map((item) => item.webkitGetAsEntry())
-        .filter((entry) => entry !== null)
-      for (const entry of entries) {
-        sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources), tellError)
-      }
-    }
-    // Both must be prevented, otherwise the browser refuses the drop.
-    addEventListener('dragenter', onOver)
-    addEventListener('dragover', onOver)
-    addEventListener('drop', onDrop)
-    return () => {
-      removeEventListener('dragenter', onOver)
-      removeEventListener('dragover', onOver)
-      removeEventListener('drop', onDrop)
-    }
-  }, [])
-  return isOver ? <div class="drop">Drop files or folders to pin them</div> : null
-}
-
-export function AddFiles() {
-  const files = useRef<HTMLInputElement>(null)
-  const folder = useRef<HTMLInputElement>(null)
-  const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {
-    addFiles(currentTarget.files ?? [])
-    currentTarget.value = ''
-  }
-  useEffect(() => folder.current?.setAttribute('webkitdirectory', ''), [])
-  return (
-    <>
-      <input ref={files} type="file" multiple hidden aria-label="Files" onChange={onChange} />
-      <input ref={folder} type="file" hidden aria-label="Folder" onChange={onChange} />
-      <button type="button" class="primary" onClick={() => files.current?.click()}>
-        Add files
-      </button>
-      <button type="button" onClick={() => folder.current?.click()}>
-        Add folder
-      </button>
-    </>
-  )
+  refresh()
 }
 
 export function Uploads() {
@@ -168,7 +105,7 @@ export function Uploads() {
   )
 }
 
-function UploadLine({ id, name, bytes, sentBytes, cid, error, warning, controller }: Upload) {
+function UploadLine({ id, name, site, hidden, version, bytes, sentBytes, cid, error, warning, controller }: Upload) {
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
@@ -188,12 +125,16 @@ function UploadLine({ id, name, bytes, sentBytes, cid, error, warning, controlle
       <li>
         <Mark tone={warning === undefined ? 'good' : 'warning'} />
         <div>
-          <p class="name">
-            <a href={linkTo({ page: 'pins', cid })}>{name}</a>
-          </p>
+          <p class="name">{may(routes.search) ? <a href={linkTo({ page: 'pins', cid })}>{name}</a> : name}</p>
           <p class="quiet">
             <code>{shortCid(cid)}</code>
           </p>
+          {version !== undefined && (
+            <p>
+              Published as version {version} of {site}
+            </p>
+          )}
+          {hidden > 0 && <p class="quiet">Without {hidden === 1 ? '1 hidden file' : `${hidden} hidden files`}</p>}
           {warning !== undefined && <p class="failure">{warning}</p>}
         </div>
         <button type="button" onClick={() => void copyText(contentUrl(cid), 'Link')}>

@@ -1,0 +1,146 @@
+/** The frame of the pages of owners and tokens: a table with a search, which renders a part of its rows at a time. */
+
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+import { reporting } from './dialog.tsx'
+import { formatCount } from './format.ts'
+import { changes } from './live.ts'
+import { route } from './route.ts'
+import { useRead } from './use-read.ts'
+
+const PAGE_ROWS = 50
+/** No event tells of a change, and the list may be long. */
+const ASK_AGAIN_MS = 30_000
+
+export interface Column<T> {
+  readonly title: string
+  readonly cell: (row: T) => ComponentChildren
+  /** With it, the title is a button that sorts the rows. */
+  readonly compare?: (a: T, b: T) => number
+}
+
+interface DirectoryProps<T> {
+  /** In the plural. */
+  readonly title: string
+  /** Shown while there are no rows. */
+  readonly introduction: string
+  /** Shown above the table. */
+  readonly warning?: string
+  readonly list: (signal: AbortSignal) => AsyncIterable<T>
+  readonly keyOf: (row: T) => string
+  /** What the search looks at. */
+  readonly textOf: (row: T) => string
+  readonly columns: readonly Column<T>[]
+  /** The buttons of a row. */
+  readonly actions: (row: T) => ComponentChildren
+  /** The buttons of the page, and its dialogs. */
+  readonly children: ComponentChildren
+}
+
+export function Directory<T>({
+  title,
+  introduction,
+  warning = '',
+  list,
+  keyOf,
+  textOf,
+  columns,
+  actions,
+  children
+}: DirectoryProps<T>) {
+  const [rows, setRows] = useState<readonly T[] | undefined>(undefined)
+  const [error, setError] = useState('')
+  const [view, setView] = useState({ search: route.value.search, order: columns[0], page: 0 })
+  const read = reporting(setError, async (signal) => {
+    const all: T[] = []
+    for await (const row of list(signal)) all.push(row)
+    setRows(all)
+  })
+  useRead(read, [changes.value], ASK_AGAIN_MS)
+  const things = title.toLowerCase()
+  const wanted = view.search.trim().toLowerCase()
+  const found = (rows ?? []).filter((row) => textOf(row).toLowerCase().includes(wanted)).sort(view.order?.compare)
+  const lastPage = Math.max(0, Math.ceil(found.length / PAGE_ROWS) - 1)
+  const page = Math.min(view.page, lastPage)
+  const first = page * PAGE_ROWS
+  const shown = found.slice(first, first + PAGE_ROWS)
+  return (
+    <main class="directory">
+      <div class="heading">
+        <h1>{title}</h1>
+        <input
+          type="search"
+          aria-label={`Search ${things}`}
+          placeholder="Search"
+          value={view.search}
+          onInput={({ currentTarget }) => setView({ ...view, search: currentTarget.value, page: 0 })}
+        />
+        {children}
+      </div>
+      {warning !== '' && <p class="failure">{warning}</p>}
+      {error !== '' ? (
+        <div class="empty" role="alert">
+          <h2>The {things} cannot be read</h2>
+          <p>{error}</p>
+        </div>
+      ) : rows === undefined ? (
+        <p class="empty quiet">Reading the {things}…</p>
+      ) : found.length === 0 ? (
+        <div class="empty">
+          <h2>No {things}</h2>
+          <p>{rows.length === 0 ? introduction : 'Change the search to see others.'}</p>
+        </div>
+      ) : (
+        <>
+          <table aria-label={title}>
+            <thead>
+              <tr>
+                {columns.map((column) => (
+                  <th key={column.title} scope="col" aria-sort={column === view.order ? 'other' : undefined}>
+                    {column.compare === undefined ? (
+                      column.title
+                    ) : (
+                      <button type="button" onClick={() => setView({ ...view, order: column, page: 0 })}>
+                        {column.title}
+                      </button>
+                    )}
+                  </th>
+                ))}
+                <th scope="col">
+                  <span class="hidden">Actions</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {shown.map((row) => (
+                <tr key={keyOf(row)}>
+                  {columns.map((column) => (
+                    <td key={column.title} data-label={column.title}>
+                      {column.cell(row)}
+                    </td>
+                  ))}
+                  <td>
+                    <div class="actions">{actions(row)}</div>
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+          {lastPage > 0 && (
+            <div class="actions pager">
+              <p class="quiet" role="status">
+                {formatCount(first + 1)} to {formatCount(first + shown.length)} of {formatCount(found.length)}
+              </p>
+              <button type="button" disabled={page === 0} onClick={() => setView({ ...view, page: page - 1 })}>
+                Previous
+              </button>
+              <button type="button" disabled={page === lastPage} onClick={() => setView({ ...view, page: page + 1 })}>
+                Next
+              </button>
+            </div>
+          )}
+        </>
+      )}
+    </main>
+  )
+}

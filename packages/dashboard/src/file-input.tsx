@@ -1,0 +1,114 @@
+/** The files and folders that the user drops or chooses. `uploads.tsx` sends them. */
+
+import { type AddSource, routes } from '@quorate/client'
+import type { ComponentChildren } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { tell, tellError } from './dialog.tsx'
+import { may } from './session.ts'
+import { enqueue } from './uploads.tsx'
+
+/** The files of a folder, with their paths. */
+async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly AddSource[]> {
+  if (entry.isFile) {
+    const content = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))
+    return [{ path, content }]
+  }
+  const reader = (entry as FileSystemDirectoryEntry).createReader()
+  const found: (readonly AddSource[])[] = [[{ path, type: 'directory' }]]
+  for (;;) {
+    // Returns some of the entries at a time.
+    const entries = await new Promise<readonly FileSystemEntry[]>((resolve, reject) =>
+      reader.readEntries(resolve, reject)
+    )
+    if (entries.length === 0) return found.flat()
+    // The browser takes milliseconds for each file, and works on many at the same time.
+    found.push(...(await Promise.all(entries.map((child) => sourcesOf(child, `${path}/${child.name}`)))))
+  }
+}
+
+/** The label of the name to which an element belongs, if the user may publish there. */
+const siteAt = (target: EventTarget | null): string | undefined =>
+  target instanceof Element ? target.closest<HTMLElement>('[data-site]')?.dataset.site : undefined
+
+function addDropped(entries: readonly FileSystemEntry[], site: string | undefined): void {
+  if (site !== undefined && (entries.length !== 1 || !entries[0]!.isDirectory))
+    tell(`To publish ${site}, drop one folder that contains the whole site.`, true)
+  else if (site === undefined && !may(routes.add)) tell('You may not add files here.', true)
+  else
+    for (const entry of entries)
+      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, site), tellError)
+}
+
+/** Accepts files that are dropped anywhere on the page. */
+export function DropZone() {
+  const [over, setOver] = useState<{ readonly site: string | undefined } | undefined>(undefined)
+  useEffect(() => {
+    let leaving: ReturnType<typeof setTimeout> | undefined
+    const onOver = (event: DragEvent): void => {
+      if (event.dataTransfer?.types.includes('Files') !== true) return
+      event.preventDefault()
+      setOver({ site: siteAt(event.target) })
+      // `dragleave` also fires between the elements of the page, so the end is the absence of `dragover`.
+      clearTimeout(leaving)
+      leaving = setTimeout(() => setOver(undefined), 200)
+    }
+    const onDrop = (event: DragEvent): void => {
+      // The browser puts a dropped text into the text field.
+      if (event.dataTransfer?.types.includes('Files') !== true) return
+      event.preventDefault()
+      setOver(undefined)
+      const entries = [...event.dataTransfer.items].map((item) => item.webkitGetAsEntry())
+      addDropped(
+        entries.filter((entry) => entry !== null),
+        siteAt(event.target)
+      )
+    }
+    // Both must be prevented, otherwise the browser refuses the drop.
+    addEventListener('dragenter', onOver)
+    addEventListener('dragover', onOver)
+    addEventListener('drop', onDrop)
+    return () => {
+      removeEventListener('dragenter', onOver)
+      removeEventListener('dragover', onOver)
+      removeEventListener('drop', onDrop)
+    }
+  }, [])
+  if (over?.site !== undefined) return <div class="drop">Drop a folder to publish it as {over.site}</div>
+  return over !== undefined && may(routes.add) ? <div class="drop">Drop files or folders to pin them</div> : null
+}
+
+interface ChooserProps {
+  /** Of the hidden field. */
+  readonly label: string
+  readonly isFolder?: boolean
+  /** The name under which the folder is published. */
+  readonly site?: string
+  readonly children: ComponentChildren
+}
+
+/** A button that opens the browser's dialog for some files, or for one folder. */
+export function FileChooser({ label, isFolder = false, site, children }: ChooserProps) {
+  const input = useRef<HTMLInputElement>(null)
+  const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {
+    const sources = [...(currentTarget.files ?? [])].map((file) => ({
+      path: file.webkitRelativePath || file.name,
+      content: file
+    }))
+    for (const [name, some] of Map.groupBy(sources, ({ path }) => path.split('/')[0]!)) enqueue(name, some, site)
+    currentTarget.value = ''
+  }
+  useEffect(() => void input.current?.toggleAttribute('webkitdirectory', isFolder), [])
+  return (
+    <>
+      <input ref={input} type="file" multiple={!isFolder} hidden aria-label={label} onChange={onChange} />
+      <button
+        type="button"
+        class={isFolder ? '' : 'primary'}
+        aria-label={site && `Upload a folder to ${site}`}
+        onClick={() => input.current?.click()}
+      >
+        {children}
+      </button>
+    </>
+  )
+}

@@ -1,0 +1,166 @@
+/** The page on which an admin manages the owners and their limits. */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import type { Owner, OwnerLimits } from '@quorate/client'
+import type { ComponentType } from 'preact'
+import { useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { Dialog, tell, textOf } from './dialog.tsx'
+import { type Column, Directory } from './directory.tsx'
+import { formatCount } from './format.ts'
+import { CreateToken } from './tokens.tsx'
+import { Share } from './usage.tsx'
+import { useRead } from './use-read.ts'
+
+interface OwnerDialogProps {
+  readonly owner: Owner
+  readonly onClose: () => void
+}
+
+const columns: readonly Column<Owner>[] = [
+  { title: 'Name', cell: ({ name }) => name, compare: (a, b) => (a.name < b.name ? -1 : 1) },
+  {
+    title: 'Storage',
+    cell: ({ bytes, quotaBytes }) => <Share used={bytes} limit={quotaBytes} format={formatBytes} />,
+    compare: (a, b) => b.bytes - a.bytes
+  },
+  {
+    title: 'Pins',
+    cell: ({ pins, maxPins }) => <Share used={pins} limit={maxPins} format={formatCount} />,
+    compare: (a, b) => b.pins - a.pins
+  },
+  { title: 'Copies', cell: ({ maxCopies }) => (maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`) }
+]
+
+const actions: readonly (readonly [string, ComponentType<OwnerDialogProps>])[] = [
+  ['New token', ({ owner, onClose }) => <CreateToken owner={owner.name} onClose={onClose} />],
+  ['Limits', ChangeLimits],
+  ['Remove', RemoveOwner]
+]
+
+type Open = 'create' | { readonly owner: Owner; readonly Action: ComponentType<OwnerDialogProps> }
+
+export function Owners() {
+  const [open, setOpen] = useState<Open | undefined>(undefined)
+  const [openApis, setOpenApis] = useState('')
+  useRead(async (signal) => setOpenApis((await client.agent({ signal })).anonymousApis?.join(', ') ?? ''), [])
+  const onClose = (): void => setOpen(undefined)
+  return (
+    <Directory
+      title="Owners"
+      introduction="An owner is a person or a program that sees only its own pins and names, and has limits."
+      warning={
+        openApis &&
+        `This peer answers callers without a token in ${openApis}, so an owner can get past its limits there, or see what others have. Create an admin token, set "anonymous_role": "none" in these sections, and restart the peer.`
+      }
+      list={(signal) => client.owners({ signal })}
+      keyOf={({ name }) => name}
+      textOf={({ name }) => name}
+      columns={columns}
+      actions={(owner) =>
+        actions.map(([verb, Action]) => (
+          <button
+            key={verb}
+            type="button"
+            aria-label={`${verb}: ${owner.name}`}
+            onClick={() => setOpen({ owner, Action })}
+          >
+            {verb}
+          </button>
+        ))
+      }
+    >
+      <button type="button" class="primary" onClick={() => setOpen('create')}>
+        Create an owner
+      </button>
+      {open === 'create' && <CreateOwner onClose={onClose} />}
+      {typeof open === 'object' && <open.Action owner={open.owner} onClose={onClose} />}
+    </Directory>
+  )
+}
+
+const units = Object.entries({ kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 })
+
+function LimitFields({ quotaBytes = 0, maxPins = 0, maxCopies = 0 }: Partial<OwnerLimits>) {
+  const unit = quotaBytes === 0 ? 1e9 : (units.findLast(([, bytes]) => bytes <= quotaBytes)?.[1] ?? 1e3)
+  const [chosen, setChosen] = useState(unit)
+  const field = (label: string, name: string, value: number, step = '1') => (
+    <label>
+      {label}
+      <input name={name} type="number" min="0" step={step} placeholder="no limit" defaultValue={String(value || '')} />
+    </label>
+  )
+  return (
+    <>
+      <div class="fields">
+        {field('Quota', 'quota', quotaBytes / unit, 'any')}
+        <label>
+          Unit
+          <select name="unit" value={chosen} onChange={({ currentTarget }) => setChosen(Number(currentTarget.value))}>
+            {units.map(([name, bytes]) => (
+              <option key={name} value={bytes}>
+                {name}
+              </option>
+            ))}
+          </select>
+        </label>
+      </div>
+      <div class="fields">
+        {field('Most pins', 'pins', maxPins)}
+        {field('Most copies of a pin', 'copies', maxCopies)}
+      </div>
+    </>
+  )
+}
+
+function limitsOf(values: FormData): OwnerLimits {
+  const numberOf = (field: string): number => Number(textOf(values, field))
+  const bytes = numberOf('quota') * numberOf('unit')
+  // A tiny quota must not be rounded to 0, which is no limit.
+  const quotaBytes = bytes > 0 ? Math.max(1, Math.round(bytes)) : 0
+  return { quotaBytes, maxPins: numberOf('pins'), maxCopies: numberOf('copies') }
+}
+
+function CreateOwner({ onClose }: Pick<OwnerDialogProps, 'onClose'>) {
+  const create = async (values: FormData): Promise<void> => {
+    const { name } = await client.ownerCreate(textOf(values, 'name'), limitsOf(values))
+    tell(`${name} created. It needs a token to sign in.`)
+  }
+  return (
+    <Dialog title="Create an owner" action="Create" onSubmit={create} onClose={onClose}>
+      <label>
+        Name
+        <input name="name" required autocomplete="off" autocapitalize="none" spellcheck={false} placeholder="blog" />
+      </label>
+      <LimitFields />
+    </Dialog>
+  )
+}
+
+function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
+  const change = async (values: FormData): Promise<void> => {
+    // Another admin may have changed the other limits meanwhile.
+    const changed = Object.entries(limitsOf(values)).filter(([key, value]) => value !== owner[key as keyof OwnerLimits])
+    if (changed.length === 0) return
+    await client.ownerSet(owner.name, Object.fromEntries(changed))
+    tell(`The limits of ${owner.name} are changed.`)
+  }
+  return (
+    <Dialog title={`Limits of ${owner.name}`} action="Change" onSubmit={change} onClose={onClose}>
+      <LimitFields {...owner} />
+      <p class="quiet">A lower limit deletes nothing.</p>
+    </Dialog>
+  )
+}
+
+function RemoveOwner({ owner: { name }, onClose }: OwnerDialogProps) {
+  const remove = async (): Promise<void> => {
+    await client.ownerRemove(name)
+    tell(`${name} removed`)
+  }
+  return (
+    <Dialog title={`Remove ${name}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>
+      <p>This revokes its tokens and empties its trash. The cluster refuses it while the owner has pins or names.</p>
+    </Dialog>
+  )
+}

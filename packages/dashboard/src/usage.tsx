@@ -1,0 +1,56 @@
+/** What an owner uses of its limits. */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import type { Owner } from '@quorate/client'
+import { useEffect, useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { formatCount } from './format.ts'
+import { followCopies } from './live.ts'
+import { session } from './session.ts'
+import { Mark } from './status.tsx'
+
+interface ShareProps {
+  readonly used: number
+  /** 0: none. */
+  readonly limit: number
+  readonly format: (value: number) => string
+}
+
+export function Share({ used, limit, format }: ShareProps) {
+  if (limit === 0) return <span class="share">{format(used)}</span>
+  const isFull = used >= limit
+  return (
+    <span class={isFull ? 'share warning' : 'share'}>
+      <span class="state">
+        {isFull && <Mark tone="warning" />}
+        {format(used)} of {format(limit)}
+      </span>
+      <span class="bar" aria-hidden="true">
+        {used > 0 && <i class={isFull ? '' : 'good'} style={{ width: `${(100 * used) / limit}%` }} />}
+      </span>
+    </span>
+  )
+}
+
+/** Nothing unless the user is an owner. */
+export function Usage() {
+  const [owner, setOwner] = useState<Owner | undefined>(undefined)
+  const read = (signal: AbortSignal) => client.ownOwner({ signal }).then(setOwner, () => undefined)
+  useEffect(() => (session.value?.owner === undefined ? undefined : followCopies(read)), [])
+  if (owner === undefined) return null
+  return (
+    <section class="usage" aria-label="Usage">
+      <p>
+        <small>Storage</small> <Share used={owner.bytes} limit={owner.quotaBytes} format={formatBytes} />
+      </p>
+      <p>
+        <small>Pins</small> <Share used={owner.pins} limit={owner.maxPins} format={formatCount} />
+      </p>
+      {owner.maxCopies > 0 && (
+        <p>
+          <small>Copies</small> <span class="share">at most {owner.maxCopies}</span>
+        </p>
+      )}
+    </section>
+  )
+}
