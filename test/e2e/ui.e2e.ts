@@ -12,7 +12,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { type ClusterEvent, clusterEventCodec, encodeJson } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
-import { findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
+import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
 
 const chromium = findChromium()
@@ -424,19 +424,6 @@ interface TextRange {
 }
 
 const toLine = (value: object): string => `${JSON.stringify(value)}\n`
-
-/** Drops files and folders of this machine, as from a file manager, or a text. */
-async function drop(
-  page: Page,
-  paths: readonly string[],
-  { x, y, text } = { x: 100, y: 300, text: '' }
-): Promise<void> {
-  const session = await page.context().newCDPSession(page)
-  const items = text === '' ? [] : [{ mimeType: 'text/plain', data: text }]
-  const data = { items, files: [...paths], dragOperationsMask: 1 }
-  for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
-    await session.send('Input.dispatchDragEvent', { type, x, y, data })
-}
 
 async function firstPin(peer: Daemon, name: string, isNeeded?: true): Promise<{ readonly cid: string }>
 async function firstPin(peer: Daemon, name: string, isNeeded: false): Promise<{ readonly cid: string } | undefined>

@@ -80,3 +80,16 @@ export async function problemsOf(page: Page): Promise<readonly string[]> {
     return found
   })
 }
+
+/** Drops files and folders of this machine, as from a file manager, or a text. */
+export async function drop(
+  page: Page,
+  paths: readonly string[],
+  { x, y, text } = { x: 100, y: 300, text: '' }
+): Promise<void> {
+  const session = await page.context().newCDPSession(page)
+  const items = text === '' ? [] : [{ mimeType: 'text/plain', data: text }]
+  const data = { items, files: [...paths], dragOperationsMask: 1 }
+  for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
+    await session.send('Input.dispatchDragEvent', { type, x, y, data })
+}
