@@ -39,9 +39,11 @@ export function dashboardRoutes(app: FastifyInstance, gateway: () => string | un
   const guarded = { config: { role: 'read', rule: forEverySender } }
   // Relative, like every address in the page, so that it works under any path of a proxy.
   app.get('/ui', open, (_request, reply) => reply.code(307).header('Location', 'ui/').send())
-  const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> =>
+  const errorHandler = (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
+    if (!(error instanceof UnauthorizedError)) throw error
     // The browser shows this if the user gives it no password.
-    error instanceof UnauthorizedError ? sendPage(reply.code(401), true) : Promise.reject(error)
+    sendPage(reply.code(401), true).catch((failure: unknown) => void reply.send(failure))
+  }
   for (const path of ['/ui/', '/ui/index.html'])
     app.get(path, { ...guarded, errorHandler }, (_request, reply) => sendPage(reply, false))
   app.get('/ui/sign-in', open, (_request, reply) => sendPage(reply, true))
