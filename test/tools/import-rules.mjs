@@ -9,13 +9,14 @@ const folders = [
   'discovery', // the catalog of services, Consul's API, DNS
   'datacenters', // links to other datacenters, and mirrors
   'http', // the shared listener: authentication, origins, limits
+  'events', // the stream of events
   'api', // the operations that the endpoints offer
+  'owners', // the claims of owners on a server, and the measuring of their content
   'client-role', // clients, and how servers answer them
   'bootstrap', // forms, joins and recovers a cluster
   'backups', // backups on a schedule
   'pins', // requests, allocation, status, placement, uploads
   'names', // resolves IPNS names and DNSLink, and has the cluster's own names
-  'events', // the stream of events
   'monitor', // metrics between peers, alerts, port checks
   'swarm', // keeps the IPFS nodes of the members connected
   'tracker', // makes the IPFS node match the pinset

@@ -4,7 +4,7 @@
  */
 
 import { pause } from '@quorate/base'
-import type { EventHubComponents } from '../events/event-hub.ts'
+import type { FollowPins } from '../ports.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { publishChange } from './follower.ts'
 import type { ServerLink } from './server-link.ts'
@@ -13,7 +13,7 @@ import type { ServerLink } from './server-link.ts'
 const SILENCE_MS = 6_000
 const RETRY_MS = 1_000
 
-export function createFollowPins(link: ServerLink): EventHubComponents['followPins'] {
+export function createFollowPins(link: ServerLink): FollowPins {
   return async (listener, after) => {
     const stopping = new AbortController()
     const { signal } = stopping

@@ -7,7 +7,7 @@
 
 import { Wakeup } from '@quorate/base'
 import { ApiError, type ClusterEvent, type EventsQuery } from '@quorate/client/api'
-import type { ClusterEvents, PinsetListener, SentEvent } from '../ports.ts'
+import type { ClusterEvents, FollowPins, SentEvent } from '../ports.ts'
 import type { LocalPinTracker } from '../tracker/tracker.ts'
 import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
 import { EventLog } from './event-log.ts'
@@ -30,7 +30,7 @@ export interface EventHubComponents extends ClusterWatchComponents {
    *
    * @returns stops the calls
    */
-  readonly followPins: (listener: PinsetListener, after: number | undefined) => Promise<() => void>
+  readonly followPins: FollowPins
 }
 
 /** What runs while there are readers. */

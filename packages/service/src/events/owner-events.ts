@@ -5,7 +5,7 @@
 
 import { Backoff, BoundedMap, each, Wakeup } from '@quorate/base'
 import { ApiError, type CidString, type ClusterEvent, type EventsQuery, type EventType } from '@quorate/client/api'
-import { withHolders } from '../owners/view-status.ts'
+import { withHolders } from '../api/owner/view-status.ts'
 import type { ClusterPeer, Members, OwnedChange, PinsApi, SentEvent } from '../ports.ts'
 import { eventOf, SILENCE_MS, sent } from './sent-event.ts'
 

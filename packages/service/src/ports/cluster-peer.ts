@@ -28,7 +28,7 @@ export interface ClusterPeer {
   readonly health: ClusterHealth
   readonly owners: OwnersApi
   readonly ownerClaims: OwnerClaims
-  /** The same peer as one owner sees it (`owners/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
+  /** The same peer as one owner sees it (`api/owner/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>

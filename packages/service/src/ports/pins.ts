@@ -78,6 +78,8 @@ export type PinsetChange =
 
 /** @param index - of the log entry that made the change; several changes may share one */
 export type PinsetListener = (change: PinsetChange, index: number) => void
+/** Follows the whole pinset, also on a client. @returns stops the calls */
+export type FollowPins = (listener: PinsetListener, after: number | undefined) => Promise<() => void>
 
 export type ReadConsistency = 'default' | 'linearizable' | 'local'
 

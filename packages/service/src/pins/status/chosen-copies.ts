@@ -1,4 +1,4 @@
-/** The statuses of chosen copies. Unlike a list of `cluster-status.ts`, it costs only as much as was asked for. Used by `owners/view-status.ts`. */
+/** The statuses of chosen copies. Unlike a list of `cluster-status.ts`, it costs only as much as was asked for. Used by `api/owner/view-status.ts`. */
 
 import { type AbortOptions, each } from '@quorate/base'
 import type { CidString, PeerIdString, PinInfo, TrackerStatus } from '@quorate/client/api'

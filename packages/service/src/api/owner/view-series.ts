@@ -1,9 +1,9 @@
 /** The versions and follows of one owner. A server takes `<owner>/<name>` and `<owner>/ipns/…` for that owner's, and charges it. */
 
 import { ApiError, type NameVersions, type PinOptions } from '@quorate/client/api'
-import { type CopyCounters, guardFollows, versionOperations } from '../api/versions.ts'
-import type { ClusterPeer, Follows, OwnedContent, VersionsApi } from '../ports.ts'
-import { withOwner, withoutOwner } from '../state/stored-name.ts'
+import type { ClusterPeer, Follows, OwnedContent, VersionsApi } from '../../ports.ts'
+import { withOwner, withoutOwner } from '../../state/stored-name.ts'
+import { type CopyCounters, guardFollows, versionOperations } from '../versions.ts'
 import type { OwnerViewComponents } from './owner-view.ts'
 import { asSeenBy } from './view-names.ts'
 import { shownPin } from './view-status.ts'

@@ -1,11 +1,11 @@
 /** The names as one owner sees them. They are stored with the label `<owner>/<label>`, and a server finds `<owner>/<key>` only among that owner's. */
 
 import { ApiError, BadRequestError } from '@quorate/client/api'
-import type { NameContents } from '../api/name-content.ts'
-import { checkCheapKey } from '../names/own/key-files.ts'
-import { checkPlainLabel } from '../names/own/labels.ts'
-import type { OwnName, OwnNames } from '../ports.ts'
-import { ownerIn, withOwner, withoutOwner } from '../state/stored-name.ts'
+import { checkCheapKey } from '../../names/own/key-files.ts'
+import { checkPlainLabel } from '../../names/own/labels.ts'
+import type { OwnName, OwnNames } from '../../ports.ts'
+import { ownerIn, withOwner, withoutOwner } from '../../state/stored-name.ts'
+import type { NameContents } from '../name-content.ts'
 
 /** Rethrows an error with the labels as the owner has written them. */
 export const asSeenBy =

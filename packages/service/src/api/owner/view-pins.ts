@@ -13,12 +13,12 @@ import {
   type PinSearch,
   type SizedPin
 } from '@quorate/client/api'
-import { pinOperations } from '../api/pins.ts'
-import type { OwnedPin, OwnerRequest, PinCall, PinsApi, SizesApi, TrashApi, TrashEntry } from '../ports.ts'
-import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
-import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
-import { approximateBytes } from '../state/recent-list.ts'
-import { pointsInto } from '../state/series.ts'
+import type { OwnedPin, OwnerRequest, PinCall, PinsApi, SizesApi, TrashApi, TrashEntry } from '../../ports.ts'
+import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
+import { matcherOf, SEARCH_RESULT_BYTES } from '../../state/pin-search.ts'
+import { approximateBytes } from '../../state/recent-list.ts'
+import { pointsInto } from '../../state/series.ts'
+import { pinOperations } from '../pins.ts'
 import type { OwnerViewComponents } from './owner-view.ts'
 import { OwnerStatus, shownPin, withHolders } from './view-status.ts'
 

@@ -15,13 +15,13 @@ import {
   PinNotFoundError,
   type TrackerStatus
 } from '@quorate/client/api'
-import { isEverywhere } from '../pins/requests/pin-request.ts'
-import type { CopyStatuses } from '../pins/status/chosen-copies.ts'
-import type { StatusQuery } from '../pins/status/cluster-status.ts'
-import { globalOf, markedAs, sumCounts, synthesize } from '../pins/status/global-status.ts'
-import { holdersIn } from '../pins/upload/copies.ts'
-import type { Member, Members, OwnedPin } from '../ports.ts'
-import { nextOfSettled } from '../tracker/next-step.ts'
+import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import type { CopyStatuses } from '../../pins/status/chosen-copies.ts'
+import type { StatusQuery } from '../../pins/status/cluster-status.ts'
+import { globalOf, markedAs, sumCounts, synthesize } from '../../pins/status/global-status.ts'
+import { holdersIn } from '../../pins/upload/copies.ts'
+import type { Member, Members, OwnedPin } from '../../ports.ts'
+import { nextOfSettled } from '../../tracker/next-step.ts'
 import type { OwnerViewComponents } from './owner-view.ts'
 
 const PINS_AT_ONCE = 128

@@ -14,12 +14,12 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
-import { isEverywhere } from '../pins/requests/pin-request.ts'
-import { type Copies, worse } from '../pins/upload/copies.ts'
-import type { AddCall, ClusterPeer, ContentApi, OwnedContent, OwnerRequest, UploadKeeper } from '../ports.ts'
-import { MAX_BLOCKS, measureDag } from './measure.ts'
-import { refuseCopies } from './owner-request.ts'
-import { NoRoomError, type Room, type Rooms } from './room.ts'
+import { MAX_BLOCKS, measureDag } from '../../owners/measure.ts'
+import { refuseCopies } from '../../owners/owner-request.ts'
+import { NoRoomError, type Room, type Rooms } from '../../owners/room.ts'
+import { isEverywhere } from '../../pins/requests/pin-request.ts'
+import { type Copies, worse } from '../../pins/upload/copies.ts'
+import type { AddCall, ClusterPeer, ContentApi, OwnedContent, OwnerRequest, UploadKeeper } from '../../ports.ts'
 
 /** How long blocks without a pin are kept and counted. Documented in `docs/reference/owners.md`. */
 const UNPINNED_MS = 3_600_000
