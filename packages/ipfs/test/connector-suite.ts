@@ -79,6 +79,11 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
       release()
     })
 
+    it('says that it lacks a block, if it may not fetch it', async () => {
+      const absent = { name: 'IpfsRequestError', code: 'not-found' }
+      await assert.rejects(connector.getBlock(randomBlock().cid, { isLocal: true }), absent)
+    })
+
     it('refuses a block whose bytes do not hash to its CID', async () => {
       const wrong = { cid: randomBlock().cid, bytes: randomBytes(10) }
       await assert.rejects(connector.putBlocks(streamOf([wrong])), { name: 'IpfsRequestError', code: 'corrupt' })

@@ -377,7 +377,13 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     const parts: Uint8Array[] = []
     const params = options?.isLocal === true ? { offline: 'true' } : {}
     const request = { ...this.#limited(options), args: [cid], params }
-    for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
+    try {
+      for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
+    } catch (error) {
+      if (error instanceof IpfsRequestError && error.message.includes('not found locally'))
+        throw new IpfsRequestError(error.message, 'not-found', { cause: error })
+      throw error
+    }
     return Buffer.concat(parts)
   }
 
