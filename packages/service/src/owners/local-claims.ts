@@ -113,7 +113,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
     if (stated?.length === 0 && replaces === undefined && own !== undefined && own === pinned && !isExpired(own))
       return undefined
-    const pin = requests.prepare(owner, request, own, source && (listedPin(source) ?? source.request?.pin))
+    // As for the operators, a pin takes the options of a version, and outlasts it.
+    const version = stated === undefined || content === undefined ? undefined : listedPin(content)
+    const base = own ?? (version && { ...version, expireAtMs: undefined })
+    const pin = requests.prepare(owner, request, base, source && (listedPin(source) ?? source.request?.pin))
     // Also for a pin that will be pending, so that too few peers are reported at once.
     const allocated = requests.allocated(pin, holders, { placed, isLenient: requests.asksForAll(request.options) })
     const isMeasured = bytes !== undefined || (content?.claims.length ?? 0) > 0
