@@ -102,7 +102,10 @@ const MEASURES: Readonly<Record<string, (client: QuorateClient, daemon: Daemon) 
   async 'a pin by CID'(client, daemon) {
     const cid = await add(daemon.client, true)
     const ms = await timed(() => client.pin(cid))
-    assert.ok((await Array.fromAsync(client.sizes.list({ cids: [cid] })))[0]?.bytes !== undefined, 'the pin is still pending')
+    assert.ok(
+      (await Array.fromAsync(client.sizes.list({ cids: [cid] })))[0]?.bytes !== undefined,
+      'the pin is still pending'
+    )
     await remove(client, cid)
     return ms
   },
