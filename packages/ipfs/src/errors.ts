@@ -4,8 +4,15 @@
  * and by the worker protocol, which identifies them by name.
  */
 
-/** Why a node rejected a request. `unsupported`: an unknown codec, hash or path. `no-space`: the disk or `storage_max` is full. */
-export type IpfsRequestErrorCode = 'bad-request' | 'unsupported' | 'not-found' | 'no-space' | 'corrupt' | 'failed'
+/** Why a node rejected a request. `unsupported`: an unknown codec, hash or path. `no-space`: the disk or `storage_max` is full. `denied`: the operators refuse this content. */
+export type IpfsRequestErrorCode =
+  | 'bad-request'
+  | 'unsupported'
+  | 'not-found'
+  | 'no-space'
+  | 'corrupt'
+  | 'denied'
+  | 'failed'
 
 /** The node rejected the request. */
 export class IpfsRequestError extends Error {

@@ -111,6 +111,18 @@ const table = {
     meaning: 'The content would take an owner past a limit. The message has the usage and the limit.',
     message: 'the quota is used up'
   },
+  'content-denied': {
+    status: 410,
+    retryable: false,
+    meaning: 'The operators have denied or erased this content, or a denylist has it.',
+    message: 'this content is not available here'
+  },
+  'denial-not-found': {
+    status: 404,
+    retryable: false,
+    meaning: 'The CID is not in the list of denied content.',
+    message: 'this content is not denied'
+  },
   'name-not-found': {
     status: 404,
     retryable: false,

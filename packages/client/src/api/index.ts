@@ -21,6 +21,7 @@ export {
 export * from './block-frames.ts'
 export * from './check-codec.ts'
 export * from './claims-codec.ts'
+export * from './denial-codec.ts'
 export * from './durations.ts'
 export * from './error-codes.ts'
 export * from './errors.ts'

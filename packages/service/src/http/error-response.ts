@@ -30,6 +30,7 @@ const codeByReason: Readonly<Record<string, ErrorCode>> = {
   'invalid-content': 'bad-request',
   'unacceptable-content': 'bad-request',
   unsupported: 'bad-request',
+  denied: 'content-denied',
   'not-found': 'content-not-found'
 }
 

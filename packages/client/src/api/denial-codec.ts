@@ -1,0 +1,52 @@
+/** The JSON of denied content, and of finding and erasing it. IPFS Cluster's API does not have these routes. */
+
+import { pinClaimsCodec } from './claims-codec.ts'
+import type { Codec } from './json.ts'
+import * as s from './shape.ts'
+
+const denial = {
+  /** Every CID with the same hash is denied too. */
+  cid: s.cid,
+  /** The path that has led to the CID. Empty if the CID itself was given. */
+  path: s.omitEmpty(s.text),
+  reason: s.text,
+  /** A user, `token <name>` or an address. */
+  by: s.text,
+  deniedAtMs: s.named('denied_at', s.time),
+  /** Members do not store it either. */
+  erased: s.boolean
+}
+/** A block that no peer serves or accepts. */
+export interface Denial extends s.Shape<typeof denial> {}
+export const denialCodec: Codec<Denial> = s.object('denial', denial)
+
+const peerProblem = { peer: s.text, peername: s.text, why: s.text }
+/** A peer that could not be asked, or has not finished. */
+export interface PeerProblem extends s.Shape<typeof peerProblem> {}
+const peerProblems = s.list(s.object<typeof peerProblem>('peer', peerProblem))
+
+const searchReport = {
+  /** Since the last report: the roots that contain the block, each with who needs it. An entry of the trash is a claim here, also if it keeps nothing. */
+  found: s.list(pinClaimsCodec),
+  /** The copies that the peers have searched so far, and how many they have. */
+  searched: s.integer,
+  total: s.integer,
+  /** The peers that have not searched all of their copies. Complete in the last report. */
+  unasked: peerProblems,
+  done: s.boolean
+}
+/** One line of the search for the pins that contain a block. */
+export interface SearchReport extends s.Shape<typeof searchReport> {}
+export const searchReportCodec: Codec<SearchReport> = s.object('search', searchReport)
+
+const erasureReport = {
+  /** Since the last report: the roots whose claims were removed. */
+  removed: s.list(pinClaimsCodec),
+  /** The peers that have confirmed that their disks are without the content. */
+  erasedAt: s.strings(),
+  outstanding: peerProblems,
+  done: s.boolean
+}
+/** One line of the progress of an erasure. */
+export interface ErasureReport extends s.Shape<typeof erasureReport> {}
+export const erasureReportCodec: Codec<ErasureReport> = s.object('erasure', erasureReport)

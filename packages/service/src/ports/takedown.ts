@@ -1,0 +1,37 @@
+/** Content that is denied or erased (decision 0069). A denial is about one block, whatever the version and codec of its CID. */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, Denial, ErasureReport, SearchReport } from '@quorate/client/api'
+
+export type DenialRequest = Pick<Denial, 'cid' | 'path' | 'reason' | 'by'>
+
+/** What every member knows of a denial, also one that only stores. */
+export interface DeniedBlock {
+  readonly cid: CidString
+  /** The log index of the last command that has erased it; 0 if it is only denied. Each peer erases again when it grows. */
+  readonly erasedIndex: number
+}
+
+/** The replicated list. A client asks a server, except for `blocks`. A write resolves once this peer refuses or serves the content. */
+export interface Denials {
+  /** From memory. The same array until the list changes. */
+  blocks(): readonly DeniedBlock[]
+  /** @returns stops the calls */
+  watch(listener: () => void): () => void
+  list(call?: AbortOptions): AsyncIterable<readonly Denial[]>
+  /** Replaces the reason of an existing denial, which stays erased if it is. @throws {ApiError} `not-ready` while a server is too old */
+  add(request: DenialRequest, call?: AbortOptions): Promise<Denial>
+  /** @throws {ApiError} `denial-not-found` */
+  remove(cid: CidString, call?: AbortOptions): Promise<Denial>
+}
+
+export interface TakedownApi {
+  /** Asks every member which of its pins and removed pins contain a block. */
+  search(cid: CidString, call?: AbortOptions): AsyncIterable<SearchReport>
+  /**
+   * Denies the block, removes the claims on all that contains it, and waits for the peers that are up. It can be repeated.
+   *
+   * @throws {ApiError} `pin-protected`, before anything has changed
+   */
+  erase(request: DenialRequest, call?: AbortOptions): AsyncIterable<ErasureReport>
+}
