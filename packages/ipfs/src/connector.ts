@@ -2,6 +2,7 @@
 
 import type { AbortOptions, BackgroundWorker, Startable, WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import type { DenyList } from './deny/deny-list.ts'
 import type { NetworkFeatures } from './network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from './types.ts'
 
@@ -259,6 +260,8 @@ export interface EmbeddedFeatures {
   disks?(options?: AbortOptions): Promise<readonly DiskStatus[]>
   /** Replaces the list of disks. @throws {IpfsRequestError} if it lacks a disk that has content. Nothing is changed then */
   setDisks?(disks: readonly DiskInit[], options?: AbortOptions): Promise<void>
+  /** Replaces the list of denied content. It holds for all later calls, and after a restart of the node. */
+  setDenyList?(list: DenyList): void
   /** Whether a block is on this disk, without reading it. False in every case of doubt. */
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /** A quicker `getBlock` for a block that is intact on this disk. In every other case it resolves to undefined, and `getBlock` has the answer. */

@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export * from '../deny/deny-list.ts'
 export * from './allowance.ts'
 export { mapBlockBuffers, markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'

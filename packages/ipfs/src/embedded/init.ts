@@ -37,6 +37,8 @@ export interface EmbeddedNodeInit {
   readonly storageMaxBytes: number
   /** The folders for new packs. With any, their capacities replace `storageMaxBytes`. @default `packs` in `folder` */
   readonly disks?: readonly DiskInit[]
+  /** Until `setDenyList`, the node takes all content for denied, and announces none. @default false */
+  readonly awaitsDenyList?: boolean
   /** How often all pinned blocks are compared with their checksums. @default never */
   readonly scrubIntervalMs?: number
 }

@@ -30,6 +30,7 @@ import { assertHashKnown, inlineBytes, parseCid, rawCidOf, unpackCid } from '../
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
+import { DenyList } from '../deny/deny-list.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { NodeAddresses } from '../network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
@@ -117,11 +118,13 @@ export class EmbeddedNode {
   #network: Network | undefined
   #announcer: Announcer | undefined
   #isIndexUnusable = false
+  #denyList: DenyList
 
   constructor(init: EmbeddedNodeInit, logger: Logger, owner: NodeOwner) {
     this.#owner = owner
     this.#init = init
     this.#logger = logger
+    this.#denyList = init.awaitsDenyList === true ? DenyList.pending : DenyList.empty
     this.#database = new LevelDatastore(join(init.folder, 'index'), { compression: false })
     this.#blocks = new BlockStore({
       folder: init.folder,
@@ -261,7 +264,13 @@ export class EmbeddedNode {
       },
       { spoolFile: join(this.#init.folder, 'sweep.tmp') }
     )
-    this.#announcer.start()
+    if (!this.#denyList.data.isPending) this.#announcer.start()
+  }
+
+  setDenyList(list: DenyList): void {
+    const { isPending } = this.#denyList.data
+    this.#denyList = list
+    if (isPending) this.#announcer?.start()
   }
 
   /** Undefined if this node does not announce content. */

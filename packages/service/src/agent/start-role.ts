@@ -17,7 +17,7 @@ export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
   readonly disks?: ReloadedDisks
   readonly pool: Pick<Pool, 'setWaitingFor'>
-  readonly endpoints: Pick<Endpoints, 'registry' | 'serveRole'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'serveRole'>
 }
 
 export interface RunningRole extends AsyncDisposable {
@@ -75,6 +75,10 @@ export async function startRole(
   role.connect?.()
   await ipfs.started
   await role.stateComplete?.()
+  // The embedded node serves no stranger until it has its first list.
+  const giveDenyList = (): void => ipfs.connector.embedded?.setDenyList?.(endpoints.denyList.get())
+  giveDenyList()
+  parts.defer(endpoints.denyList.watch(giveDenyList))
   parts.use(await peer.start())
   await role.start(peer)
   const running = parts.move()

@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, Denial, ErasureReport, SearchReport } from '@quorate/client/api'
+import type { DenyList } from '@quorate/ipfs/dag'
 
 export type DenialRequest = Pick<Denial, 'cid' | 'path' | 'reason' | 'by'>
 
@@ -23,6 +24,14 @@ export interface Denials {
   add(request: DenialRequest, call?: AbortOptions): Promise<Denial>
   /** @throws {ApiError} `denial-not-found` */
   remove(cid: CidString, call?: AbortOptions): Promise<Denial>
+}
+
+/** What this peer refuses: the replicated list, and the rules of its denylist files. */
+export interface CurrentDenyList {
+  /** The same object until something changes. */
+  get(): DenyList
+  /** The listener is called at once when `get` has a new list. @returns stops the calls */
+  watch(listener: () => void): () => void
 }
 
 export interface TakedownApi {

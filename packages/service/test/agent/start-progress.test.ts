@@ -8,6 +8,7 @@ import type { PeerInfo } from '@quorate/client/api'
 import { currentParts } from '../../src/agent/listeners/current-parts.ts'
 import { type ServedRole, StartProgress } from '../../src/agent/listeners/start-progress.ts'
 import type { HttpAgent } from '../../src/datacenters/http-datacenters.ts'
+import { CurrentList } from '../../src/takedown/current-list.ts'
 
 function setUp(waitingFor = '') {
   const closing = new AbortController()
@@ -69,7 +70,7 @@ describe('a request during the start', () => {
 describe('a role that ends while the listeners stay open', () => {
   it('ends its requests without promising that nothing was changed, and the next role gets the new ones', async () => {
     const { progress } = setUp()
-    const { peer } = currentParts(progress, { id: 'a', version: '1' })
+    const { peer } = currentParts(progress, { id: 'a', version: '1' }, new CurrentList())
     assert.equal((await peer.peers.info()).peername, 'waiting')
     progress.setRole(role('first'))
     assert.equal((await peer.peers.info()).peername, 'first')

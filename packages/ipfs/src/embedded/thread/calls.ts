@@ -4,6 +4,7 @@
  */
 
 import type { BlockCopies, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
+import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
 import type { EmbeddedNode, NodePinOptions } from '../node.ts'
@@ -74,6 +75,7 @@ export const calls = {
   removeBlocks: ({ node, signal }, cids: readonly CidString[]) => node.removeBlocks(cids, signal),
   listBlocks: ({ node }) => node.listBlocks(),
   setDisks: ({ node }, disks: readonly DiskInit[]) => node.setDisks(disks),
+  setDenyList: async ({ node }, list: DenyListData) => node.setDenyList(new DenyList(list)),
   workers: async ({ node }) => node.workers(),
   connectSwarm: ({ node, signal }, addresses: readonly MultiaddrString[], roles?: SwarmRoles) =>
     node.connectSwarm(addresses, signal, roles)

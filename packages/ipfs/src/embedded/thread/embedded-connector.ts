@@ -108,6 +108,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
     listBlocks: (options) => thread.read('listBlocks', [], options),
     setDisks: (disks, options) => thread.setDisks(disks, options),
+    setDenyList: (list) => thread.setDenyList(list.data),
     workers: (options) => workers(thread, options),
     connectSwarm: (addresses, options) => thread.connectSwarm(addresses, options)
   }

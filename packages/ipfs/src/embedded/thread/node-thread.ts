@@ -10,6 +10,7 @@ import type { AbortOptions, Logger } from '@quorate/base'
 import { Backoff, errorMessage } from '@quorate/base'
 import type { AnnounceStatus, DiskInit, PinOwner, SwarmOptions } from '../../connector.ts'
 import { ipfsDeadline } from '../../deadline.ts'
+import type { DenyListData } from '../../deny/deny-list.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
 import type { MultiaddrString, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
@@ -59,6 +60,7 @@ export class NodeThread {
   readonly #backoff = new Backoff(FIRST_RESTART_PAUSE_MS, LONGEST_RESTART_PAUSE_MS)
   #lastFailure = 'it has not been started'
   #swarm: ArgumentsOf<Calls['connectSwarm']> | undefined
+  #denyList: DenyListData | undefined
 
   /** @param timeoutMs - the default time limit of a call */
   constructor(init: EmbeddedNodeInit, logger: Logger, timeoutMs: number) {
@@ -107,7 +109,8 @@ export class NodeThread {
   async #launch(): Promise<void> {
     const init = this.#init
     const worker = newThread()
-    worker.postMessage({ init, removals: this.#removals } satisfies WorkerData)
+    const awaitsDenyList = init.awaitsDenyList === true || this.#denyList !== undefined
+    worker.postMessage({ init: { ...init, awaitsDenyList }, removals: this.#removals } satisfies WorkerData)
     const running: Running = {
       worker,
       init,
@@ -148,6 +151,7 @@ export class NodeThread {
     running.isReady = true
     if (this.#stopping) running.worker.postMessage({ type: 'stop' })
     this.#running = running
+    if (this.#denyList !== undefined) this.setDenyList(this.#denyList)
     // The list of disks may have changed while the thread was starting.
     if (running.init !== this.#init) {
       this.setDisks(this.#init.disks ?? []).catch((error: unknown) =>
@@ -273,6 +277,12 @@ export class NodeThread {
     // Without the signal, because the next thread must get the list that this one has.
     if (this.#running !== undefined) await this.ask('setDisks', [disks])
     this.#init = { ...this.#init, disks }
+  }
+
+  /** A thread that is starting gets the list before any other call. */
+  setDenyList(list: DenyListData): void {
+    this.#denyList = list
+    this.#running?.caller.tell('setDenyList', [list])
   }
 
   /** A restarted thread gets the same call. */

@@ -5,11 +5,15 @@ import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import { unknownPeer } from '../../consensus/leadership.ts'
 import type { HttpAgent } from '../../datacenters/http-datacenters.ts'
 import { forwardTo } from '../../ports/forward-to.ts'
-import type { ClusterPeer, PeersApi } from '../../ports.ts'
+import type { ClusterPeer, CurrentDenyList, PeersApi } from '../../ports.ts'
 import type { StartProgress } from './start-progress.ts'
 
 /** Without a role, the parts throw `not-ready`, except for what a waiting node can say about itself. */
-export function currentParts(progress: StartProgress, { id, version }: { id: PeerIdString; version: string }) {
+export function currentParts(
+  progress: StartProgress,
+  { id, version }: { id: PeerIdString; version: string },
+  denyList: CurrentDenyList
+) {
   const role = () => progress.requireRole()
   const info = async (options?: AbortOptions): Promise<PeerInfo> =>
     progress.role === undefined && progress.node !== undefined
@@ -40,6 +44,7 @@ export function currentParts(progress: StartProgress, { id, version }: { id: Pee
       })
     }),
     agent: progress.node && forwardTo(agent, { datacenters: forwardTo(() => agent().datacenters) }),
+    denyList,
     events: forwardTo(() => role().events),
     pins: forwardTo(() => role().pins),
     tokens: forwardTo(() => role().tokens),

@@ -15,6 +15,7 @@ import { registerBuiltIn } from '../../discovery/catalog/register-built-in.ts'
 import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { createRestApi } from '../../endpoints/rest/rest-api.ts'
 import { readBudget } from '../../http/read-budget.ts'
+import { CurrentList } from '../../takedown/current-list.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
@@ -29,6 +30,7 @@ export interface EndpointsInit {
 export class Endpoints implements AsyncDisposable {
   /** The services of this node. */
   readonly registry: ServiceRegistry
+  readonly denyList: CurrentList = new CurrentList()
   readonly #init: EndpointsInit
   readonly #closing = new AbortController()
   readonly #progress = new StartProgress(this.#closing.signal)
@@ -91,7 +93,7 @@ export class Endpoints implements AsyncDisposable {
     }
     const findings = { problems: [], warnings: [], variableOf: new Map() }
     const section = parseSection(sections.restapi.shape, json, 'api.restapi', this.#init.config, findings)
-    const parts = currentParts(this.#progress, this.#init)
+    const parts = currentParts(this.#progress, this.#init, this.denyList)
     const api = createRestApi({ ...parts, logger: this.#init.logger('restapi') }, section)
     await api.start()
     return { multiaddr: api.addresses()[0]!, basicAuth: `peer:${password}`, [Symbol.asyncDispose]: () => api.stop() }
@@ -112,7 +114,7 @@ export class Endpoints implements AsyncDisposable {
     this.#isOpen = true
     const { config, id, logger } = this.#init
     const { restapi } = config.api
-    const parts = currentParts(this.#progress, this.#init)
+    const parts = currentParts(this.#progress, this.#init, this.denyList)
     const { agent } = parts
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {

@@ -70,6 +70,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       storageMaxBytes: section.storageMaxBytes,
       disks: section.disks,
       scrubIntervalMs: section.scrubIntervalMs,
+      awaitsDenyList: true,
       limits: section,
       logger
     })

@@ -73,7 +73,7 @@ export interface PeerComponents {
   }
   readonly agent?: Agent | undefined
   /** `registry` has the services of this node. */
-  readonly endpoints: Pick<Endpoints, 'registry'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList'>
   readonly version: string
   readonly logger: (component: string) => Logger
 }

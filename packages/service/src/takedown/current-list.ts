@@ -1,0 +1,36 @@
+/** The one `DenyList` of a peer. It lasts as long as the process, so the endpoints can watch it before the peer has a cluster. */
+
+import { DenyList } from '@quorate/ipfs/dag'
+import type { CurrentDenyList, Denials, DeniedBlock } from '../ports.ts'
+
+export class CurrentList implements CurrentDenyList {
+  readonly #listeners = new Set<() => void>()
+  #blocks: readonly DeniedBlock[] = []
+  #list = DenyList.empty
+
+  get(): DenyList {
+    return this.#list
+  }
+
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** Takes the blocks from the replicated list. The last ones stay denied afterwards. @returns stops it */
+  follow(denials: Pick<Denials, 'blocks' | 'watch'>): () => void {
+    const read = (): void => {
+      const blocks = denials.blocks()
+      if (blocks === this.#blocks) return
+      this.#blocks = blocks
+      this.#update()
+    }
+    read()
+    return denials.watch(read)
+  }
+
+  #update(): void {
+    this.#list = DenyList.of(this.#blocks)
+    for (const listener of this.#listeners) listener()
+  }
+}
