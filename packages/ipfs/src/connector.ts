@@ -138,6 +138,28 @@ export interface BlockRemoval {
   readonly via?: CidString | undefined
 }
 
+export interface WipeOptions extends AbortOptions {
+  /** False if the list may lack blocks. The remains of all deleted blocks are then destroyed. */
+  readonly isComplete: boolean
+}
+
+/** What has become of the listed blocks that the node had. */
+export interface WipeResult {
+  readonly wiped: number
+  /** A pin needs them. */
+  readonly pinned: number
+  /** Only an upload, a read or a running pin has them at the moment, so the caller must wipe again. */
+  readonly busy: number
+  /** The first 1,000 of the pinned and of the busy ones, with the codec `raw`. `via` is a pin that needs the block, and is missing for a busy one. */
+  readonly kept: readonly { readonly cid: CidString; readonly via?: CidString | undefined }[]
+}
+
+/** Looks for one block in many DAGs, and remembers the subtrees that it has seen. It fetches nothing. */
+export interface BlockSearch extends AsyncDisposable {
+  /** Those of the roots that are the block, or lead to it through stored blocks. One call at a time. It has no time limit of its own. */
+  among(roots: readonly PinRoot[], options?: AbortOptions): Promise<readonly CidString[]>
+}
+
 export interface RepoStat {
   readonly repoSizeBytes: number
   readonly storageMaxBytes: number
@@ -282,6 +304,16 @@ export interface EmbeddedFeatures {
    * @throws {IpfsRequestError} whenever `repoGc` would refuse
    */
   removeBlocks?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly BlockRemoval[]>
+  /**
+   * Deletes those of the blocks that a collection would delete, and rewrites each pack with remains of a listed block. When it resolves, that is durable.
+   * It reads all pins, and has no time limit of its own.
+   *
+   * @param blocks - their multihashes, a page at a time. They may be millions
+   * @throws {IpfsRequestError} whenever `repoGc` would refuse, and if a disk is missing or a pack cannot be rewritten. A repetition completes the work
+   */
+  wipe?(blocks: AsyncIterable<readonly Uint8Array[]>, options: WipeOptions): Promise<WipeResult>
+  /** Searches in the thread of the node, without reading leaves. `among` throws while the index is in doubt. */
+  openSearch?(block: CidString): Promise<BlockSearch>
   /** All blocks of this node, each with the codec `raw`. */
   listBlocks?(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
   /** Whether the current run of the node has lost its index. It then lacks pins whose content it finds again. */

@@ -34,6 +34,17 @@ export interface CurrentDenyList {
   watch(listener: () => void): () => void
 }
 
+/** One step of the search of one peer. */
+export interface SearchProgress {
+  /** Since the last step: roots that contain the block. One may come twice, and one that only the IPFS node has pinned may have no claim. */
+  readonly found: readonly CidString[]
+  readonly searched: number
+  readonly total: number
+}
+
+/** Searches the pins of this peer and of its IPFS node, and the entries of all trashes, in the blocks that the node has. Yields at least every second. */
+export type LocalSearch = (cid: CidString, call?: AbortOptions) => AsyncIterable<SearchProgress>
+
 export interface TakedownApi {
   /** Asks every member which of its pins and removed pins contain a block. */
   search(cid: CidString, call?: AbortOptions): AsyncIterable<SearchReport>
