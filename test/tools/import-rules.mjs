@@ -11,6 +11,7 @@ const folders = [
   'http', // the shared listener: authentication, origins, limits
   'events', // the stream of events
   'api', // the operations that the endpoints offer
+  'takedown', // denies, finds and erases content
   'owners', // the claims of owners on a server, and the measuring of their content
   'client-role', // clients, and how servers answer them
   'bootstrap', // forms, joins and recovers a cluster

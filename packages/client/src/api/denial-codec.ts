@@ -1,6 +1,7 @@
 /** The JSON of denied content, and of finding and erasing it. IPFS Cluster's API does not have these routes. */
 
 import { pinClaimsCodec } from './claims-codec.ts'
+import { BadRequestError } from './errors.ts'
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
@@ -19,6 +20,21 @@ const denial = {
 /** A block that no peer serves or accepts. */
 export interface Denial extends s.Shape<typeof denial> {}
 export const denialCodec: Codec<Denial> = s.object('denial', denial)
+
+/** The entries of the list, and the characters of their texts. Every server has the list in memory. */
+export const denialLimits = { count: 20_000, cid: 512, reason: 1000, path: 2000 } as const
+
+/** @throws {BadRequestError} if the reason is empty, or a text is beyond `denialLimits` */
+export function checkDenial(denial: Pick<Denial, 'cid' | 'path' | 'reason'>): void {
+  if (denial.reason.trim() === '')
+    throw new BadRequestError('a denial needs a reason, such as the number of the notice')
+  for (const field of ['cid', 'reason', 'path'] as const) {
+    const { length } = denial[field]
+    if (length > denialLimits[field])
+      throw new BadRequestError(`the ${field} has ${length} characters, and the limit is ${denialLimits[field]}`)
+    if (/\p{Surrogate}/u.test(denial[field])) throw new BadRequestError(`the ${field} is not valid Unicode`)
+  }
+}
 
 const peerProblem = { peer: s.text, peername: s.text, why: s.text }
 /** A peer that could not be asked, or has not finished. */

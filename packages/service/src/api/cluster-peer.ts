@@ -15,6 +15,7 @@ import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
 import type { ClusterPeer, SeriesParts, TrashApi } from '../ports.ts'
 import { type BackupOperationsComponents, backupOperations } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
+import { guardDenials } from './denials.ts'
 import { guardOwners } from './guard-owners.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { NameContents } from './name-content.ts'
@@ -38,6 +39,7 @@ export interface ClusterPeerComponents
   readonly names: ClusterPeer['names']
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
+  readonly denials: ClusterPeer['denials']
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -120,6 +122,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     }),
     backup,
     ...guardOwners(components, refuseFollower),
+    denials: guardDenials(components.denials, refuseFollower),
     ofOwner: (owner) =>
       ownerView(
         { ...forOwners, peer, nameContents, series: components.series, connector, copies, refuseFollower },

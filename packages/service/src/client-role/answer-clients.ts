@@ -31,13 +31,14 @@ import { type AnswerOwnersComponents, answerOwners, type ClientChecks, checkedHa
 import { answerTrash } from './answer-trash.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
 import { answerBackupState } from './remote-backup-state.ts'
+import { type AnswerDenialsComponents, answerDenials } from './remote-denials.ts'
 import { answerNames } from './remote-names.ts'
 import { StoringJoins } from './storing-joins.ts'
 
 /** A server that has not applied an index by then lags behind, and the client asks another one. */
 const CATCH_UP_MS = 3_000
 
-export interface AnswerClientsComponents extends FollowComponents, AnswerOwnersComponents {
+export interface AnswerClientsComponents extends FollowComponents, AnswerOwnersComponents, AnswerDenialsComponents {
   readonly rpc: PeerRpc
   readonly raft: Raft<OpResult>
   readonly consensus: RaftConsensus
@@ -64,6 +65,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerPins(components, checks)
   answerTrash(components, checks.caughtUp)
   answerOwners(components, checks)
+  answerDenials(components, checks)
   answerServers(components)
   answerTokens(components)
   answerNames(components.rpc, whenReady(components.ownNames, components.notReady))

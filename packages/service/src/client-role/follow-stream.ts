@@ -1,5 +1,5 @@
 /**
- * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, the members, tokens and names. `answer-clients.ts` registers
+ * The stream of a server that keeps a client up to date: the changes of the pins that the client holds, the members, tokens, names and denials. `answer-clients.ts` registers
  * it, and `follower.ts` reads it.
  */
 
@@ -19,6 +19,7 @@ import { approximateBytes } from '../state/recent-list.ts'
 import { TokenTable } from '../state/token-table.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC, readRemoteMetric } from '../swarm/remote-metrics.ts'
 import { concerns } from '../tracker/decide.ts'
+import { DenialSender } from './followed-denials.ts'
 import { NameSender } from './followed-names.ts'
 import { TokenSender } from './followed-tokens.ts'
 
@@ -51,7 +52,7 @@ export interface FollowComponents {
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
   readonly tokens: PinsetState['tokens']
-  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames' | 'watchTokens'>
+  readonly storedNames: Pick<PinsetState, 'names' | 'watchNames' | 'watchTokens' | 'denials'>
   readonly monitor: PeerMonitor
 }
 
@@ -106,6 +107,9 @@ async function* follow(
   const hasNames = (): boolean => which === 'own' && nameSender.hasNews(storedNames.names())
   const unwatch = storedNames.watchNames(() => news.wake())
   const unwatchTokens = storedNames.watchTokens(() => news.wake())
+  const denialSender = new DenialSender()
+  const hasDenials = (): boolean => which === 'own' && denialSender.hasNews(storedNames.denials.all)
+  const unwatchDenials = storedNames.denials.watch(() => news.wake())
   let told: RowMembers | undefined
   const tokenSender = new TokenSender(takesTokenChanges)
   try {
@@ -127,17 +131,19 @@ async function* follow(
         changes,
         ...(members === told ? {} : { members: isStoring ? members.map(withoutDatacenters) : members }),
         ...tokenSender.take(tokens()),
-        ...(hasNames() && { names: nameSender.take(storedNames.names()) })
+        ...(hasNames() && { names: nameSender.take(storedNames.names()) }),
+        ...(hasDenials() && { denials: denialSender.take(storedNames.denials.all) })
       }
       told = members
       if (changes.length > 0 && queue.length === 0) await pause(BURST_INTERVAL_MS, signal)
       const hasTokens = tokenSender.hasNews(tokens())
-      if (queue.length === 0 && !hasNames() && !hasTokens) await news.wait(FOLLOW_INTERVAL_MS, signal)
+      if (queue.length === 0 && !hasNames() && !hasTokens && !hasDenials()) await news.wait(FOLLOW_INTERVAL_MS, signal)
     }
   } finally {
     unfollow()
     unwatch()
     unwatchTokens()
+    unwatchDenials()
   }
 }
 

@@ -12,6 +12,7 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { decodePin } from '../state/pin-codec.ts'
 import type { FollowedMember } from './client-members.ts'
+import type { DenialReceiver } from './followed-denials.ts'
 import type { NameReceiver } from './followed-names.ts'
 import type { TokenNews } from './followed-tokens.ts'
 import type { Seen } from './remote-pins.ts'
@@ -34,6 +35,7 @@ export interface FollowerComponents {
   readonly onInviteOnly: () => void
   readonly onTokens: (news: TokenNews) => void
   readonly names: Pick<NameReceiver, 'receive'>
+  readonly denials: Pick<DenialReceiver, 'receive' | 'isKnown'>
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
 }
@@ -57,7 +59,7 @@ export class Follower {
     await this.#tasks.stop()
   }
 
-  /** Resolves when a server has sent the members for the first time. */
+  /** Resolves when a server has sent the members and the denials for the first time. */
   connected(): Promise<void> {
     return this.#first.promise
   }
@@ -107,12 +109,13 @@ export class Follower {
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
         if ((row.tokens ?? row.tokenChanges) !== undefined) onTokens(row)
         if (row.names !== undefined) this.#parts.names.receive(row.names)
+        this.#parts.denials.receive(row.denials)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount
         seen.leader = row.leader
         this.#after = row.index
         seen.followedIndex = row.index
-        this.#first.resolve()
+        if (this.#parts.denials.isKnown()) this.#first.resolve()
       }
     } catch (error) {
       if (errorCode(error) === 'forbidden') await onRefused(server, signal)

@@ -12,11 +12,13 @@ export const FEATURE_LEVELS = {
   revokedTokens: 6,
   names: 7,
   claims: 8,
-  owners: 9
+  owners: 9,
+  denials: 9
 } as const
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
 export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'
+export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest level that this version knows. */
 export const SUPPORTED_LEVEL = 9

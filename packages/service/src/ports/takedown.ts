@@ -15,10 +15,13 @@ export interface DeniedBlock {
 
 /** The replicated list. A client asks a server, except for `blocks`. A write resolves once this peer refuses or serves the content. */
 export interface Denials {
+  /** False from the start of the peer until it has the list of its cluster. It must serve no content meanwhile. `watch` reports the change. */
+  isKnown(): boolean
   /** From memory. The same array until the list changes. */
   blocks(): readonly DeniedBlock[]
   /** @returns stops the calls */
   watch(listener: () => void): () => void
+  /** The oldest first. */
   list(call?: AbortOptions): AsyncIterable<readonly Denial[]>
   /** Replaces the reason of an existing denial, which stays erased if it is. @throws {ApiError} `not-ready` while a server is too old */
   add(request: DenialRequest, call?: AbortOptions): Promise<Denial>

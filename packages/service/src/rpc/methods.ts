@@ -10,6 +10,7 @@ import * as z from 'zod'
 import { proposalSchema } from '../data-folder/group-file.ts'
 import { progressSchema } from '../data-folder/migration-file.ts'
 import { clientMethods } from './client-methods.ts'
+import { denialMethods } from './denial-methods.ts'
 import { type RpcMethod, stream, unary } from './method.ts'
 import { ownerMethods } from './owner-methods.ts'
 import {
@@ -156,6 +157,7 @@ export const rpcMethods = {
   },
   ...clientMethods,
   owners: ownerMethods,
+  denials: denialMethods,
   /** A migration from IPFS Cluster (`move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
   migration: {
     /** Tells a server which peers the caller waits for, and whether its own pins are in the pinset. */

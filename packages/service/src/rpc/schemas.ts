@@ -312,7 +312,15 @@ export const followed = z.object({
   tokenChanges: z
     .object({ isFirst: z.boolean(), added: z.array(tokenRecord), removed: z.array(z.string()), isLast: z.boolean() })
     .optional(),
-  names: followedNames.optional()
+  names: followedNames.optional(),
+  /** The changes of the denied blocks, up to a row with `isLast`. From a row with `isFirst` on, they replace all. Without `erasedIndex`, the denial has ended. */
+  denials: z
+    .object({
+      isFirst: z.boolean(),
+      changes: z.array(z.object({ cid, erasedIndex: count.optional() })),
+      isLast: z.boolean()
+    })
+    .optional()
 })
 
 export const healthMetric = z.object({

@@ -54,7 +54,8 @@ export const OUTCOME = {
   name: 12,
   series: 13,
   owner: 14,
-  owned: 15
+  owned: 15,
+  denial: 16
 } as const
 
 /** @param record - for a successful unpin: the bytes of the removed pin */

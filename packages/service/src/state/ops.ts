@@ -18,6 +18,7 @@ import { encodePeerRecord, type PeerRecord } from './peer-record.ts'
 import { cidToBytes, encodePin } from './pin-codec.ts'
 import { writeRemoval } from './removed-pin.ts'
 import { type SeriesWrite, writeSeriesWrite } from './series.ts'
+import { type DenialErrorCode, type DenialOperation, writeDenialOperation } from './stored-denial.ts'
 import { encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
@@ -97,6 +98,7 @@ export type Operation =
   /** Removes an upload URL, and fails unless it was valid. Only for groups of feature level 9. */
   | { readonly kind: 'upload-spend'; readonly id: string }
   | NameOperation
+  | DenialOperation
   | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
   /** Opens a session. Its ID is the index of this command. Cannot be part of a session. */
@@ -167,6 +169,7 @@ export type OpErrorCode =
   | 'TOKEN_WITHOUT_OWNER'
   | NameErrorCode
   | OwnerErrorCode
+  | DenialErrorCode
   /** The series is no longer as the command expects it. */
   | 'SERIES_CHANGED'
   /** The command cannot be decoded. */
@@ -219,7 +222,10 @@ export const KIND = {
   'owner-set': 28,
   'owner-remove': 29,
   'owner-claim': 30,
-  'owner-settle': 31
+  'owner-settle': 31,
+  'deny-add': 43,
+  'deny-remove': 44,
+  'deny-restore': 45
 } as const
 
 /**
@@ -305,6 +311,10 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'owner-claim':
     case 'owner-settle':
       return writeOwnerOperation(writer.u8(KIND[operation.kind]), operation)
+    case 'deny-add':
+    case 'deny-remove':
+    case 'deny-restore':
+      return writeDenialOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }
 

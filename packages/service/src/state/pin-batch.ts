@@ -11,6 +11,7 @@ import type { PeerIdString } from '@quorate/client/api'
 import type { SessionTable } from '@quorate/raft'
 import type { StoredToken } from '../ports.ts'
 import { encodeTokenRecord } from './access-token.ts'
+import { DenialWrites } from './denial-writes.ts'
 import { decodeResult, encodeResult, OUTCOME, type Performed, refusal, type SessionResult } from './op-results.ts'
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import { nextPeerRecord } from './peer-changes.ts'
@@ -28,6 +29,7 @@ import {
   TOKEN_PREFIX,
   type Totals
 } from './state-store.ts'
+import type { StoredDenials } from './stored-denial.ts'
 import { encodeName, type NameOperation, nextName, ownerIn, type StoredNames, withoutKey } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
 import { addToken, spendUpload, type TokenTable } from './token-table.ts'
@@ -44,6 +46,7 @@ const RESULT_GONE = refusal('RESULT_GONE', 'the command was applied before, and 
 /** Applies commands one after the other in memory, before the result is written. */
 export class PinBatch {
   readonly pins: PinWrites
+  readonly denials: DenialWrites
   digest: number | undefined
   peers: Map<PeerIdString, PeerRecord>
   tokens: TokenTable
@@ -65,7 +68,8 @@ export class PinBatch {
     sessions: SessionTable,
     names: StoredNames = new Map(),
     series: ReadonlyMap<string, Series> = new Map(),
-    owners: ReadonlyMap<string, StoredOwner> = new Map()
+    owners: ReadonlyMap<string, StoredOwner> = new Map(),
+    denials: StoredDenials = new Map()
   ) {
     const access: BatchAccess = {
       get: (key) => this.#values.get(key),
@@ -75,6 +79,7 @@ export class PinBatch {
       changeName: (index, operation) => this.#changeName(index, operation),
       endTokensOf: (owner) => this.#endTokensOf(owner)
     }
+    this.denials = new DenialWrites(access, denials)
     this.pins = new PinWrites(access, pinCount, series, owners)
     this.digest = digest
     this.peers = peers
@@ -160,6 +165,10 @@ export class PinBatch {
       case 'owner-claim':
       case 'owner-settle':
         return this.pins.owners.perform({ index, removal: operation.removal }, operation)
+      case 'deny-add':
+      case 'deny-remove':
+      case 'deny-restore':
+        return this.denials.perform(index, operation)
       case 'peer-record':
       case 'client-join':
       case 'peer-admit':

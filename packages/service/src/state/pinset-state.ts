@@ -20,6 +20,7 @@ import { type Command, SessionTable, type StateMachine, type StateSnapshot, Stor
 import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '../ports.ts'
 import { decodeTokenRecord } from './access-token.ts'
 import type { ClaimedPin } from './claims.ts'
+import { DenialsState } from './denials-state.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { scan, scanPages } from './level-store.ts'
 import type { OpResult } from './ops.ts'
@@ -80,6 +81,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   search(query: PinSearch, options?: AbortOptions): Promise<PinPage>
   view(): Promise<StateView>
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
+  readonly denials: Pick<DenialsState, 'all' | 'watch'>
   claims(cid: CidString): Promise<ClaimedPin | undefined>
   /** The same as `list`, with the claims. */
   listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
@@ -164,6 +166,7 @@ class LevelPinsetState implements PinsetState {
   readonly discarded: boolean
   readonly peerRecords: PeerRecords = { list: () => this.#listPeers(), get: (peer) => this.#peers.get(peer) }
   readonly owners = new OwnersState(() => this.#store)
+  readonly denials = new DenialsState()
   readonly #folder: string
   readonly #onChange: PinsetListener
   #store: StateStore
@@ -221,7 +224,7 @@ class LevelPinsetState implements PinsetState {
     for (const listener of this.#nameListeners) listener()
   }
 
-  /** Loads the peer records, tokens, names, owners and sessions into memory. */
+  /** Loads the peer records, tokens, names, owners, denials and sessions into memory. */
   async load(): Promise<void> {
     const peers = new Map<PeerIdString, PeerRecord>()
     for await (const [, value] of scan(this.#store.store, PEER_PREFIX)) {
@@ -240,6 +243,7 @@ class LevelPinsetState implements PinsetState {
     this.#series = new Map(series.map((one) => [one.id, one]))
     this.#setNames(names)
     await this.owners.load()
+    await this.denials.load(this.#store)
     this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))
   }
 
@@ -407,7 +411,8 @@ class LevelPinsetState implements PinsetState {
       this.#sessions,
       this.#names,
       this.#series,
-      this.owners.all
+      this.owners.all,
+      this.denials.all
     )
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
@@ -417,6 +422,7 @@ class LevelPinsetState implements PinsetState {
     this.#setTokens(batch.tokens)
     this.#series = pins.series
     this.#setNames(batch.names)
+    this.denials.publish(batch.denials.all)
     for (const { change, index } of pins.changes) this.#onChange(change, index)
     this.owners.publish(pins.owners)
     return results

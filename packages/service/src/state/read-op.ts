@@ -21,9 +21,11 @@ import { cidFromBytes, cidToBytes, decodePin } from './pin-codec.ts'
 import { readRemoval } from './removed-pin.ts'
 import { readSeriesWrite, type SeriesWrite } from './series.ts'
 import { readHolder } from './stored-claims.ts'
+import { type DenialOperation, readDenialOperation } from './stored-denial.ts'
 import { decodeName, type NameOperation } from './stored-name.ts'
 
 const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle'] as const
+const DENIAL_KINDS = ['deny-add', 'deny-remove', 'deny-restore'] as const
 
 /** Numbers in a stamp must be below this, because keys of the session table have a fixed number of digits. */
 const STAMP_LIMIT = 2 ** 48
@@ -43,6 +45,7 @@ type DecodedKind =
   | SeriesWrite
   | NameOperation
   | OwnerOperation
+  | DenialOperation
   | DecodedPinChange
   | { readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] }
   | { readonly kind: 'batch'; readonly changes: readonly DecodedPinChange[]; readonly untilMs: number | undefined }
@@ -212,6 +215,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     default: {
       const ofOwner = OWNER_KINDS.find((name) => KIND[name] === kind)
       if (ofOwner !== undefined) return ended(reader, readOwnerOperation(ofOwner, reader))
+      const ofDenial = DENIAL_KINDS.find((name) => KIND[name] === kind)
+      if (ofDenial !== undefined) return ended(reader, readDenialOperation(ofDenial, reader))
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
     }
   }

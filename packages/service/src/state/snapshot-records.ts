@@ -11,6 +11,7 @@ import { decodeEntry } from './removed-pin.ts'
 import { decodeSeries } from './series.ts'
 import { readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
 import {
+  DENIAL_PREFIX,
   NAME_PREFIX,
   OWNED_PREFIX,
   OWNER_PREFIX,
@@ -25,6 +26,7 @@ import {
   TRASH_PREFIX
 } from './state-store.ts'
 import { decodeClaims, hasClaims, recordIn } from './stored-claims.ts'
+import { decodeDenial, hashOfCid } from './stored-denial.ts'
 import { decodeName } from './stored-name.ts'
 import { decodeOwner } from './stored-owner.ts'
 
@@ -51,6 +53,7 @@ export async function* recordsOf(
   for await (const [, value] of scan(store.store, SERIES_PREFIX, { snapshot, signal })) yield { kind: 'series', value }
   for await (const [, value] of scan(store.store, OWNER_PREFIX, { snapshot, signal })) yield { kind: 'owner', value }
   for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
+  for await (const [, value] of scan(store.store, DENIAL_PREFIX, { snapshot, signal })) yield { kind: 'denial', value }
 }
 
 /** Fills an empty database from a snapshot and checks every record. @throws {SnapshotUnreadableError} */
@@ -124,6 +127,9 @@ class Filling {
         if (isPending(content)) this.#write(pendingKey(content.owner, content.cid), new Uint8Array(0))
         break
       }
+      case 'denial':
+        this.#write(DENIAL_PREFIX + hashOfCid(decodeDenial(record.value).cid), record.value)
+        break
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
         break

@@ -118,6 +118,11 @@ it('a node pins what a client asks for, in a process without consensus', async (
         ownPins: pins,
         owners: {} as ClusterPeer['owners'],
         ownerClaims: {} as ClusterPeer['ownerClaims'],
+        denials: {
+          isKnown: () => true,
+          blocks: () => [],
+          watch: () => () => undefined
+        } as unknown as ClusterPeer['denials'],
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,

@@ -166,6 +166,9 @@ function setUp({
       logger: silent,
       trash: {} as ReturnType<typeof createClusterPeer>['trash'],
       owners: {} as ReturnType<typeof createClusterPeer>['owners'],
+      denials: { isKnown: () => true, blocks: () => [], watch: () => () => undefined } as unknown as ReturnType<
+        typeof createClusterPeer
+      >['denials'],
       ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],
       series: {} as Parameters<typeof createClusterPeer>[0]['series'],

@@ -8,11 +8,13 @@ import { SessionClient } from '@quorate/raft'
 import type { ClientBootstrap } from '../../bootstrap/client.ts'
 import { ClientMembers, type FollowedMember } from '../../client-role/client-members.ts'
 import { createFollowPins } from '../../client-role/follow-pins.ts'
+import { DenialReceiver } from '../../client-role/followed-denials.ts'
 import { NameReceiver } from '../../client-role/followed-names.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { remoteTokens } from '../../client-role/followed-tokens.ts'
 import { Follower } from '../../client-role/follower.ts'
 import { remoteBackupState } from '../../client-role/remote-backup-state.ts'
+import { remoteDenials } from '../../client-role/remote-denials.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
 import { remoteOwnerClaims, remoteOwners } from '../../client-role/remote-owners.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
@@ -85,8 +87,10 @@ export async function openClientParts(
   const tokens = remoteTokens(link)
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
   const names = new NameReceiver()
+  const denials = new DenialReceiver()
   const follower = new Follower({
     names,
+    denials,
     rpc,
     link,
     seen,
@@ -110,6 +114,7 @@ export async function openClientParts(
       trash: remoteTrash({ link, seen }),
       owners: remoteOwners({ rpc, link, seen, pins }),
       ownerClaims: remoteOwnerClaims({ rpc, link, seen, pins }),
+      denials: remoteDenials({ rpc, link, seen, pins }, denials),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),

@@ -36,6 +36,7 @@ export function currentParts(
       content: forwardTo(() => role().peer.content),
       owners: forwardTo(() => role().peer.owners),
       ownerClaims: forwardTo(() => role().peer.ownerClaims),
+      denials: forwardTo(() => role().peer.denials),
       backup: forwardTo(() => role().peer.backup),
       peers: forwardTo<PeersApi>(() => role().peer.peers, {
         info,

@@ -172,6 +172,7 @@ function sourcesOf(server: ReplicatedState, monitor: MetricStore, alerts: Alerts
     ownPins: server.ownPins,
     backupState: server.backupState,
     names: server.ownNames,
+    denials: server.denials,
     holdsPins: true,
     pinset: server.pinset,
     monitor,

@@ -48,6 +48,7 @@ export class Readiness {
   #done = false
   /** Stays set when a leader appears, so that reads do not fail while the peer catches up. */
   #answersStale = false
+  readonly #answers = Promise.withResolvers<void>()
 
   constructor(components: ReadinessComponents, init: ReadinessInit) {
     this.#parts = components
@@ -62,6 +63,11 @@ export class Readiness {
   /** Why the peer answers no requests about pins; undefined if it does. Until it is ready, the answers may be stale, and writes need a leader. */
   refusal(): string | undefined {
     return this.#answersStale && !this.#parts.isOlderCopy() ? undefined : this.reason()
+  }
+
+  /** Resolves when `refusal` ends for the first time. */
+  answers(): Promise<void> {
+    return this.#answers.promise
   }
 
   /** What keeps the peers from electing a leader, and what to do. Empty if this peer knows nothing of it. */
@@ -85,6 +91,7 @@ export class Readiness {
         await raft.readBarrier({ signal })
         if (await this.#becomesVoter(signal)) {
           this.#done = true
+          this.#answers.resolve()
           return
         }
       } catch {
@@ -94,6 +101,7 @@ export class Readiness {
       const { leader, config } = raft.status()
       if (now - startedMs >= STALE_AFTER_MS && leader === undefined && config.voters.includes(this.#init.name))
         this.#answersStale = this.#init.hasState === true
+      if (this.refusal() === undefined) this.#answers.resolve()
       if (this.#init.timeoutMs !== undefined && now - startedMs > this.#init.timeoutMs) {
         throw new StartError(
           `no leader within ${Math.round(this.#init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout): ${this.#waitingFor()} ` +

@@ -37,6 +37,7 @@ import { rpcMethods } from '../../rpc/methods.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
+import { LocalDenials } from '../../takedown/local-denials.ts'
 import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
@@ -77,10 +78,11 @@ export interface ReplicatedState extends AsyncDisposable {
   /** The pinset together with the trash. */
   readonly stored: Pick<
     PinsetState,
-    'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series' | 'owners'
+    'withEntry' | 'trashPages' | 'get' | 'claims' | 'listClaims' | 'names' | 'series' | 'owners' | 'denials'
   >
   readonly shards: ShardClaims
   readonly ownerRequests: OwnerRequests
+  readonly denials: LocalDenials
   readonly tokens: AccessTokens
   readonly ownNames: LocalNames
   /** Not started yet. */
@@ -149,6 +151,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     { raft, connected: () => network.answering(), isOlderCopy: () => node.isOlderCopy(), logger: logger('cluster') },
     { name: nameIn(group, id), timeoutMs: init.readyTimeoutMs, hasState }
   )
+  const denials = new LocalDenials({ raft, consensus, state, pins, answers: readiness.answers() })
   const running = parts.move()
   return {
     members,
@@ -158,6 +161,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     stored: state,
     shards,
     ownerRequests,
+    denials,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     backupState,
     ownNames,
@@ -188,6 +192,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           servers,
           pins,
           backupState,
+          denials,
           records: state.peerRecords,
           pinRecords: (options) => state.records(options),
           tokens: () => state.tokens(),

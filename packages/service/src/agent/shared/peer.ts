@@ -94,6 +94,7 @@ export interface PeerSources {
   readonly names: ClusterPeer['names']
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
+  readonly denials: ClusterPeer['denials']
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState

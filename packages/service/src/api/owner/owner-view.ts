@@ -56,6 +56,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     peers: only(owner),
     backup: only(owner),
     health: only(owner),
+    denials: only(owner),
     owners: only(owner),
     ownerClaims: only(owner)
   })

@@ -130,6 +130,11 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       set: async () => owner,
       remove: async () => undefined
     } as ClusterPeer['owners'],
+    denials: {
+      isKnown: () => true,
+      blocks: () => [],
+      watch: () => () => undefined
+    } as unknown as ClusterPeer['denials'],
     ownerClaims: {} as ClusterPeer['ownerClaims'],
     ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],
@@ -247,6 +252,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     follows,
     sizes,
     owners: flat.owners,
+    denials: flat.denials,
     ownerClaims: flat.ownerClaims,
     ofOwner: flat.ofOwner,
     pins: flat,

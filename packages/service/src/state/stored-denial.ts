@@ -1,0 +1,99 @@
+/** A denial in the state, and the commands that change the list (decision 0069). `denial-writes.ts` applies them. Only for groups of feature level 9. */
+
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import { type CidString, type Denial, denialLimits } from '@quorate/client/api'
+import type { DenialRequest, DeniedBlock } from '../ports.ts'
+import { cidFromBytes, cidToBytes } from './pin-codec.ts'
+import { MAX_BY_LENGTH } from './removed-pin.ts'
+
+const RECORD_VERSION = 1
+
+export type NewDenial = Omit<Denial, 'erased'>
+export type StoredDenial = NewDenial & DeniedBlock
+/** By `hashOfCid`. */
+export type StoredDenials = ReadonlyMap<string, StoredDenial>
+
+export type DenialOperation =
+  /** An existing denial keeps its CID, its time and its `erasedIndex`. */
+  | { readonly kind: 'deny-add'; readonly denial: NewDenial }
+  | { readonly kind: 'deny-remove'; readonly cid: CidString }
+  /** Those of a backup. Existing denials stay as they are, except that they may become erased. */
+  | { readonly kind: 'deny-restore'; readonly denials: readonly Denial[] }
+
+export type DenialErrorCode = 'DENIAL_NOT_FOUND' | 'TOO_MANY_DENIALS'
+
+/** The multihash in hex, which all spellings of a CID share. @throws {TypeError} if it is not a CID */
+export function hashOfCid(cid: CidString): string {
+  const bytes = cidToBytes(cid)
+  let start = 0
+  // Version 0 is only a multihash. In version 1 it follows the varint of the codec.
+  if (bytes[0] === 1) for (start = 2; bytes[start - 1]! >= 0x80; ) start++
+  return Buffer.from(bytes.subarray(start)).toString('hex')
+}
+
+export const shownDenial = ({ erasedIndex, ...denial }: StoredDenial): Denial => ({
+  ...denial,
+  erased: erasedIndex > 0
+})
+
+/** The caller has checked the reason and the path. */
+export const newDenial = ({ cid, path, reason, by }: DenialRequest, deniedAtMs: number): NewDenial => ({
+  cid,
+  path,
+  reason,
+  by: by.slice(0, MAX_BY_LENGTH).toWellFormed(),
+  deniedAtMs
+})
+
+export const writeDenial = (writer: ByteWriter, { cid, path, reason, by, deniedAtMs }: NewDenial): ByteWriter =>
+  writer.bytes(cidToBytes(cid)).string(path).string(reason).string(by).varint(deniedAtMs)
+
+/** @throws {MalformedError} */
+export function readDenial(reader: ByteReader): NewDenial {
+  const cid = cidFromBytes(reader.bytes())
+  const text = (what: string, limit: number): string => {
+    const read = reader.string()
+    if (read.length > limit) throw new MalformedError(`${what} of a denial has ${read.length} characters`)
+    return read
+  }
+  if (cid.length > denialLimits.cid) throw new MalformedError(`the CID of a denial has ${cid.length} characters`)
+  const denial = {
+    cid,
+    path: text('the path', denialLimits.path),
+    reason: text('the reason', denialLimits.reason),
+    by: text('the author', MAX_BY_LENGTH),
+    deniedAtMs: reader.varint()
+  }
+  if (Number.isNaN(new Date(denial.deniedAtMs).getTime())) throw new MalformedError('a denial has an invalid time')
+  return denial
+}
+
+export const encodeDenial = (denial: StoredDenial): Uint8Array =>
+  writeDenial(new ByteWriter().u8(RECORD_VERSION), denial).varint(denial.erasedIndex).finish()
+
+/** @throws {MalformedError} if the bytes are not exactly one record */
+export function decodeDenial(bytes: Uint8Array): StoredDenial {
+  const reader = new ByteReader(bytes)
+  const version = reader.u8()
+  if (version !== RECORD_VERSION) throw new MalformedError(`the record of a denial has the unknown version ${version}`)
+  const denial = { ...readDenial(reader), erasedIndex: reader.varint() }
+  reader.end()
+  return denial
+}
+
+/** The bytes after the kind (`ops.ts`). */
+export function writeDenialOperation(writer: ByteWriter, operation: DenialOperation): ByteWriter {
+  if (operation.kind === 'deny-add') return writeDenial(writer, operation.denial)
+  if (operation.kind === 'deny-remove') return writer.bytes(cidToBytes(operation.cid))
+  writer.varint(operation.denials.length)
+  for (const denial of operation.denials) writeDenial(writer, denial).u8(Number(denial.erased))
+  return writer
+}
+
+/** @throws {MalformedError} */
+export function readDenialOperation(kind: DenialOperation['kind'], reader: ByteReader): DenialOperation {
+  if (kind === 'deny-add') return { kind, denial: readDenial(reader) }
+  if (kind === 'deny-remove') return { kind, cid: cidFromBytes(reader.bytes()) }
+  const read = (): Denial => ({ ...readDenial(reader), erased: reader.u8() === 1 })
+  return { kind, denials: Array.from({ length: reader.count(6) }, read) }
+}
