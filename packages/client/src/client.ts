@@ -15,6 +15,7 @@ import { routes } from './api/routes.ts'
 import { accessTokenId } from './api/token-text.ts'
 import { BackupCalls } from './backup-calls.ts'
 import { createToken } from './create-token.ts'
+import { DenialCalls } from './denial-calls.ts'
 import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
@@ -72,10 +73,13 @@ export class QuorateClient {
   readonly sizes: SizeCalls
   /** Pins that follow a name. */
   readonly follows: FollowCalls
+  /** The list of denied content. */
+  readonly denials: DenialCalls
   readonly #send: Requester
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
+    this.denials = new DenialCalls(this.#send)
     this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)
     this.follows = new FollowCalls(this.#send)

@@ -14,6 +14,7 @@ export {
   type StatusAllOptions
 } from './client.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
+export type { DenialCalls } from './denial-calls.ts'
 export { ClientConfigError } from './endpoint.ts'
 export type { AddContent, AddSource } from './multipart.ts'
 export type { NameCalls } from './name-calls.ts'

@@ -87,6 +87,7 @@ const table: readonly (Subject | CommandEntry)[] = [
     describe: 'Other people who use the cluster, within limits.',
     file: () => import('./commands/owner.ts')
   },
+  { group: 'deny', describe: 'Content that no peer serves or accepts.', file: () => import('./commands/deny.ts') },
   {
     group: 'health',
     describe: 'Alerts, metrics and connections of the cluster.',

@@ -2,6 +2,7 @@
 
 import { pinClaimsCodec } from './claims-codec.ts'
 import { BadRequestError } from './errors.ts'
+import { formatContentPath, parseContentPath } from './identifiers.ts'
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
@@ -21,8 +22,16 @@ const denial = {
 export interface Denial extends s.Shape<typeof denial> {}
 export const denialCodec: Codec<Denial> = s.object('denial', denial)
 
+/** It has either `cid` or `path`. */
+export const denialRequestCodec: Codec<{ readonly cid?: string; readonly path?: string; readonly reason: string }> =
+  s.object('denial', {
+    cid: s.optional(s.cid),
+    path: s.optional(s.parsed((text) => formatContentPath(parseContentPath(text)))),
+    reason: s.text
+  })
+
 /** The entries of the list, and the characters of their texts. Every server has the list in memory. */
-export const denialLimits = { count: 20_000, cid: 512, reason: 1000, path: 2000 } as const
+export const denialLimits = { count: 20_000, cid: 512, reason: 1000, path: 4096 } as const
 
 /** @throws {BadRequestError} if the reason is empty, or a text is beyond `denialLimits` */
 export function checkDenial(denial: Pick<Denial, 'cid' | 'path' | 'reason'>): void {

@@ -7,6 +7,7 @@
 import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backups.ts'
 import { contentRoutes } from './routes/content.ts'
+import { denialRoutes } from './routes/denials.ts'
 import { healthRoutes } from './routes/health.ts'
 import { nameRoutes } from './routes/names.ts'
 import { nodeRoutes } from './routes/node.ts'
@@ -24,6 +25,7 @@ export const routes = {
   ...healthRoutes,
   ...tokenRoutes,
   ...ownerRoutes,
+  ...denialRoutes,
   ...nameRoutes,
   ...backupRoutes,
   ...contentRoutes

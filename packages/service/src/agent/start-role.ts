@@ -42,7 +42,7 @@ export async function startRole(
   const ipfs = { ...ipfsNode, names, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts)
   ownRecord = role.ownRecord
-  const { pins, members, monitor, leader, holdsPins } = role.sources
+  const { pins, members, monitor, leader, holdsPins, denials } = role.sources
   const peer = createPeer(node, ipfs, role.sources)
   parts.use(
     await serveMetrics(node, {
@@ -58,6 +58,7 @@ export async function startRole(
     })
   )
   node.pool.setWaitingFor('')
+  parts.defer(endpoints.denyList.follow(denials))
   parts.use(
     endpoints.serveRole({
       ...role.api,
@@ -76,9 +77,12 @@ export async function startRole(
   await ipfs.started
   await role.stateComplete?.()
   // The embedded node serves no stranger until it has its first list.
-  const giveDenyList = (): void => ipfs.connector.embedded?.setDenyList?.(endpoints.denyList.get())
+  const giveDenyList = (): void => {
+    if (denials.isKnown()) ipfs.connector.embedded?.setDenyList?.(endpoints.denyList.get())
+  }
   giveDenyList()
   parts.defer(endpoints.denyList.watch(giveDenyList))
+  if (!denials.isKnown()) parts.defer(denials.watch(giveDenyList))
   parts.use(await peer.start())
   await role.start(peer)
   const running = parts.move()

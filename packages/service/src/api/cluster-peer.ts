@@ -12,10 +12,10 @@ import { chosenCopies } from '../pins/status/chosen-copies.ts'
 import { ClusterStatus, type ClusterStatusComponents, type ClusterStatusInit } from '../pins/status/cluster-status.ts'
 import type { Copies } from '../pins/upload/copies.ts'
 import { ShardedUploads } from '../pins/upload/sharded-uploads.ts'
-import type { ClusterPeer, SeriesParts, TrashApi } from '../ports.ts'
+import type { ClusterPeer, Denials, SeriesParts, TrashApi } from '../ports.ts'
 import { type BackupOperationsComponents, backupOperations } from './backup/operations.ts'
 import { ContentOperations, type ContentOperationsInit } from './content.ts'
-import { guardDenials } from './denials.ts'
+import { denialOperations } from './denials.ts'
 import { guardOwners } from './guard-owners.ts'
 import { Holders, type HoldersInit } from './holders.ts'
 import { NameContents } from './name-content.ts'
@@ -39,7 +39,7 @@ export interface ClusterPeerComponents
   readonly names: ClusterPeer['names']
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
-  readonly denials: ClusterPeer['denials']
+  readonly denials: Denials
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -122,7 +122,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     }),
     backup,
     ...guardOwners(components, refuseFollower),
-    denials: guardDenials(components.denials, refuseFollower),
+    denials: denialOperations({ denials: components.denials, connector, refuseFollower }),
     ofOwner: (owner) =>
       ownerView(
         { ...forOwners, peer, nameContents, series: components.series, connector, copies, refuseFollower },

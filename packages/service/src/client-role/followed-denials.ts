@@ -36,11 +36,12 @@ export class DenialSender {
   }
 }
 
-/** The client's side. It is only in memory, and changes when all rows of a change have arrived. */
+/** The client's side. It changes when all rows of a change have arrived. */
 export class DenialReceiver {
   #byHash: ReadonlyMap<string, DeniedBlock> | undefined
   #blocks: readonly DeniedBlock[] = []
   #arriving: Map<string, DeniedBlock> | undefined
+  #isReceived = false
   readonly #listeners = new Set<() => void>()
 
   isKnown(): boolean {
@@ -60,18 +61,24 @@ export class DenialReceiver {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** @param news - of each row. A server of an older release sends none, and its cluster has no denials */
-  receive(news: DenialNews | undefined): void {
-    if (news === undefined) {
-      if (!this.isKnown()) this.#publish(new Map())
-      return
-    }
+  /** Whether a server has sent the whole list. */
+  isReceived(): boolean {
+    return this.#isReceived
+  }
+
+  /** Takes the list of the last run, unless a server was faster. None counts as erased, because the denial may have ended since. */
+  assume(cids: readonly CidString[]): void {
+    if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
+  }
+
+  receive(news: DenialNews): void {
     const next = news.isFirst ? new Map<string, DeniedBlock>() : (this.#arriving ?? new Map(this.#byHash))
     for (const { cid, erasedIndex } of news.changes) {
       if (erasedIndex === undefined) next.delete(hashOfCid(cid))
       else next.set(hashOfCid(cid), { cid, erasedIndex })
     }
     this.#arriving = news.isLast ? undefined : next
+    this.#isReceived ||= news.isLast
     if (news.isLast) this.#publish(next)
   }
 

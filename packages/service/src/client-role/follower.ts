@@ -35,7 +35,7 @@ export interface FollowerComponents {
   readonly onInviteOnly: () => void
   readonly onTokens: (news: TokenNews) => void
   readonly names: Pick<NameReceiver, 'receive'>
-  readonly denials: Pick<DenialReceiver, 'receive' | 'isKnown'>
+  readonly denials: Pick<DenialReceiver, 'receive' | 'isReceived'>
   /** A server does not count this peer as a client. It may have been removed, or the server does not know it yet. */
   readonly onRefused: (server: PeerIdString, signal: AbortSignal) => Promise<void>
 }
@@ -101,6 +101,9 @@ export class Follower {
         timeoutMs: SILENCE_MS
       })) {
         if (isFirst) logger.info({ server }, 'connected to a server')
+        // A server of an older release sends no list, and its cluster has none.
+        const denials = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
+        if (denials !== undefined) this.#parts.denials.receive(denials)
         isFirst = false
         onAnswer()
         // First, so that the tracker reads a state in which the changes are made.
@@ -109,13 +112,12 @@ export class Follower {
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
         if ((row.tokens ?? row.tokenChanges) !== undefined) onTokens(row)
         if (row.names !== undefined) this.#parts.names.receive(row.names)
-        this.#parts.denials.receive(row.denials)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount
         seen.leader = row.leader
         this.#after = row.index
         seen.followedIndex = row.index
-        if (this.#parts.denials.isKnown()) this.#first.resolve()
+        if (this.#parts.denials.isReceived()) this.#first.resolve()
       }
     } catch (error) {
       if (errorCode(error) === 'forbidden') await onRefused(server, signal)

@@ -1,6 +1,6 @@
 /**
- * `client.json` is all that a client remembers of its cluster: the ID of the cluster, and where its servers are. A client that restarts finds them here.
- * If the file is lost, the client joins again with `--bootstrap`.
+ * `client.json` is what a client remembers of its cluster: the ID of the cluster, and where its servers are. A client that restarts finds them here.
+ * If the file is lost, the client joins again with `--bootstrap`. `denied.json` has the CIDs that it last knew as denied.
  */
 
 import { rm } from 'node:fs/promises'
@@ -9,6 +9,7 @@ import * as z from 'zod'
 import { readChecked, writeChecked } from './group-file.ts'
 
 const CLIENT_FILE = 'client.json'
+const DENIED_FILE = 'denied.json'
 
 const schema = z.object({
   clusterId: z.string().min(1).max(128),
@@ -26,4 +27,16 @@ export const readClientFile = (folder: string): Promise<ClientRecord | undefined
 export const writeClientFile = (folder: string, record: ClientRecord): Promise<void> =>
   writeChecked(folder, CLIENT_FILE, record)
 
-export const removeClientFile = (folder: string): Promise<void> => rm(join(folder, CLIENT_FILE), { force: true })
+export async function removeClientFile(folder: string): Promise<void> {
+  for (const name of [DENIED_FILE, CLIENT_FILE]) await rm(join(folder, name), { force: true })
+}
+
+const deniedSchema = z.object({ clusterId: z.string(), cids: z.array(z.string()) })
+type DeniedRecord = z.infer<typeof deniedSchema>
+
+/** @throws {DamagedFileError | StartError} */
+export const readDeniedFile = (folder: string): Promise<DeniedRecord | undefined> =>
+  readChecked(join(folder, DENIED_FILE), deniedSchema)
+
+export const writeDeniedFile = (folder: string, record: DeniedRecord): Promise<void> =>
+  writeChecked(folder, DENIED_FILE, record)

@@ -15,9 +15,10 @@ import { abortWithToken } from './authenticate.ts'
  * - `identity`: the role runs, or the node knows what it waits for.
  * - `catalog`: the same, but the request also waits briefly for the pinset, because the leader is known then.
  * - `role`: the server or client runs, with its IPFS node.
- * - `pinset`: the peer has the pins of its cluster. They may be stale.
+ * - `content`: it also has the list of denied content.
+ * - `pinset`: the peer also has the pins of its cluster. They may be stale.
  */
-export type Need = 'network' | 'identity' | 'catalog' | 'role' | 'pinset'
+export type Need = 'network' | 'identity' | 'catalog' | 'role' | 'content' | 'pinset'
 
 export interface StartGate {
   /** @returns undefined if the request can be answered now. The promise rejects with `not-ready` and the reason if the need is not met soon */

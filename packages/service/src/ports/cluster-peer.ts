@@ -9,7 +9,7 @@ import type { ClusterHealth } from './monitor.ts'
 import type { OwnNames } from './names.ts'
 import type { OwnerClaims, OwnersApi } from './owners.ts'
 import type { PinsApi, SizesApi } from './pins.ts'
-import type { Denials } from './takedown.ts'
+import type { DenialsApi } from './takedown.ts'
 import type { TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
 
@@ -29,7 +29,7 @@ export interface ClusterPeer {
   readonly health: ClusterHealth
   readonly owners: OwnersApi
   readonly ownerClaims: OwnerClaims
-  readonly denials: Denials
+  readonly denials: DenialsApi
   /** The same peer as one owner sees it (`api/owner/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */

@@ -29,6 +29,11 @@ export interface Denials {
   remove(cid: CidString, call?: AbortOptions): Promise<Denial>
 }
 
+export interface DenialsApi extends Denials {
+  /** The CID at the end of a path, also if a block on the way is denied. For a removal, the latest denial that was made with this path. */
+  find(path: string, purpose: 'add' | 'remove', call?: AbortOptions): Promise<CidString>
+}
+
 /** What this peer refuses: the replicated list, and the rules of its denylist files. */
 export interface CurrentDenyList {
   /** The same object until something changes. */

@@ -19,10 +19,24 @@ function setUp(waitingFor = '') {
   return { progress, closing, socket: request.socket, request: request as IncomingMessage }
 }
 
-const role = (peername: string): ServedRole =>
-  ({ refusal: () => undefined, peer: { peers: { info: async () => ({ peername }) } } }) as unknown as ServedRole
+const role = (peername: string, isKnown = () => true): ServedRole =>
+  ({
+    refusal: () => undefined,
+    peer: { denials: { isKnown }, peers: { info: async () => ({ peername }) } }
+  }) as unknown as ServedRole
 
 describe('a request during the start', () => {
+  it('waits for the list of denied content, unless it asks about health', async () => {
+    const { progress, request } = setUp()
+    let isKnown = false
+    progress.setRole(role('a', () => isKnown))
+    assert.equal(progress.admit('role', request), undefined)
+    const waiting = (['content', 'pinset'] as const).map((need) => progress.admit(need, request))
+    assert.ok(!waiting.includes(undefined))
+    isKnown = true
+    await Promise.all(waiting)
+  })
+
   it('waits until the role runs', async () => {
     const { progress, request } = setUp()
     const waiting = progress.admit('pinset', request)

@@ -21,6 +21,7 @@ import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
 import { remoteServers } from '../../client-role/remote-servers.ts'
 import { remoteTrash } from '../../client-role/remote-trash.ts'
 import { remoteSeries } from '../../client-role/remote-versions.ts'
+import { keepDenials } from '../../client-role/saved-denials.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ServiceConfig } from '../../config/schema.ts'
@@ -140,6 +141,7 @@ export async function openClientParts(
     raft: undefined,
     serverIds: servers,
     connect() {
+      parts.defer(keepDenials(denials, { folder: config.folder, clusterId: init.clusterId }, logger('cluster')))
       follower.start()
       parts.defer(() => follower.stop())
       parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))

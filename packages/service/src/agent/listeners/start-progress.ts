@@ -106,8 +106,14 @@ export class StartProgress implements StartGate {
 
   /** Why a request with this need cannot be answered now; undefined if it can. */
   reason(need: Need): string | undefined {
-    if (this.#role !== undefined) return need === 'pinset' ? this.#role.refusal() : undefined
-    const isMet = need === 'network' ? this.#isNetworkOpen : need !== 'role' && need !== 'pinset' && this.#waits()
+    if (this.#role !== undefined) {
+      const { peer, refusal } = this.#role
+      if (need !== 'content' && need !== 'pinset') return undefined
+      if (peer.denials.isKnown()) return need === 'pinset' ? refusal() : undefined
+      return refusal() ?? 'this peer is not ready yet: no server has sent it the list of denied content'
+    }
+    const isMet =
+      need === 'network' ? this.#isNetworkOpen : (need === 'identity' || need === 'catalog') && this.#waits()
     return isMet ? undefined : this.#notStarted()
   }
 

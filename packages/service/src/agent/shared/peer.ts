@@ -42,6 +42,7 @@ import type {
   ClusterEvents,
   ClusterHealth,
   ClusterPeer,
+  Denials,
   Informer,
   Kept,
   Members,
@@ -94,7 +95,7 @@ export interface PeerSources {
   readonly names: ClusterPeer['names']
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
-  readonly denials: ClusterPeer['denials']
+  readonly denials: Denials
   /** The pins that the tracker compares with the IPFS node. */
   readonly ownPins: PinRecordReader
   readonly backupState: BackupState

@@ -73,7 +73,7 @@ function register(
   section: GatewaySection
 ): void {
   const { stopping, report } = context
-  holdDuringStart(app, parts, () => 'role')
+  holdDuringStart(app, parts, () => 'content')
   const caches: Caches = {
     nodes: new ByteCache(NODE_CACHE_BYTES),
     types: new ByteCache(TYPE_CACHE_BYTES),

@@ -20,6 +20,7 @@ import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } 
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backup.ts'
+import { denialRoutes } from './routes/denials.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
@@ -158,6 +159,7 @@ function register(
   backupRoutes(server, parts.peer)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   ownerRoutes(server, parts.peer)
+  denialRoutes(server, parts.peer)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
   if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens)

@@ -131,6 +131,9 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       remove: async () => undefined
     } as ClusterPeer['owners'],
     denials: {
+      async *list() {
+        yield [{ cid: cidV1, path: '/ipns/a.org', reason: 'a', by: 'a', deniedAtMs: 1000, erased: false }]
+      },
       isKnown: () => true,
       blocks: () => [],
       watch: () => () => undefined

@@ -1,0 +1,46 @@
+/** The methods of `QuorateClient.denials`. They need the role `admin`. */
+
+import type { GroupMember } from './api/agent-codec.ts'
+import type { Denial } from './api/denial-codec.ts'
+import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
+import { routes } from './api/routes.ts'
+import type { AbortOptions, Requester } from './requester.ts'
+
+/** @throws {SyntaxError} */
+function targetOf(content: string): { readonly cid: string } | { readonly path: string } {
+  if (!content.includes('/')) return { cid: parseCid(content) }
+  return { path: formatContentPath(parseContentPath(content.startsWith('/') ? content : `/ipfs/${content}`)) }
+}
+
+export class DenialCalls {
+  readonly #send: Requester
+
+  constructor(send: Requester) {
+    this.#send = send
+  }
+
+  /** Yields the denied and erased content, the oldest first. */
+  list(options: AbortOptions = {}): AsyncGenerator<Denial> {
+    return this.#send.stream(routes.denials, {}, {}, options)
+  }
+
+  /** Makes all peers refuse one block. @param content - a CID, or a path that leads to it, such as `/ipfs/<cid>/a` */
+  async add(content: string, reason: string, options: AbortOptions = {}): Promise<Denial> {
+    return await this.#send.object(routes.denialAdd, {}, {}, options, { ...targetOf(content), reason })
+  }
+
+  /** @param content - as in `add` @throws {ApiError} `denial-not-found` */
+  async remove(content: string, options: AbortOptions = {}): Promise<Denial> {
+    const target = targetOf(content)
+    if ('cid' in target) return await this.#send.object(routes.denialRemove, target, {}, options)
+    return await this.#send.object(routes.denialRemovePath, {}, target, options)
+  }
+
+  /** The members that run a release before 0.11.0, and so still serve denied content. */
+  async tooOld(options: AbortOptions = {}): Promise<GroupMember[]> {
+    const found: GroupMember[] = []
+    for await (const member of this.#send.stream(routes.members, {}, { wan: false }, options))
+      if (member.status !== 'left' && /^0\.(?:\d|10)\./.test(member.build)) found.push(member)
+    return found
+  }
+}

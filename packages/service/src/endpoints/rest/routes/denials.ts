@@ -1,0 +1,24 @@
+/** The list of denied content: `/denials`. */
+
+import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
+import { confirmAdmitted } from '../../../http/authenticate.ts'
+import type { ClusterPeer } from '../../../ports.ts'
+import type { RouteServer } from '../route-server.ts'
+
+export function denialRoutes(server: RouteServer, peer: Pick<ClusterPeer, 'denials'>): void {
+  server.pages(routes.denials, ({ signal }) => peer.denials.list({ signal }))
+  server.object(routes.denialAdd, async ({ body: { cid: given, path = '', reason }, by, sender, signal }) => {
+    if ((given === undefined) === (path === '')) throw new BadRequestError('the body must have either "cid" or "path"')
+    checkDenial({ cid: given ?? '', path, reason })
+    const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
+    await confirmAdmitted(sender, signal)
+    return await peer.denials.add({ cid, path, reason, by }, { signal })
+  })
+  server.object(routes.denialRemove, ({ params, signal }) => peer.denials.remove(params.cid, { signal }))
+  server.object(routes.denialRemovePath, async ({ query, sender, signal }) => {
+    if (query.path === '') throw new BadRequestError('the parameter path is missing')
+    const cid = await peer.denials.find(query.path, 'remove', { signal })
+    await confirmAdmitted(sender, signal)
+    return await peer.denials.remove(cid, { signal })
+  })
+}
