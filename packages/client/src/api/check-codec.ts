@@ -46,7 +46,9 @@ const nodeCheck = {
   ports: s.list(portCheckCodec),
   stalledPins: s.list(stalledPinCodec),
   /** As in `AgentInfo`. */
-  anonymousApis: s.optional(s.strings())
+  anonymousApis: s.optional(s.strings()),
+  /** Set if a denylist file cannot be read, or has a wrong line. */
+  hasFaultyDenylist: s.optional(s.boolean)
 }
 /** What one node has observed. */
 export interface NodeCheck extends s.Shape<typeof nodeCheck> {}

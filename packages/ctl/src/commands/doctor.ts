@@ -6,6 +6,7 @@ import type { Command } from '../command-table.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
 import { lackingCopies, nameContents, pinsText } from '../doctor/content.ts'
+import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
@@ -79,6 +80,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
+    ...denylists(facts),
     ...openApis(facts)
   ]
 }

@@ -31,6 +31,7 @@ import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { DenyList } from '../deny/deny-list.ts'
+import { releaseTables } from '../deny/rule-table.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { NodeAddresses } from '../network-features.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
@@ -269,6 +270,7 @@ export class EmbeddedNode {
 
   setDenyList(list: DenyList): void {
     const { isPending } = this.#denyList.data
+    releaseTables(this.#denyList.data.tables, list.data.tables)
     this.#denyList = list
     if (isPending) this.#announcer?.start()
   }

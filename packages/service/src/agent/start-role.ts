@@ -17,7 +17,7 @@ export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
   readonly disks?: ReloadedDisks
   readonly pool: Pick<Pool, 'setWaitingFor'>
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'serveRole'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'serveRole'>
 }
 
 export interface RunningRole extends AsyncDisposable {

@@ -4,6 +4,12 @@ import type { BackgroundWorker, WorkerStatus } from '@quorate/base'
 
 export class Workers {
   readonly #running = new Set<BackgroundWorker>()
+  readonly #ofProcess: () => readonly WorkerStatus[]
+
+  /** @param ofProcess - the work that began before the role, and outlasts it */
+  constructor(ofProcess: () => readonly WorkerStatus[] = () => []) {
+    this.#ofProcess = ofProcess
+  }
 
   /** Starts a worker and lists it. @returns stops it */
   run(worker: BackgroundWorker): AsyncDisposable {
@@ -18,6 +24,6 @@ export class Workers {
   }
 
   list(): WorkerStatus[] {
-    return [...this.#running].map((worker) => worker.status())
+    return [...this.#running].map((worker) => worker.status()).concat(this.#ofProcess())
   }
 }

@@ -164,6 +164,16 @@ export function requiredPath(fallback: string, meaning: string, options: FieldOp
   return { ...text(fallback, meaning, { ...options, emptyIsDefault: true }), allowed: 'a path', finish: inFolder }
 }
 
+/** A list of files. A relative path is relative to the configuration folder. */
+export function paths(meaning: string, options: FieldOptions = {}): Field<readonly string[]> {
+  return {
+    ...texts([], meaning, options),
+    schema: z.array(z.string().min(1)).readonly(),
+    allowed: 'a list of paths, relative to the configuration folder or absolute',
+    finish: (values, context) => values.map((value) => inFolder(value, context))
+  }
+}
+
 function inFolder(value: string, { folder }: FieldContext): string {
   return isAbsolute(value) ? value : join(folder, value)
 }

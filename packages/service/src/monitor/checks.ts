@@ -35,9 +35,10 @@ export interface ChecksComponents {
   readonly datacenters: Pick<Datacenters, 'local' | 'list' | 'client'> | undefined
   readonly stalledPins: () => readonly StalledPin[]
   readonly anonymousApis?: readonly string[]
+  readonly hasFaultyDenylist?: () => boolean
 }
 
-type Observed = Pick<NodeCheck, 'ports' | 'stalledPins' | 'anonymousApis'>
+type Observed = Pick<NodeCheck, 'ports' | 'stalledPins' | 'anonymousApis' | 'hasFaultyDenylist'>
 
 export class Checks {
   readonly #parts: ChecksComponents
@@ -47,11 +48,12 @@ export class Checks {
   constructor(components: ChecksComponents) {
     this.#parts = components
     components.rpc.handle(rpcMethods.health.check, async ({ peers, withDatacenters }, { signal }) => {
-      const { ports, stalledPins } = await this.#observe(peers, withDatacenters, signal)
+      const { ports, stalledPins, hasFaultyDenylist = false } = await this.#observe(peers, withDatacenters, signal)
       return {
         ports: ports.map((port) => ({ ...port, addresses: [...port.addresses] })),
         stalledPins: [...stalledPins],
-        anonymousApis: [...(components.anonymousApis ?? [])]
+        anonymousApis: [...(components.anonymousApis ?? [])],
+        hasFaultyDenylist
       }
     })
   }
@@ -112,7 +114,8 @@ export class Checks {
     return {
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
-      ...(anonymousApis && { anonymousApis })
+      ...(anonymousApis && { anonymousApis }),
+      ...(this.#parts.hasFaultyDenylist?.() === true && { hasFaultyDenylist: true })
     }
   }
 
@@ -143,13 +146,16 @@ export class Checks {
     const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, { signal, timeoutMs: LINKS_TIMEOUT_MS })
     if (hasChecks !== true) return undefined
     const options = { signal, timeoutMs: CHECK_TIMEOUT_MS }
-    const { anonymousApis = [], ...found } = await rpc.call(
-      peer,
-      rpcMethods.health.check,
-      { peers, withDatacenters },
-      options
-    )
-    return { ...found, ...(anonymousApis.length > 0 && { anonymousApis }) }
+    const {
+      anonymousApis = [],
+      hasFaultyDenylist,
+      ...found
+    } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
+    return {
+      ...found,
+      ...(anonymousApis.length > 0 && { anonymousApis }),
+      ...(hasFaultyDenylist && { hasFaultyDenylist })
+    }
   }
 
   /** Asks each other datacenter whether it reaches the servers of this one. */
@@ -161,7 +167,7 @@ export class Checks {
       const limit = AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)])
       for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
         // Its APIs give no access to the owners of this datacenter.
-        const { anonymousApis: _theirs, ...own } = node
+        const { anonymousApis: _theirs, hasFaultyDenylist: _faulty, ...own } = node
         const ports = node.ports.filter(({ peer }) => ours.has(peer))
         return { ...own, name: `${node.name}.${name}`, ports, stalledPins: [] }
       }

@@ -245,7 +245,8 @@ export const rpcMethods = {
       {
         ports: z.array(portCheck).max(256),
         stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS),
-        anonymousApis: z.array(z.string().max(32)).max(8).optional()
+        anonymousApis: z.array(z.string().max(32)).max(8).optional(),
+        hasFaultyDenylist: z.boolean().optional()
       }
     ),
     /** For clients: the alerts, the names of all metrics, and the latest values of one. */

@@ -1,11 +1,12 @@
 /** The one `DenyList` of a peer. It lasts as long as the process, so the endpoints can watch it before the peer has a cluster. */
 
-import { DenyList } from '@quorate/ipfs/dag'
+import { DenyList, type RuleTable, releaseTables } from '@quorate/ipfs/dag'
 import type { CurrentDenyList, Denials, DeniedBlock } from '../ports.ts'
 
 export class CurrentList implements CurrentDenyList {
   readonly #listeners = new Set<() => void>()
   #blocks: readonly DeniedBlock[] = []
+  #tables: readonly RuleTable[] = []
   #list = DenyList.empty
 
   get(): DenyList {
@@ -29,8 +30,16 @@ export class CurrentList implements CurrentDenyList {
     return denials.watch(read)
   }
 
+  /** Replaces the rules of the denylist files. */
+  setRules(tables: readonly RuleTable[]): void {
+    if (tables.length === 0 && this.#tables.length === 0) return
+    releaseTables(this.#tables, tables)
+    this.#tables = tables
+    this.#update()
+  }
+
   #update(): void {
-    this.#list = DenyList.of(this.#blocks)
+    this.#list = DenyList.of(this.#blocks, this.#tables)
     for (const listener of this.#listeners) listener()
   }
 }

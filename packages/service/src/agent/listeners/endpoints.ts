@@ -16,6 +16,7 @@ import { ServiceRegistry } from '../../discovery/catalog/registry.ts'
 import { createRestApi } from '../../endpoints/rest/rest-api.ts'
 import { readBudget } from '../../http/read-budget.ts'
 import { CurrentList } from '../../takedown/current-list.ts'
+import { DenyFiles } from '../../takedown/deny-files.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
 import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
 import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
@@ -31,6 +32,7 @@ export class Endpoints implements AsyncDisposable {
   /** The services of this node. */
   readonly registry: ServiceRegistry
   readonly denyList: CurrentList = new CurrentList()
+  readonly denyFiles: DenyFiles
   readonly #init: EndpointsInit
   readonly #closing = new AbortController()
   readonly #progress = new StartProgress(this.#closing.signal)
@@ -43,6 +45,7 @@ export class Endpoints implements AsyncDisposable {
   constructor(init: EndpointsInit) {
     const { config, logger } = init
     this.#init = init
+    this.denyFiles = this.#listeners.use(new DenyFiles((tables) => this.denyList.setRules(tables), logger('service')))
     readBudget.maxBytes = config.cluster.readMemoryBytes
     const file = folderLayout(config.folder).services
     this.registry = new ServiceRegistry({
@@ -113,6 +116,7 @@ export class Endpoints implements AsyncDisposable {
   async #open(): Promise<void> {
     this.#isOpen = true
     const { config, id, logger } = this.#init
+    await this.denyFiles.set(config.cluster.denylistFiles)
     const { restapi } = config.api
     const parts = currentParts(this.#progress, this.#init, this.denyList)
     const { agent } = parts

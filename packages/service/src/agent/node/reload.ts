@@ -10,6 +10,7 @@ import { readConfig } from '../process/read-config.ts'
 
 /** Keys of which `reload` uses the new value at once. */
 const RELOADED_KEYS: ReadonlySet<string> = new Set([
+  'cluster.denylist_files',
   'cluster.peer_addresses',
   'cluster.retry_join',
   'ipfs_connector.disks',
@@ -40,13 +41,14 @@ export function createReloader(
         throw new BadRequestError(errorMessage(error), { cause: error })
       })
     }
-    const { peerAddresses, retryJoin } = next.cluster
+    const { peerAddresses, retryJoin, denylistFiles } = next.cluster
+    await endpoints.denyFiles.set(denylistFiles)
     const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
     await network.addressBook.addOperatorAddresses(peerAddresses.filter(isNew))
     setRetryJoin(retryJoin)
     const { services, checks } = next
     endpoints.registry.configure({ services, checks })
-    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin } }
+    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin, denylistFiles } }
     log.info({ changed }, 'read the configuration again')
     const isApplied = (key: string): boolean => RELOADED_KEYS.has(key)
     return { applied: changed.filter(isApplied), needRestart: changed.filter((key) => !isApplied(key)) }

@@ -10,7 +10,7 @@ import type { IpfsNode } from './ipfs-node.ts'
 import type { PeerComponents, PeerSources } from './peer.ts'
 
 export function createChecks(
-  { network: { id, rpc }, agent, config }: PeerComponents,
+  { network: { id, rpc }, agent, config, endpoints }: PeerComponents,
   { swarm, connector }: IpfsNode,
   { members, monitor }: PeerSources,
   tracker: Pick<LocalPinTracker, 'stalledPins'>
@@ -33,6 +33,7 @@ export function createChecks(
     ports,
     datacenters: agent?.datacenters,
     stalledPins,
-    anonymousApis: anonymousApis(config.api)
+    anonymousApis: anonymousApis(config.api),
+    hasFaultyDenylist: () => endpoints.denyFiles.statuses().some(({ state }) => state === 'failing')
   })
 }

@@ -74,7 +74,7 @@ export interface PeerComponents {
   }
   readonly agent?: Agent | undefined
   /** `registry` has the services of this node. */
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles'>
   readonly version: string
   readonly logger: (component: string) => Logger
 }
@@ -137,7 +137,7 @@ export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSo
   void swarm.follow({ id, members, leader: sources.leader, folder: config.folder })
   const { tracker, calls } = createHolder(node, ipfs, sources, () => exchange.refresh('pin_problems'))
   const exchange: MetricsExchange = createExchange(node, ipfs, sources, tracker)
-  const workers = new Workers()
+  const workers = new Workers(() => node.endpoints.denyFiles.statuses())
   const onCollected = (): void => exchange.refresh(config.informer.disk?.metricType ?? '')
   const api = createApi(node, ipfs, sources, { tracker, calls, workers, onCollected })
   // Begins with the latest changes, which are in memory.

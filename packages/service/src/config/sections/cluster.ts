@@ -13,6 +13,7 @@ import {
   integer,
   joinAddresses,
   joinAddressesOrLookups,
+  paths,
   peerIds,
   peerIdsOrAll,
   requiredPath,
@@ -267,6 +268,9 @@ export const clusterShape = {
     // No timer runs for this time.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),
+  denylistFiles: paths('The [denylist files](denylists.md) whose content this peer refuses. Set it on every peer.', {
+    omit: true
+  }),
   dnsServers,
   followerMode: boolean(false, 'Refuse writes through this peer.', { omit: true }),
   peerstoreFile: requiredPath('peerstore', 'The file in which this peer stores the addresses of other peers.', {

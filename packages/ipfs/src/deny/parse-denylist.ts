@@ -1,0 +1,214 @@
+/**
+ * Reads a file in the compact denylist format, a piece at a time. A wrong line is reported, and the other lines apply.
+ *
+ * @see https://specs.ipfs.tech/compact-denylist-format/
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import { unescapeName } from '@quorate/base/byte-names'
+import type { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+import { blockKey, hashFunctionOf, parseCid, SHA2_256 } from '../dag/cids.ts'
+import { type RuleTable, TableBuilder } from './rule-table.ts'
+import { clearDigest, type Root, rootOfName } from './rule-texts.ts'
+
+/** The limits of the specification. */
+const MAX_HEADER_CHARACTERS = 1024 * 1024
+const MAX_LINE_CHARACTERS = 2 * 1024 * 1024
+const MAX_PROBLEMS = 20
+
+export interface LineProblem {
+  /** Counts from 1. */
+  readonly line: number
+  readonly reason: string
+}
+
+export interface ParsedDenylist {
+  readonly table: RuleTable
+  /** The first 20. */
+  readonly problems: readonly LineProblem[]
+  readonly problemCount: number
+}
+
+/**
+ * @param pieces - the text, with LF as its line end
+ * @throws {Error} if its header has another version than 1, or if it has too many rules
+ */
+export async function parseDenylist(
+  pieces: AsyncIterable<string> | Iterable<string>,
+  { signal }: AbortOptions = {}
+): Promise<ParsedDenylist> {
+  using builder = new TableBuilder()
+  const parser = new Parser(builder)
+  let rest = ''
+  for await (const piece of pieces) {
+    signal?.throwIfAborted()
+    const lines = piece.split('\n')
+    lines[0] = rest.length > MAX_LINE_CHARACTERS ? rest : rest + lines[0]
+    rest = lines.pop()!
+    for (const line of lines) parser.read(line)
+  }
+  parser.read(rest)
+  parser.endHeader(false)
+  const { problems, problemCount, hashCodes, hasClearRules, prefixLengths } = parser
+  const shape = { hashCodes: [...hashCodes], hasClearRules, prefixLengths: [...prefixLengths] }
+  return { table: { ...(await builder.finish(signal)), ...shape }, problems, problemCount }
+}
+
+const shown = (text: string): string => JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text)
+const isBlank = (line: string): boolean => /^\s*(?:#|$)/.test(line)
+
+class Parser {
+  readonly problems: LineProblem[] = []
+  problemCount = 0
+  readonly hashCodes = new Set<number>()
+  readonly prefixLengths = new Set<number>()
+  hasClearRules = false
+  readonly #builder: TableBuilder
+  #line = 0
+  /** The lines that are a header if `---` follows. Undefined after the header. */
+  #held: string[] | undefined = []
+  #heldCharacters = 0
+  #hasStartMark = false
+
+  constructor(builder: TableBuilder) {
+    this.#builder = builder
+  }
+
+  read(line: string): void {
+    if (this.#held === undefined) {
+      this.#readLine(line, false)
+      return
+    }
+    const isMark = line.trim() === '---'
+    this.#held.push(isMark ? '' : line)
+    this.#heldCharacters += line.length + 1
+    // YAML may also begin with the mark.
+    if (isMark && !this.#hasStartMark && this.#held.every(isBlank)) this.#hasStartMark = true
+    else if (isMark || this.#heldCharacters > MAX_HEADER_CHARACTERS) this.endHeader(isMark)
+  }
+
+  endHeader(isHeader: boolean): void {
+    const held = this.#held ?? []
+    this.#held = undefined
+    for (const line of held) this.#readLine(line, isHeader)
+  }
+
+  #readLine(line: string, isInHeader: boolean): void {
+    this.#line++
+    if (isInHeader && /^(?:\s|- |[^!/#][^:]*:)/.test(line)) checkVersion(line, this.#line)
+    else if (line.length > MAX_LINE_CHARACTERS) this.#report('it is longer than 2 MiB')
+    else if (/^[^#]*?[\0\ufffd]/.test(line))
+      this.#report('the file is damaged here, or mixes encodings. Save it as UTF-8')
+    else if (!isBlank(line)) {
+      const [item = '', ...hints] = line.trim().split(/\s+/)
+      const isAllowing = item.startsWith('!')
+      const problem = this.#addRule(isAllowing ? item.slice(1) : item, 2 * this.#line + Number(isAllowing))
+      this.#report(problem ?? hintProblem(hints))
+    }
+  }
+
+  #report(reason: string | undefined): void {
+    if (reason !== undefined && this.problemCount++ < MAX_PROBLEMS) this.problems.push({ line: this.#line, reason })
+  }
+
+  /** @returns what is wrong. An exception for each line would make a file of another kind take minutes */
+  #addRule(rule: string, rank: number): string | undefined {
+    if (rule.startsWith('//')) {
+      const hashed = doubleHashOf(rule.slice(2))
+      if (hashed === undefined)
+        return `${shown(rule)} is not a double hash: that is 64 hexadecimal digits, or a known multihash in base 58`
+      this.hashCodes.add(hashed.code)
+      this.#builder.add(hashed.digest, rank)
+      return undefined
+    }
+    if (!/^\/./.test(rule)) return `${shown(rule)} is not a rule: write /ipfs/CID, /ipns/NAME, /PATH or //HASH`
+    const [, namespace, id = '', below = ''] = /^\/(ipfs|ipld|ipns)(?:\/([^/]*)(.*))?$/i.exec(rule) ?? []
+    if (namespace === undefined) return this.#addPath(undefined, rule, rank)
+    const root = namespace.toLowerCase() === 'ipns' ? nameIn(id) : blockIn(id)
+    return typeof root === 'string' ? root : this.#addPath(root, below, rank)
+  }
+
+  #addPath(root: Root | undefined, written: string, rank: number): string | undefined {
+    const isPrefix = written.endsWith('*')
+    const escaped = isPrefix ? written.slice(0, -1) : written
+    if (/%(?![\da-f]{2})/i.test(escaped)) return `${shown(written)} has a % without two digits: write %25 for it`
+    const names = unescapeName(escaped).split('/')
+    if ((isPrefix ? names.slice(0, -1) : names).some((name) => name === '.' || name === '..'))
+      return `${shown(written)} contains . or .. as a name`
+    const path = names.filter((name) => name !== '').join('/')
+    this.hasClearRules = true
+    if (isPrefix) this.prefixLengths.add(path.length)
+    this.#builder.add(clearDigest(root, path, isPrefix), rank)
+    if (!escaped.includes('*')) return undefined
+    return `the * inside ${shown(written)} matches only itself: put it at the end, or write %2A`
+  }
+}
+
+/** The other fields of a header have no effect, so their YAML is not checked. */
+function checkVersion(line: string, number: number): void {
+  const [, value] = /^["']?version["']?\s*:([^#]*)/.exec(line) ?? []
+  if (value !== undefined && !/^(?:["']?1(?:\.0)?["']?)?$/.test(value.trim()))
+    throw new Error(`line ${number} has the version ${shown(value.trim())}, and only 1 is supported`)
+}
+
+/** No hint has an effect. A word that is no hint is usually the rest of a name with a space. */
+function hintProblem(words: readonly string[]): string | undefined {
+  const word = words.find((each) => each.startsWith('#') || !/^[^/!].*?[:=]/.test(each))
+  if (word === undefined || word.startsWith('#')) return undefined
+  return `${shown(word)} is not a hint such as key:value, so the rule ends before it. Write %20 for a space in a path`
+}
+
+const nameIn = (name: string): Root | string => rootOfName(name) ?? `${shown(name)} is neither an IPNS key nor a domain`
+
+/** The empty folder, file, block and documents. Countless unrelated sites contain them, and Kubo ignores rules for them too. */
+const EMPTY_CIDS = [
+  'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
+  'bafyaabakaieac',
+  'QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH',
+  'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
+  'bafkqaaa',
+  'bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua',
+  'baguqeeraiqjw7i2vwntyuekgvulpp2det2kpwt6cd7tx5ayqybqpmhfk76fa'
+]
+let emptyKeys: ReadonlySet<string> | undefined
+
+function blockIn(text: string): Root | string {
+  let cid: CID
+  try {
+    cid = parseCid(text)
+  } catch {
+    return `${shown(text)} is not a CID`
+  }
+  emptyKeys ??= new Set(EMPTY_CIDS.map((empty) => blockKey(parseCid(empty))))
+  return emptyKeys.has(blockKey(cid)) ? `${text} is empty content, which is not denied` : { kind: 'block', cid }
+}
+
+const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
+const DIGITS = Uint8Array.from({ length: 128 }, (_, code) => BASE58.indexOf(String.fromCharCode(code)))
+/** 58^9 is below 2^53. */
+const GROUP_DIGITS = 9
+const GROUP = 58n ** BigInt(GROUP_DIGITS)
+const digestBytes = new Map<number, number>()
+
+/** No supported multihash has 64 digits in base 58 that are all hexadecimal, so a text has only one meaning. */
+function doubleHashOf(text: string): { readonly code: number; readonly digest: Uint8Array } | undefined {
+  if (/^[\da-f]{64}$/i.test(text)) return { code: SHA2_256, digest: Buffer.from(text, 'hex') }
+  if (!/^[2-9A-HJ-NP-Za-km-z][1-9A-HJ-NP-Za-km-z]{20,100}$/.test(text)) return undefined
+  // The library converts one digit at a time, which takes seconds for a public list.
+  let value = 0n
+  for (let at = 0, end = text.length % GROUP_DIGITS; end <= text.length; end += GROUP_DIGITS) {
+    let group = 0
+    while (at < end) group = 58 * group + DIGITS[text.charCodeAt(at++)]!
+    value = value * GROUP + BigInt(group)
+  }
+  const hex = value.toString(16)
+  try {
+    const { code, digest } = Digest.decode(Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'))
+    const hash = hashFunctionOf(code)
+    if (hash !== undefined && !digestBytes.has(code)) digestBytes.set(code, hash.digest(new Uint8Array()).length)
+    return digest.length === digestBytes.get(code) ? { code, digest } : undefined
+  } catch {
+    return undefined
+  }
+}
