@@ -39,7 +39,8 @@ export async function judge(world: World): Promise<void> {
     await checkReports(world, pinset, copiesOf)
     for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
     checkSurplus(world, pinset)
-    await checkOwners(world)
+    // So that sequences without owners also run on earlier releases.
+    if (world.owners.size > 0) await checkOwners(world)
     await checkOwnersStatus(world)
     for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
       for (const [path, content] of item.files)

@@ -7,7 +7,7 @@ import { isFailure, Runner } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
 
 /** The seeds of a group have the same setup, and share a cluster. */
-const GROUPS = [[6], [21, 28, 835], [610, 1926], [41, 2764]]
+const GROUPS = [[6], [21, 181, 835], [158, 32], [41, 2764]]
 const PATIENCE_MS = 60_000
 
 const runner = new Runner(PATIENCE_MS)

@@ -69,17 +69,19 @@ export async function checkOwnersStatus({ cluster, entries }: World): Promise<vo
     }
 }
 
-/** Call it before a claim of an owner ends. If it was the last one of a sharded root, the shards may stay for an hour. */
+/**
+ * Shards may stay for an hour if an owner ends the last claim of their root, or has the root in one piece when they are restored. Call it before the
+ * former, and after the latter.
+ */
 export async function allowShardsToStay(world: World): Promise<void> {
+  if (!world.entries.some(({ isOwned }) => isOwned)) return
   const pins = await world.eventually(() => world.cluster.pins())
-  world.mayHaveLeftovers ||= world.entries.some(
-    ({ isOwned, item }) => isOwned && pins.some(({ cid, type }) => cid === item.cid && type === 'meta-pin')
-  )
+  world.mayHaveLeftovers ||= pins.some(({ type }) => type === 'shard-pin')
 }
 
 export async function removeOwners(world: World): Promise<void> {
   const { cluster } = world
-  if (world.owners.size > 0) await allowShardsToStay(world)
+  await allowShardsToStay(world)
   for (const owner of world.owners.keys()) {
     const client = cluster.client(undefined, owner)
     for (const { cid } of await collect(client.allocations())) await world.request(false, () => client.unpin(cid))
@@ -116,4 +118,5 @@ export async function restoreOwners(
         entry.store(claim.extent)
     }
   }
+  await allowShardsToStay(world)
 }

@@ -3,6 +3,7 @@
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
 import { ALL, ROOT } from '../model.ts'
+import { allowShardsToStay } from '../owners.ts'
 import { demand } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operations, PEER } from './operation.ts'
 
@@ -29,6 +30,7 @@ export const undoOperations: Operations = {
         demand(mayRefuse, 'refused', `${name} was not restored: ${outcome?.error}`)
         return true
       }
+      await allowShardsToStay(world)
       entry.claim('operator', outcome.hadExpired ? { ...claim, expiresAtMs: Infinity } : claim)
       if (isThere && outcome.content === 'present' && extent === entry.pin.extent) await untilStored(world, entry)
       return true
