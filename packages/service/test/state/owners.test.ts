@@ -256,7 +256,9 @@ describe('what an owner has', () => {
       const commonTime = async (): Promise<number> => Date.now() + days * 24 * HOUR_MS
       const worker = new OldEntries({ state, consensus, isLeader: () => true, commonTime, logger: silent }, 1)
       worker.start()
-      await until(() => worker.status().finishedAtMs !== undefined).finally(() => worker.stop())
+      t.after(() => worker.stop())
+      await until(() => worker.status().finishedAtMs !== undefined)
+      await worker.stop()
       assert.equal(usage().trashed, trashed)
     }
     assert.deepEqual(usage(), { pins: 1, bytes: 10 })
