@@ -343,6 +343,8 @@ export interface EmbeddedFeatures {
 export interface KuboFeatures {
   /** Whether the daemon confirms all these pins, each in exactly its mode. */
   hasAllPins(pins: readonly PinRoot[], options?: AbortOptions): Promise<boolean>
+  /** It reads every block whose codec may have links. @param folder - for temporary files */
+  openSearch?(block: CidString, folder: string): BlockSearch
   /** Returns the worker that measures these pins and all later ones, for `sizes`. @param folder - for its results */
   measurePins?(folder: string, pins: HeldPins): PinMeasuring
 }

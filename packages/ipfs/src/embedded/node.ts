@@ -24,7 +24,8 @@ import type {
   PinProgress,
   PublicStatus,
   RepoStat,
-  SwarmRoles
+  SwarmRoles,
+  WipeResult
 } from '../connector.ts'
 import { assertHashKnown, inlineBytes, parseCid, rawCidOf, unpackCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
@@ -45,6 +46,7 @@ import { AnnouncedContent } from './routing/announced-content.ts'
 import { Announcer } from './routing/announcer.ts'
 import { provide } from './routing/provide.ts'
 import { loadSweep, saveSweep } from './routing/sweep-store.ts'
+import { Searches } from './searches.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
 import { DeletionGate } from './store/deletion-gate.ts'
@@ -74,6 +76,9 @@ const CHECK_AT_START_MS = 3000
 /** The check of more packs, 640 GiB, cannot end in that time, so the start does not wait for it. */
 const CHECK_AT_START_PACKS = 10_000
 
+const erasedError = (cid: CID): Error =>
+  new IpfsRequestError(`block ${cid} is erased, so this node does not store or fetch it`, 'denied')
+
 /** What the node needs from the program that uses it. */
 export interface NodeOwner {
   /** The pins that the owner wants, and for which `lacks` is true. @throws if the owner does not know all of its pins */
@@ -96,6 +101,7 @@ export interface NodePinOptions {
 export class EmbeddedNode {
   readonly sizes: StoredSizes
   readonly fetches: Fetches
+  readonly searches: Searches
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #owner: NodeOwner
@@ -167,9 +173,15 @@ export class EmbeddedNode {
       init.folder
     )
     this.#garbage = new Garbage(
-      { blocks: this.#blocks, gate: this.#gate, restore: (cid, signal) => this.#restore(cid, signal) },
+      {
+        blocks: this.#blocks,
+        gate: this.#gate,
+        isErased: (cid) => this.#isErased(cid),
+        restore: (cid, signal) => this.#restore(cid, signal)
+      },
       { folder: init.folder }
     )
+    this.searches = new Searches({ blocks: this.#blocks, upkeep: this.#upkeep }, init.folder)
     this.#collector = new Collector({ garbage: this.#garbage, repoStat: () => this.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks: this.#blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     this.#sealer = new PackSealer({ blocks: this.#blocks, repoStat: () => this.repoStat() })
@@ -177,6 +189,7 @@ export class EmbeddedNode {
     this.#fetcher = new PinFetcher({
       ...shared,
       read: (cid, signal) => this.#read(cid, signal),
+      assertNotErased: (cid) => this.#assertNotErased(cid),
       usefulWants: () => this.#net.usefulWants,
       logger
     })
@@ -272,6 +285,8 @@ export class EmbeddedNode {
     const { isPending } = this.#denyList.data
     releaseTables(this.#denyList.data.tables, list.data.tables)
     this.#denyList = list
+    const exchange = this.#network?.exchange
+    for (const cid of exchange?.wanted() ?? []) if (this.#isErased(cid)) exchange?.fail(cid, erasedError(cid))
     if (isPending) this.#announcer?.start()
   }
 
@@ -489,6 +504,10 @@ export class EmbeddedNode {
     return this.#garbage.remove(cids.map(parseCid), signal).finally(() => this.#collector.noteGarbage())
   }
 
+  wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {
+    return this.#garbage.wipe(keys, isComplete, signal)
+  }
+
   async *listBlocks(): AsyncGenerator<{ cid: CidString }> {
     for await (const multihash of this.#blocks.multihashes()) yield { cid: rawCidOf(multihash).toString() }
   }
@@ -550,6 +569,14 @@ export class EmbeddedNode {
 
   // --- internal ---------------------------------------------------------------------------------------------------------------
 
+  #isErased(cid: CID): boolean {
+    return this.#denyList.block(cid) === 'erased'
+  }
+
+  #assertNotErased(cid: CID): void {
+    if (this.#isErased(cid)) throw erasedError(cid)
+  }
+
   /** A pin or a read may be waiting for a block of a disk that has come back. */
   async #endWaitsForStored(): Promise<void> {
     const exchange = this.#network?.exchange
@@ -575,6 +602,7 @@ export class EmbeddedNode {
 
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
   async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: AskStrangers): Promise<Uint8Array> {
+    this.#assertNotErased(cid)
     const data = await this.#net.exchange.want(cid, signal, supply ?? this.#net.supplyOfReads)
     await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data
@@ -582,6 +610,7 @@ export class EmbeddedNode {
 
   /** Stores a verified block. Resolves to false if it already existed. */
   async #store(cid: CID, data: Uint8Array): Promise<boolean> {
+    this.#assertNotErased(cid)
     const exceeds = (part: number): boolean => {
       const { bytes } = this.#blocks
       return bytes + data.byteLength > part * this.#limit.bytes(bytes) && !this.#blocks.has(cid)
@@ -603,6 +632,7 @@ export class EmbeddedNode {
   }
 
   async #put(cid: CID, data: Uint8Array): Promise<boolean> {
+    this.#assertNotErased(cid)
     // Synchronous with `put`. A running garbage collection keeps the block because it was touched. A later one finds it through its
     // parents.
     this.#garbage.touch(cid)

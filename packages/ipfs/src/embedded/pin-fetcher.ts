@@ -25,6 +25,7 @@ export interface PinFetcherComponents {
   readonly read: ReadBlock
   /** How many blocks the network can fetch at a time, if that is more than usual. */
   readonly usefulWants: () => number
+  readonly assertNotErased: (cid: CID) => void
   readonly logger: Logger
 }
 
@@ -55,6 +56,7 @@ export class PinFetcher {
       onProgress({ blocks, bytes, unreadBlocks })
     }
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
+      this.#components.assertNotErased(cid)
       const inline = inlineBytes(cid)
       if (inline !== undefined) return inline
       assertHashKnown(cid)

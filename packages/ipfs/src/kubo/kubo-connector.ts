@@ -9,6 +9,7 @@ import { CallGroups, errorMessage } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
+  BlockSearch,
   DagFetch,
   HeldPins,
   IpfsBlock,
@@ -21,8 +22,11 @@ import type {
 } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
+import { isLeafCodec } from '../dag/links.ts'
+import { Pace } from '../embedded/store/pace.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { parseName } from '../name-key.ts'
+import { DagSearch } from '../search/dag-search.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import { authorizationOf } from './auth-secret.ts'
 import { Breaker } from './breaker.ts'
@@ -280,12 +284,25 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return (await this.#arePinned([cid], 'direct', options)) ? 'direct' : undefined
   }
 
+  /** Undefined if Kubo lacks the block, or refuses to read it. */
+  #readStored(block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.getBlock(block.toString(), { isLocal: true, signal }).catch((error: unknown): undefined => {
+      if (!(error instanceof IpfsRequestError)) throw error
+    })
+  }
+
+  openSearch(block: CidString, folder: string): BlockSearch {
+    return new DagSearch(
+      block,
+      { read: this.#readStored.bind(this), isLeaf: isLeafCodec, pace: new Pace() },
+      { folder }
+    )
+  }
+
   /** Kubo does not hash a block when it reads it, unless it is configured to. */
   async verifyPin({ cid, mode }: PinRoot, options?: AbortOptions): Promise<PinCheck> {
     const readIntact = async (block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
-      const bytes = await this.getBlock(block.toString(), { isLocal: true, signal }).catch((error: unknown) => {
-        if (!(error instanceof IpfsRequestError)) throw error
-      })
+      const bytes = await this.#readStored(block, signal)
       return bytes && matchesCid(block, bytes) ? bytes : undefined
     }
     const check = await checkDag({

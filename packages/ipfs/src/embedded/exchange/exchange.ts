@@ -234,6 +234,11 @@ export class Exchange {
     return Array.from(this.#wants.values(), ({ cid }) => cid)
   }
 
+  /** Ends all requests for a block with an error. */
+  fail(cid: CID, error: Error): void {
+    for (const { reject } of this.#wants.get(blockKey(cid))?.waiting ?? []) reject(error)
+  }
+
   /** Like `stored`, for a block that is read only if a request waits for it. */
   found(cid: CID, read: () => Uint8Array | undefined): void {
     this.stored(cid, this.#wants.has(blockKey(cid)) ? read() : undefined)

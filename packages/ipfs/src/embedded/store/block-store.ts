@@ -40,6 +40,7 @@ import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 import { type SweptStore, sweep } from './sweep.ts'
+import type { WipeList } from './wipe-list.ts'
 
 /** A pack of this size gets no more blocks. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -94,7 +95,7 @@ export interface BlockStoreInit {
   readonly onStuck?: (error: unknown) => void
   /** Called when a block turns out to be missing or damaged. It may be called in the middle of a read. */
   readonly onLoss?: () => void
-  /** Called when a pack that was empty has content, which the index may not know. */
+  /** Called when a pack has grown by content that the index may not know. */
   readonly onPackBack?: () => void
   /** Called when a result of `locate` may have become wrong. */
   readonly onRemoval?: () => void
@@ -292,8 +293,10 @@ export class BlockStore {
   /**
    * Deletes all blocks that the permit allows, yields their multihashes, then frees their space. Asks the permit and deletes
    * the block in one synchronous step. Keeps blocks that are stored during the sweep. Only one sweep may run at a time.
+   *
+   * @param list - delete only these blocks, and leave no remains of them
    */
-  sweep(permit: DeletionPermit, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  sweep(permit: DeletionPermit, signal: AbortSignal, list?: WipeList): AsyncGenerator<Uint8Array> {
     const store: SweptStore = {
       permit,
       index: this.index,
@@ -309,9 +312,10 @@ export class BlockStore {
       delete: (key) => this.#delete(key, permit),
       beginPack: () => this.#beginPack(),
       isKept: (pack) => this.#kept.has(pack),
-      removePack: (pack) => this.#remove(pack, permit)
+      removePack: (pack) => this.#remove(pack, permit),
+      adoptGrowth: (pack) => this.#adoptGrowth(pack, this.packs.sizeOnDisk(pack))
     }
-    return sweep(store, signal)
+    return sweep(store, signal, list)
   }
 
   /** Deletes one block if the permit allows it. That is durable after the next `commit`, and the next sweep frees the space. */
@@ -343,15 +347,19 @@ export class BlockStore {
   lookAt(pack: number): void {
     const known = this.packs.sizes.get(pack)
     const bytes = this.packs.sizeOnDisk(pack)
-    if (known === 0 && (bytes ?? 0) > 0 && this.#writing === undefined) {
-      this.packs.closePack(pack)
-      this.packs.setSize(pack, bytes)
-      this.#onPackBack?.()
-    }
+    if (known === 0 && this.#writing === undefined) this.#adoptGrowth(pack, bytes)
     if (known === undefined || (bytes !== undefined && bytes >= known)) return
     this.packs.setSize(pack, bytes)
     if (this.#newest?.number === pack) this.#beginPack()
     this.#lose()
+  }
+
+  #adoptGrowth(pack: number, bytesOnDisk = 0): boolean {
+    if (bytesOnDisk <= (this.packs.sizes.get(pack) ?? bytesOnDisk)) return false
+    this.packs.closePack(pack)
+    this.packs.setSize(pack, bytesOnDisk)
+    this.#onPackBack?.()
+    return true
   }
 
   /** Protects a pack from compaction until the next start. */

@@ -1,6 +1,6 @@
 /**
  * Frees the space of deleted blocks. A pack with much garbage is compacted: its other blocks are copied into the newest pack, and the pack is deleted
- * when their new locations are durable. Called by `sweep.ts`.
+ * when their new locations are durable. Called by `sweep.ts` and `wipe-packs.ts`.
  *
  * The pack itself says which blocks it has (`pack-listing.ts`). That list is not trusted: the blocks in it that the index locates there must add up to
  * the bytes that the sweep has counted in the index. Only if they do not, because the pack is damaged, is the whole index read.
@@ -58,13 +58,7 @@ export async function compactPacks(
     const disk = store.packs.catalog.disk(pack)
     if (disk === undefined || readOnly.has(disk)) continue
     try {
-      await despiteBusyDisks(async () => {
-        // A disk that was given up and has come back may have other locations than were counted.
-        store.permit.assertValid()
-        if (!isRemovable(store, pack)) return
-        if (sizeOf(pack) > 0) await moveBlocks(store, pack, sizeOf(pack), turn, signal)
-        await removePack(store, pack, turn)
-      }, signal)
+      await despiteBusyDisks(() => compactPack(store, pack, sizeOf(pack), turn, signal), signal)
     } catch (error) {
       // The disk may recover, and the others still need their space.
       if (isReadOnly(error) && store.packs.listed.length > 0) readOnly.add(disk)
@@ -72,6 +66,21 @@ export async function compactPacks(
       disk.noteFault(error)
     }
   }
+}
+
+/** Leaves a pack that may have blocks without a location. @param bytes - the size of the records that a location points to */
+export async function compactPack(
+  store: SweptStore,
+  pack: number,
+  bytes: number,
+  turn: Turn,
+  signal: AbortSignal
+): Promise<void> {
+  // A disk that was given up and has come back may have other locations than were counted.
+  store.permit.assertValid()
+  if (!isRemovable(store, pack)) return
+  if (bytes > 0) await moveBlocks(store, pack, bytes, turn, signal)
+  await removePack(store, pack, turn)
 }
 
 /** The system frees a file when its last descriptor is closed, and delays other syncs meanwhile. So this frees it in the thread pool, and in parts. */

@@ -12,7 +12,8 @@
  *    has confirmed, and no import pending. It includes kept removed pins, and copies that their new holders have not confirmed.
  * 4. **No disk is missing, or the node has all its pins, and none lacks a block.** A block on that disk may link to blocks on the others.
  * 5. **Every block with links was read, of each pin that was or may have been complete here.** Otherwise the blocks below it are not known. After a loss
- *    of its pins, this applies to all wanted pins. Any other pin is followed as far as its blocks are here.
+ *    of its pins, this applies to all wanted pins. Any other pin is followed as far as its blocks are here, and not to an erased block. A missing
+ *    erased block is not fetched, and ends its branch.
  *
  * It allows the deletion of a block if:
  *
@@ -32,6 +33,7 @@ import { IpfsRequestError } from '../../errors.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
 import { clustersFileIn, lostPinsNoteIn, readClusters } from './folder-notes.ts'
+import type { PinStage } from './marker.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
 import type { Upkeep } from './upkeep.ts'
 
@@ -51,8 +53,8 @@ export interface DeletionPermit {
 
 /** What a pass of `garbage.ts` knows about the blocks. */
 export interface Survey {
-  /** Marks the blocks of a pin. @param isStrict - throw if a block with links can be neither read nor fetched */
-  mark(pin: StoredPin, isStrict: boolean): Promise<void>
+  /** Marks the blocks of a pin. @throws if the pin is `finished`, and a block with links can be neither read nor fetched */
+  mark(pin: StoredPin, stage: PinStage): Promise<void>
   /** The pins that are being fetched. */
   running(): readonly StoredPin[]
   /** Whether a block was neither marked, nor requested or stored since the pass began. */
@@ -127,7 +129,7 @@ export class DeletionGate {
     for await (const pin of this.#missingPins(signal)) {
       isAnyMissing = true
       this.#assertNoDiskMissing()
-      await survey.mark(pin, hasLostPins || pins.isIncomplete(pin.cid))
+      await survey.mark(pin, hasLostPins || pins.isIncomplete(pin.cid) ? 'finished' : 'unfinished')
     }
     // After the owner's answer, because the owner adds its cluster to the file before it answers.
     const clusters = hasLostPins ? await readClusters(this.#folder) : []
@@ -142,9 +144,9 @@ export class DeletionGate {
       const isIncomplete = incomplete.has(pin.cid)
       if (isIncomplete) this.#assertNoDiskMissing()
       // An incomplete pin that the owner wants was marked above. Another is never repaired, and must not prevent every collection.
-      await survey.mark(pin, !isIncomplete)
+      await survey.mark(pin, isIncomplete ? 'unfinished' : 'finished')
     }
-    for (const pin of running) await survey.mark(pin, false)
+    for (const pin of running) await survey.mark(pin, 'running')
 
     assertValid()
     if (collectsUnknown) await blocks.origin.accept(isValid)

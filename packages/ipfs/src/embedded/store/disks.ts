@@ -293,7 +293,8 @@ export class Disks {
         failure = 'the other disks have no room for its content'
         break
       }
-      await despiteBusyDisks(() => movePack(packs, pack, to, pause), this.#signal).catch((error: unknown) => {
+      const move = (): Promise<boolean> => packs.moving.run(() => movePack(packs, pack, to, pause))
+      await despiteBusyDisks(move, this.#signal).catch((error: unknown) => {
         failure = `cannot move pack ${pack}: ${errorMessage(error)}`
       })
     }

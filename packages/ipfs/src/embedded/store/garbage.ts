@@ -14,18 +14,19 @@
 import { randomBytes } from 'node:crypto'
 import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { BlockRemoval } from '../../connector.ts'
+import type { BlockRemoval, WipeResult } from '../../connector.ts'
 import { blockKey, multihashKey, rawCidOf } from '../../dag/cids.ts'
 import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { BlockStore } from './block-store.ts'
 import type { DeletionGate, DeletionPermit, Survey } from './deletion-gate.ts'
-import { Marker } from './marker.ts'
+import { Marker, type PinStage } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
 import { Scratch } from './scratch.ts'
 import { SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
+import { WipeList } from './wipe-list.ts'
 
 /** The memory for about 1.4 million marks. The visited nodes get half as much, and the nodes that wait to be read an eighth. */
 const MARK_BYTES = 32 * 1024 * 1024
@@ -50,6 +51,7 @@ export interface GarbageComponents {
   /** Fetches a pinned block that is missing or damaged. Without it, the collection cannot know which blocks below it are needed. */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly gate: DeletionGate
+  readonly isErased: (cid: CID) => boolean
 }
 
 /** What each pass does with its permit. */
@@ -57,7 +59,7 @@ interface Deletion<T> {
   readonly collectsUnknown: boolean
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
   /** Called with the `blockKey` of each block that a pin needs. */
-  readonly onMarked?: (key: string, pin: StoredPin) => unknown
+  readonly onMarked?: (key: string, pin: StoredPin, stage: PinStage) => unknown
 }
 
 export class Garbage {
@@ -167,6 +169,34 @@ export class Garbage {
     }
   }
 
+  /** See `EmbeddedFeatures.wipe`. @param keys - the `blockKey` of each block */
+  async wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {
+    const { blocks } = this.#components
+    const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
+    const done = await this.#one.acquire()
+    try {
+      signal.throwIfAborted()
+      await using scratch = new Scratch(folder, freeBytes)
+      const list = new WipeList(blocks, scratch, markBytes / 2, isComplete)
+      const turn = blocks.pace.turn(signal)
+      for await (const key of keys) {
+        list.add(key)
+        if (turn.isOver) await turn.pause()
+      }
+      const deletion: Deletion<Uint8Array> = {
+        collectsUnknown: false,
+        delete: (permit) => blocks.sweep(permit, signal, list),
+        // A running pin may fail, and nothing would need its blocks then.
+        onMarked: (key, pin, stage) => stage !== 'running' && list.notePinned(key, pin)
+      }
+      let wiped = 0
+      for await (const _multihash of this.#passes(deletion, signal)) wiped++
+      return { wiped, ...(await list.remaining(blocks.pace.turn(signal))) }
+    } finally {
+      done()
+    }
+  }
+
   async *#passes<T>(deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
     const salt = randomBytes(8).toString('hex')
     for (let start = 0, width = 1; start < 1; ) {
@@ -181,7 +211,7 @@ export class Garbage {
   }
 
   async *#pass<T>(range: Range, salt: string, deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
-    const { blocks, restore, gate } = this.#components
+    const { blocks, restore, gate, isErased } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
@@ -190,17 +220,20 @@ export class Garbage {
       const visited = new SpillingSet(scratch, markBytes / 2)
       const pending = new SpillingStack(scratch, markBytes / 8)
       const mayNote = (): boolean => scratch.hasRoom(0)
-      let marking: StoredPin
+      let marking: [StoredPin, PinStage]
       const add = (key: string): void => {
         marks.add(key)
-        deletion.onMarked?.(key, marking)
+        deletion.onMarked?.(key, ...marking)
       }
       const marksOfPins = { add, assertComplete: () => marks.assertComplete() }
-      const marker = new Marker({ blocks, marks: marksOfPins, visited, pending, restore, salt, mayNote }, signal)
+      const marker = new Marker(
+        { blocks, marks: marksOfPins, visited, pending, restore, isErased, salt, mayNote },
+        signal
+      )
       const survey: Survey = {
-        mark(pin, isStrict) {
-          marking = pin
-          return marker.mark(pin, isStrict).catch((cause: unknown) => withAdvice(cause, pin))
+        mark(pin, stage) {
+          marking = [pin, stage]
+          return marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
         },
         running: () => [...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),

@@ -19,6 +19,12 @@ const NOTES_AT_A_TIME = 1024
 /** Forgetting the visited nodes is safe, but the repeated visits in a DAG with many shared nodes may never end. */
 const MAX_FORGETTING = 1000
 
+/**
+ * The walk of a pin that is not `finished` ends at a missing or malformed block, because the pin cannot have visited anything below it. That of an
+ * `unfinished` one also ends before an erased block, which the pin will never get. A `running` one may have got it before the erasure.
+ */
+export type PinStage = 'finished' | 'unfinished' | 'running'
+
 export interface MarkerComponents {
   readonly blocks: BlockStore
   readonly marks: Pick<Marks, 'add' | 'assertComplete'>
@@ -26,6 +32,7 @@ export interface MarkerComponents {
   readonly visited: SpillingSet
   readonly pending: SpillingStack
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
+  readonly isErased: (cid: CID) => boolean
   readonly salt: string
   /** Whether the index has room for notes about the leaves that had to be read. */
   readonly mayNote: () => boolean
@@ -45,14 +52,10 @@ export class Marker {
     this.#mayNote = components.mayNote()
   }
 
-  /**
-   * @param isFinished - if false, a missing or malformed block ends its branch, because the pin cannot have visited anything below it
-   * @throws {IpfsRequestError} if a block of a finished pin can have links, and cannot be read or fetched
-   */
-  async mark({ cid: root, mode }: StoredPin, isFinished: boolean): Promise<void> {
-    const { blocks, marks, pending } = this.#parts
-    if (mode === 'direct') marks.add(blockKey(root))
-    else this.#reach(root, isFinished)
+  /** @throws {IpfsRequestError} if a block of a finished pin can have links, is not erased, and cannot be read or fetched */
+  async mark({ cid: root, mode }: StoredPin, stage: PinStage): Promise<void> {
+    const { blocks, marks, pending, isErased } = this.#parts
+    this.#reach(root, stage, mode)
     const missing: CID[] = []
     for (;;) {
       marks.assertComplete()
@@ -65,20 +68,21 @@ export class Marker {
       }
       const cid = unpackCid(packed)
       const bytes = inlineBytes(cid) ?? (await blocks.read(cid, this.#signal))
-      if (bytes !== undefined) await this.#follow(cid, bytes, isFinished)
-      else if (isFinished) missing.push(cid)
+      if (bytes !== undefined) await this.#follow(cid, bytes, stage)
+      else if (stage === 'finished' && !isErased(cid)) missing.push(cid)
     }
   }
 
-  #reach(cid: CID, isFinished: boolean): void {
-    const { blocks, marks, visited, pending, salt } = this.#parts
+  #reach(cid: CID, stage: PinStage, mode: StoredPin['mode'] = 'recursive'): void {
+    const { blocks, marks, visited, pending, isErased, salt } = this.#parts
+    if (stage === 'unfinished' && isErased(cid)) return
     const key = blockKey(cid)
     marks.add(key)
-    if (blocks.leaves.isLeaf(cid)) return
+    if (mode === 'direct' || blocks.leaves.isLeaf(cid)) return
     const node = `${cid.code} ${key}`
-    // The walk of an unfinished pin ends at a missing block, so its visit does not count for a finished pin.
-    if (!isFinished && visited.has(fingerprintOf(salt, node))) return
-    const result = visited.add(fingerprintOf(salt, isFinished ? node : `unfinished ${node}`))
+    // The other walks end sooner than that of a finished pin, so their visits count only for the same stage.
+    if (stage !== 'finished' && visited.has(fingerprintOf(salt, `finished ${node}`))) return
+    const result = visited.add(fingerprintOf(salt, `${stage} ${node}`))
     if (result === 'present') return
     pending.push(packCid(cid))
     if (result === 'added') return
@@ -87,16 +91,16 @@ export class Marker {
     visited.clear()
   }
 
-  async #follow(cid: CID, bytes: Uint8Array, isFinished: boolean): Promise<void> {
+  async #follow(cid: CID, bytes: Uint8Array, stage: PinStage): Promise<void> {
     let links: CID[]
     try {
       links = linksOf(cid, bytes)
     } catch (error) {
-      if (isFinished) throw error
+      if (stage === 'finished') throw error
       return
     }
     for (const link of links) {
-      this.#reach(link, isFinished)
+      this.#reach(link, stage)
       if (this.#turn.isOver) await this.#turn.pause()
     }
     if (links.length > 0 || !this.#mayNote || inlineBytes(cid) !== undefined) return
@@ -115,6 +119,6 @@ export class Marker {
       cids.map((cid) => this.#parts.restore(cid, signal).catch((error: unknown) => failed.abort(error)))
     )
     signal.throwIfAborted()
-    for (const [at, cid] of cids.entries()) await this.#follow(cid, fetched[at]!, true)
+    for (const [at, cid] of cids.entries()) await this.#follow(cid, fetched[at]!, 'finished')
   }
 }

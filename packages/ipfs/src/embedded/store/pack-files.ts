@@ -7,7 +7,7 @@
 import { mkdirSync, opendirSync, type Stats } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { errorCode } from '@quorate/base'
+import { errorCode, Lock } from '@quorate/base'
 import { isDiskFull } from '@quorate/base/disk'
 import { IpfsRequestError } from '../../errors.ts'
 import type { DeletionPermit } from './deletion-gate.ts'
@@ -50,6 +50,8 @@ export class PackFiles {
   /** Grows when a disk with packs goes or comes. */
   diskChanges = 0
   readonly catalog = new PackCatalog()
+  /** Held while a pack moves to another disk, and so has two files. */
+  readonly moving = new Lock()
   /** The size of each pack, as this node has written or last seen it. */
   readonly sizes: PackSizes
   readonly #onDiskLost: (() => void) | undefined

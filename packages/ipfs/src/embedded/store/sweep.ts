@@ -9,6 +9,8 @@ import type { Pace } from './pace.ts'
 import type { PackFiles } from './pack-files.ts'
 import { HEADER_BYTES, type Place } from './pack-format.ts'
 import type { PackTables } from './pack-tables.ts'
+import type { WipeList } from './wipe-list.ts'
+import { wipePacks } from './wipe-packs.ts'
 
 /** A batch of this many deletions is quick to write, and fits into the reserve of a full disk. */
 const DELETIONS_AT_A_TIME = 1024
@@ -55,10 +57,12 @@ export interface SweptStore {
   /** True for a pack that must not be compacted. */
   isKept(pack: number): boolean
   removePack(pack: number): void
+  /** Returns true if a pack that gets no more blocks is longer than is known. The store is checked again then. */
+  adoptGrowth(pack: number): boolean
 }
 
 /** See `BlockStore.sweep`. */
-export async function* sweep(store: SweptStore, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+export async function* sweep(store: SweptStore, signal: AbortSignal, list?: WipeList): AsyncGenerator<Uint8Array> {
   await store.commit()
   // A group that is being written may still go to an older pack. After the second `commit`, the view that the loop reads has all
   // locations in older packs.
@@ -73,7 +77,7 @@ export async function* sweep(store: SweptStore, signal: AbortSignal): AsyncGener
     for (const [key, place] of page) {
       if (turn.isOver) await turn.pause()
       const multihash = Buffer.from(key, 'latin1')
-      if (!store.permit.allows(multihash) || !store.delete(key)) {
+      if (list?.has(key) === false || !store.permit.allows(multihash) || !store.delete(key)) {
         const recordBytes = HEADER_BYTES + multihash.length + place.bytes
         neededBytes.add(place.pack, recordBytes)
       } else {
@@ -82,5 +86,7 @@ export async function* sweep(store: SweptStore, signal: AbortSignal): AsyncGener
       }
     }
   }
-  await compactPacks(store, (pack) => neededBytes.get(pack), firstNew, signal)
+  const sizeOf = (pack: number): number => neededBytes.get(pack)
+  if (list === undefined) await compactPacks(store, sizeOf, firstNew, signal)
+  else await wipePacks(store, list, sizeOf, firstNew, signal)
 }

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
-import { packCid } from '../../dag/cids.ts'
+import { multihashKey, packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { PinMode } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
@@ -106,6 +106,15 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     cat: (cid, options) => thread.read('cat', [cid], options),
     repoGc: (options) => thread.read('repoGc', [options?.collectUnknown === true], options, limits.repogcTimeoutMs),
     removeBlocks: (cids, options) => thread.ask('removeBlocks', [cids], options, limits.repogcTimeoutMs),
+    wipe: (blocks, { isComplete, signal }) => thread.call('wipe', [isComplete], { signal, upload: keysOf(blocks) }),
+    async openSearch(block) {
+      const id = randomUUID()
+      await thread.call('openSearch', [id, block])
+      return {
+        among: (roots, options) => thread.call('searchAmong', [id, roots], { signal: options?.signal }),
+        [Symbol.asyncDispose]: () => thread.call('endSearch', [id]).catch(() => undefined)
+      }
+    },
     listBlocks: (options) => thread.read('listBlocks', [], options),
     setDisks: (disks, options) => thread.setDisks(disks, options),
     setDenyList: (list) => thread.setDenyList(list.data),
@@ -145,6 +154,11 @@ async function putBlocks(
     throw error
   }
   return { release }
+}
+
+/** Strings, because `postMessage` would copy the whole buffer of each multihash. */
+async function* keysOf(pages: AsyncIterable<readonly Uint8Array[]>): AsyncGenerator<string> {
+  for await (const page of pages) for (const multihash of page) yield multihashKey(multihash)
 }
 
 async function workers(thread: NodeThread, options?: AbortOptions): Promise<readonly WorkerStatus[]> {

@@ -39,7 +39,7 @@ async function open(t: TestContext, init: Omit<GarbageInit, 'folder'>, elsewhere
   const restore = async (cid: CID) => elsewhere.find((other) => cid.equals(cidOf(other)))!.bytes
   const upkeep = { doubt: undefined, settledWithin: async () => undefined }
   const gate = new DeletionGate({ blocks, pins, upkeep, missingPins }, folder)
-  const garbage = new Garbage({ blocks, gate, restore }, { folder, ...init })
+  const garbage = new Garbage({ blocks, gate, restore, isErased: () => false }, { folder, ...init })
   const fill = async (all: readonly IpfsBlock[], roots: readonly IpfsBlock[]) => {
     for (const each of all) await blocks.put(cidOf(each), each.bytes)
     await Promise.all(roots.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark)))

@@ -1,0 +1,77 @@
+/** The blocks that one wipe is to delete, and what has become of them. They may be millions, so they go to temporary files. Created by `garbage.ts`. */
+
+import { randomBytes } from 'node:crypto'
+import type { WipeResult } from '../../connector.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import type { BlockStore } from './block-store.ts'
+import type { Turn } from './pace.ts'
+import { cidOfKey } from './pack-search.ts'
+import type { StoredPin } from './pin-store.ts'
+import type { Scratch } from './scratch.ts'
+import { fingerprintOf, SpillingSet } from './spilling-set.ts'
+import { SpillingStack } from './spilling-stack.ts'
+
+/** The result names this many pinned blocks, and as many busy ones. */
+const NAMED_BLOCKS = 1000
+
+/** Keys are those of `blockKey`. */
+export class WipeList {
+  /** See `WipeOptions`. */
+  readonly isComplete: boolean
+  readonly #salt = randomBytes(8).toString('hex')
+  readonly #listed: SpillingSet
+  readonly #pinned: SpillingSet
+  readonly #keys: SpillingStack
+  readonly #vias = new Map<string, StoredPin>()
+  readonly #blocks: BlockStore
+
+  constructor(blocks: BlockStore, scratch: Scratch, memoryBytes: number, isComplete: boolean) {
+    this.#blocks = blocks
+    this.isComplete = isComplete
+    this.#listed = new SpillingSet(scratch, memoryBytes)
+    this.#pinned = new SpillingSet(scratch, memoryBytes)
+    this.#keys = new SpillingStack(scratch, memoryBytes / 4)
+  }
+
+  /** @throws {IpfsRequestError} `bad-request` if it is no multihash, or `no-space` */
+  add(key: string): void {
+    if (cidOfKey(key) === undefined) {
+      const hex = Buffer.from(key.slice(0, 100), 'latin1').toString('hex')
+      throw new IpfsRequestError(`cannot wipe the block ${hex}: it is no multihash`, 'bad-request')
+    }
+    if (this.#addTo(this.#listed, key)) this.#keys.push(key)
+  }
+
+  has(key: string): boolean {
+    return this.#listed.has(fingerprintOf(this.#salt, key))
+  }
+
+  /** A pin needs this block, which need not be listed. */
+  notePinned(key: string, pin: StoredPin): void {
+    if (!this.has(key) || !this.#addTo(this.#pinned, key)) return
+    if (this.#vias.size < NAMED_BLOCKS && this.#blocks.has(cidOfKey(key)!)) this.#vias.set(key, pin)
+  }
+
+  /** Looks which blocks the store still has. Call it once. */
+  async remaining(turn: Turn): Promise<Omit<WipeResult, 'wiped'>> {
+    const kept: WipeResult['kept'][number][] = []
+    let [pinned, busy] = [0, 0]
+    for (let key = this.#keys.pop(); key !== undefined; key = this.#keys.pop()) {
+      if (turn.isOver) await turn.pause()
+      const cid = cidOfKey(key)!
+      if (!this.#blocks.has(cid)) continue
+      if (this.#pinned.has(fingerprintOf(this.#salt, key))) pinned++
+      else if (++busy <= NAMED_BLOCKS) kept.push({ cid: cid.toString() })
+      const via = this.#vias.get(key)
+      if (via !== undefined) kept.push({ cid: cid.toString(), via: via.cid.toString() })
+    }
+    return { pinned, busy, kept }
+  }
+
+  #addTo(set: SpillingSet, key: string): boolean {
+    const result = set.add(fingerprintOf(this.#salt, key))
+    if (result === 'no-room')
+      throw new IpfsRequestError('the disk has no room for the list of the blocks to wipe', 'no-space')
+    return result === 'added'
+  }
+}
