@@ -325,6 +325,23 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     )
   })
 
+  it('denies content, shows its reason as text, and allows it again', async () => {
+    const cid = (await Array.fromAsync(client.add([{ path: 'a', content: new Blob(['a notice']) }]))).at(-1)!.cid!
+    await visit(admin, 'Denials')
+    await button(admin, 'Deny content').click()
+    await submit(admin, 'Deny', { content: 'no CID', reason: script })
+    await admin.getByRole('alert').waitFor()
+    await submit(admin, 'Deny', { content: cid })
+    await admin.getByRole('table').getByText(script).waitFor()
+    await check(admin, 'denials')
+    const listed = async () => (await Array.fromAsync(client.denials.list())).map((one) => [one.cid, one.reason])
+    assert.deepEqual(await listed(), [[cid, script]])
+    await button(admin, `Allow ${cid}`).click()
+    await submit(admin, 'Allow')
+    await admin.getByRole('heading', { name: 'No denials' }).waitFor()
+    assert.deepEqual(await listed(), [])
+  })
+
   it('forgets the token when the user signs out', async () => {
     await button(admin, 'Sign out').click()
     await admin.getByLabel('Access token').waitFor()

@@ -6,6 +6,7 @@ import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Cluster } from './cluster.tsx'
+import { Denials } from './denials.tsx'
 import { Notices } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
 import { connection, overview, refusal, start, summary } from './live.ts'
@@ -34,7 +35,8 @@ const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
   trash: { title: 'Trash', Page: Trash, isAllowed: () => may(routes.removedPins) },
   cluster: { title: 'Cluster', Page: Cluster, isAllowed: isOperator },
   owners: { title: 'Owners', Page: Owners, isAllowed: () => may(routes.ownerCreate) },
-  tokens: { title: 'Tokens', Page: Tokens, isAllowed: () => may(routes.tokens) }
+  tokens: { title: 'Tokens', Page: Tokens, isAllowed: () => may(routes.tokens) },
+  denials: { title: 'Denials', Page: Denials, isAllowed: () => may(routes.denials) }
 }
 
 const allowed = computed(() => (Object.keys(pages) as PageRoute['page'][]).filter((name) => pages[name].isAllowed()))

@@ -4,7 +4,7 @@ import { ApiServer } from './api-server.ts'
 
 const gzip = { headers: { 'accept-encoding': 'gzip' } }
 
-it('serves a web page of at most 100 KB that loads only its own files', async () => {
+it('serves a web page of at most 105 KB that loads only its own files', async () => {
   await using server = await ApiServer.start()
   const page = await server.ask('GET', '/ui/', gzip)
   assert.match(String(page.headers['content-security-policy']), /^default-src 'none'; script-src 'self';/)
@@ -17,7 +17,7 @@ it('serves a web page of at most 100 KB that loads only its own files', async ()
     assert.equal(headers['content-encoding'], 'gzip')
     bytes += Number(headers['content-length'])
   }
-  assert.ok(bytes <= 100_000, `the page has ${bytes} bytes`)
+  assert.ok(bytes <= 105_000, `the page has ${bytes} bytes`)
 })
 
 it('serves no web page with ui: false', async () => {

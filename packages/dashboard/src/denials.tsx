@@ -1,0 +1,74 @@
+/** The page on which an admin denies content, and allows it again. */
+
+import type { Denial } from '@quorate/client'
+import { useState } from 'preact/hooks'
+import { client } from './api.ts'
+import { Dialog, tell, textOf } from './dialog.tsx'
+import { type Column, Directory } from './directory.tsx'
+import { formatAgo, shortCid, shortName } from './format.ts'
+
+const columns: readonly Column<Denial>[] = [
+  {
+    title: 'Since',
+    cell: ({ deniedAtMs }) => formatAgo(deniedAtMs),
+    compare: (a, b) => b.deniedAtMs - a.deniedAtMs
+  },
+  { title: 'CID', cell: ({ cid, path }) => <code title={`${cid} ${path}`}>{shortCid(cid)}</code> },
+  { title: 'State', cell: ({ erased }) => (erased ? 'Erased' : 'Denied') },
+  { title: 'Reason', cell: ({ reason }) => <bdi>{shortName(reason)}</bdi> },
+  { title: 'By', cell: ({ by }) => <bdi>{shortName(by)}</bdi> }
+]
+
+export function Denials() {
+  const [open, setOpen] = useState<'add' | Denial | undefined>(undefined)
+  const onClose = (): void => setOpen(undefined)
+  const add = async (values: FormData): Promise<void> => {
+    await client.denials.add(textOf(values, 'content'), textOf(values, 'reason'))
+    const old = (await client.denials.tooOld().catch(() => [])).map(({ name }) => name).join(', ')
+    tell(`The content is denied.${old && ` These members serve it until they are upgraded: ${old}`}`, old !== '')
+  }
+  return (
+    <Directory
+      title="Denials"
+      introduction="No peer serves or accepts denied content. It stays on the disks until you run quorate-ctl erase."
+      list={(signal) => client.denials.list({ signal })}
+      keyOf={({ cid }) => cid}
+      textOf={({ cid, path, reason, by }) => [cid, path, reason, by].join(' ')}
+      columns={columns}
+      actions={(denial) => (
+        <button type="button" aria-label={`Allow ${denial.cid}`} onClick={() => setOpen(denial)}>
+          Allow
+        </button>
+      )}
+    >
+      <button type="button" class="primary" onClick={() => setOpen('add')}>
+        Deny content
+      </button>
+      {open === 'add' && (
+        <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add} onClose={onClose}>
+          <label>
+            CID or path <small>such as /ipfs/CID/photo.jpg</small>
+            <input name="content" required autocomplete="off" spellcheck={false} />
+          </label>
+          <label>
+            Reason <small>only admins see it</small>
+            <input name="reason" required autocomplete="off" />
+          </label>
+        </Dialog>
+      )}
+      {typeof open === 'object' && (
+        <Dialog
+          title="Allow this again?"
+          action="Allow"
+          onSubmit={() => client.denials.remove(open.cid)}
+          onClose={onClose}
+        >
+          <p>
+            <strong class="name">{open.cid}</strong>{' '}
+            {open.erased ? 'can be added again. Peers that have not erased it yet keep it.' : 'is served again.'}
+          </p>
+        </Dialog>
+      )}
+    </Directory>
+  )
+}
