@@ -71,7 +71,7 @@ export interface BackupSource {
   nameCount?(signal: AbortSignal): Promise<number>
   /** JSON for each owner, and for each of their pins that waits to be fetched. */
   owners?(signal: AbortSignal): Promise<readonly unknown[]>
-  /** JSON for each list of versions and each follow. */
+  /** JSON for each list of versions and each follow, and the lines with the denied content. */
   series?(signal: AbortSignal): Promise<readonly unknown[]>
 }
 
@@ -107,6 +107,11 @@ export interface RestoreDestination {
   restoreExtra(kind: ExtraKind, value: unknown, signal: AbortSignal): Promise<readonly string[]>
   /** Adds the owners and waiting pins that are missing. A destination without it gets no backup with owners. @returns as `restoreExtra` */
   restoreOwners?(rows: readonly unknown[], signal: AbortSignal): Promise<readonly string[]>
+  /** Adds the denials that are missing. A destination without it gets no backup with denials. @returns the CIDs that the cluster had erased before */
+  restoreDenials?(
+    lines: readonly unknown[],
+    signal: AbortSignal
+  ): Promise<{ readonly erased: readonly string[]; readonly notes: readonly string[] }>
   /** Lists restored pins as versions and follows again. @param isPartial - only some pins were restored. @returns as `restoreExtra` */
   restoreSeries?(series: readonly unknown[], isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
 }

@@ -154,7 +154,7 @@ export class BackupCalls {
     return await this.#send.object(routes.backupRestoreOwners, {}, {}, options, rows)
   }
 
-  /** Each list of versions and each follow, as JSON for `restoreSeries`. */
+  /** Each list of versions, each follow, and the lines of `isDenialsLine`, as JSON for `restoreSeries`. */
   series(options: AbortOptions = {}): AsyncIterable<unknown> {
     return this.#send.stream(routes.backupSeries, {}, {}, options)
   }

@@ -1,7 +1,7 @@
 /** What the source and the destination do when a call to the cluster fails. */
 
 import { retry } from '@quorate/base'
-import { ApiError, errorCodes, TransportError } from '@quorate/client'
+import { ApiError, type Denial, errorCodes, type QuorateClient, TransportError } from '@quorate/client'
 
 /** Longer than an election, or the restart of a peer. */
 const PATIENCE_MS = 30_000
@@ -9,6 +9,19 @@ const PATIENCE_MS = 30_000
 /** The peer, or the servers of a client, run a release without this call. */
 export const isUnknownCall = (error: unknown): error is ApiError =>
   error instanceof ApiError && (error.code === 'route-not-found' || error.code === 'bad-request')
+
+/** Undefined if the caller is no admin, or if the peer or the servers of a client run a release without the list. */
+export async function readDenials(client: QuorateClient, signal: AbortSignal): Promise<readonly Denial[] | undefined> {
+  try {
+    return await Array.fromAsync(client.denials.list({ signal }))
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error
+    if (error.code === 'route-not-found' || error.code === 'forbidden' || error.code === 'unauthorized')
+      return undefined
+    if (error.code === 'not-ready' && error.message.includes('upgrade all servers')) return undefined
+    throw error
+  }
+}
 
 /** A peer that has never answered is not awaited, because its address is probably wrong. */
 export class ClusterCalls {

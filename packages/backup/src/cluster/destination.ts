@@ -11,7 +11,7 @@ import {
 } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { Block, RestoreDestination } from '../ports.ts'
-import { ClusterCalls, isUnknownCall } from './calls.ts'
+import { ClusterCalls, isUnknownCall, readDenials } from './calls.ts'
 
 /** @param client - without a time limit, because the streams may be long. It needs the role `admin` */
 export function clusterDestination(client: QuorateClient): RestoreDestination {
@@ -50,6 +50,21 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         throw new ApiError(cause.code, `cannot restore the owners of the backup: ${cause.message}`, { cause })
       }
       return notes
+    },
+    async restoreDenials(lines, signal) {
+      const before = await calls.repeated(() => readDenials(client, signal), signal)
+      const notes: string[] = []
+      try {
+        if (before === undefined && lines.length > 0)
+          throw new ApiError('bad-request', 'it needs the role admin, and release 0.11.0 on this peer and all servers')
+        for (const line of lines)
+          notes.push(...(await calls.repeated(() => client.backup.restoreSeries(line, { signal }), signal)))
+      } catch (cause) {
+        if (!(cause instanceof ApiError)) throw cause
+        const message = `cannot restore the list of denied content of the backup: ${cause.message}`
+        throw new ApiError(cause.code, message, { cause })
+      }
+      return { erased: (before ?? []).flatMap(({ cid, erased }) => (erased ? cid : [])), notes }
     },
     async restoreSeries(series, isPartial, signal) {
       const notes = new Set<string>()

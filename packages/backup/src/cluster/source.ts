@@ -1,11 +1,18 @@
 /** Reads a cluster for a backup, through the HTTP API of one of its peers. */
 
 import { freeBytes } from '@quorate/base'
-import { ApiError, backupLimits, type QuorateClient, TransportError } from '@quorate/client'
+import {
+  ApiError,
+  backupLimits,
+  isDenialsLine,
+  linesOfDenials,
+  type QuorateClient,
+  TransportError
+} from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
-import { ClusterCalls, isUnknownCall } from './calls.ts'
+import { ClusterCalls, isUnknownCall, readDenials } from './calls.ts'
 
 type Answer = { readonly cid: CID; readonly bytes: Uint8Array | undefined }
 
@@ -63,10 +70,14 @@ export function clusterSource(client: QuorateClient): BackupSource {
       }
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal),
-    series: (signal) =>
-      calls
+    async series(signal) {
+      const lines = await calls
         .repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
-        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error))),
+        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error)))
+      // These lines lack the reasons, which only an admin can read.
+      const denials = lines.some(isDenialsLine) && (await calls.repeated(() => readDenials(client, signal), signal))
+      return denials ? [...lines.filter((line) => !isDenialsLine(line)), ...linesOfDenials(denials)] : lines
+    },
     owners: (signal) =>
       calls
         .repeated(() => Array.fromAsync(client.backup.owners({ signal })), signal)

@@ -1,5 +1,6 @@
 /** Makes a backup: the pin files, then the blocks that the target lacks, and last the manifest. */
 
+import { denialsOfLine, isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
 import { BlockGraph, NONE } from '../format/block-graph.ts'
 import { CarWriter } from '../format/car-writer.ts'
@@ -56,7 +57,7 @@ export interface CreateResult {
   readonly isUnchanged: boolean
   /** The paths of the damaged files that it has met. */
   readonly damaged: readonly string[]
-  /** A sentence for each damaged file that it has met, and for a wrong clock. */
+  /** A sentence for each damaged file that it has met, for a wrong clock, and for denials without their reasons. */
   readonly warnings: readonly string[]
 }
 
@@ -124,6 +125,10 @@ export async function createBackup(
   if (before !== undefined && isAhead(before, timeMs))
     warnings.push(
       `backup ${before.id} is dated in the future. Check the clock of this machine and of the one that made it`
+    )
+  if (series.some((line) => isDenialsLine(line) && denialsOfLine(line)[0]?.reason === ''))
+    warnings.push(
+      'the list of denied content is saved without its reasons. They need the role admin, and release 0.11.0'
     )
   const { newBlockCount, newBytes } = run.progress
   return { backup, missing, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }

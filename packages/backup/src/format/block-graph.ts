@@ -100,7 +100,11 @@ export class BlockGraph {
   }
 
   cid(node: number): CID {
-    return CID.decode(this.#cids.subarray(this.#cidStart(node), this.#get(node, CID_END)))
+    return CID.decode(this.cidBytes(node))
+  }
+
+  cidBytes(node: number): Uint8Array {
+    return this.#cids.subarray(this.#cidStart(node), this.#get(node, CID_END))
   }
 
   /** True if the codec has no links. */
@@ -153,6 +157,11 @@ export class BlockGraph {
    * @param isLost - whether a stored block counts as lacking
    */
   gapFinder(isLost: (node: number) => boolean = () => false): (root: number) => number {
+    return this.finder((node) => this.links(node) === undefined || isLost(node))
+  }
+
+  /** The same for the first node that passes a test. */
+  finder(isFound: (node: number) => boolean): (root: number) => number {
     /** The gap + 2, or 0 before the visit. A node counts as complete during its visit, so that a forged cycle ends. */
     let gaps = new Int32Array(this.#size)
     return (root) => {
@@ -161,7 +170,7 @@ export class BlockGraph {
       const positions: number[] = []
       for (let next = root; ; ) {
         if (gaps[next] === 0) {
-          gaps[next] = (this.links(next) === undefined || isLost(next) ? next : NONE) + 2
+          gaps[next] = (isFound(next) ? next : NONE) + 2
           path.push(next)
           positions.push(0)
         }
@@ -170,7 +179,7 @@ export class BlockGraph {
           for (const node of path) gaps[node] = gap + 2
           return gap
         }
-        while (path.length > 0 && positions.at(-1) === this.#get(path.at(-1)!, LINK_COUNT)) {
+        while (path.length > 0 && positions.at(-1)! >= this.#get(path.at(-1)!, LINK_COUNT)) {
           path.pop()
           positions.pop()
         }
@@ -219,6 +228,10 @@ function multihashStart(bytes: Uint8Array, start: number): number {
   while (bytes[at]! >= 0x80) at++
   return at + 1
 }
+
+/** The same for all CIDs of a block. */
+export const multihashKey = (cid: Uint8Array): string =>
+  Buffer.from(cid.buffer, cid.byteOffset, cid.length).toString('latin1', multihashStart(cid, 0))
 
 export const isIdentity = (cid: Uint8Array): boolean => cid[multihashStart(cid, 0)] === IDENTITY
 

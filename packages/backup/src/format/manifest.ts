@@ -54,7 +54,7 @@ export interface ManifestContent extends Omit<BackupInfo, 'id' | 'isComplete' | 
   readonly carsChecksum: string
   readonly pinFiles: readonly string[]
   readonly missing: readonly MissingPin[]
-  /** `series` is in every backup of a cluster with versions or follows, and `owners` in every one of a cluster with owners. */
+  /** `series` is in every backup of a cluster with versions, follows or denials, and `owners` in every one of a cluster with owners. */
   readonly extras: Readonly<Partial<Record<ExtraKind | 'series' | 'owners', unknown>>>
 }
 

@@ -5,7 +5,7 @@
  */
 
 import type { Manifest } from '../format/manifest.ts'
-import { readPinFile } from '../format/pin-list.ts'
+import { type PinRoot, readPinFile } from '../format/pin-list.ts'
 import { isSharding, ShardedPins } from '../format/sharded-pins.ts'
 import type { Target } from '../ports.ts'
 import type { DamageLog } from './damage-log.ts'
@@ -21,7 +21,7 @@ const MAX_DESCENT = 64
 /** The root of sharded content. */
 export interface ShardedPin {
   readonly root: ListedPin
-  readonly parts: readonly string[]
+  readonly parts: readonly PinRoot[]
   /** Says which part the pin files lack. */
   readonly lacking: string | undefined
 }
@@ -110,7 +110,7 @@ export class PinPlan {
       const { found, lacking } = sharded.partsOf(root)
       for (const part of found) withoutRoot.delete(part)
       if (!selection.includes(root)) continue
-      this.sharded.push({ root, parts: found.map(({ cid }) => cid), lacking: lacking?.reason })
+      this.sharded.push({ root, parts: found, lacking: lacking?.reason })
       if (keepsExpired || !hasExpired(root)) for (const part of found) chosen.add(part)
     }
     for (const { cid } of chosen) this.neededParts.add(cid)

@@ -1,12 +1,13 @@
 /** Decides for each pin of a restore whether and how it is sent. */
 
 import type { Manifest } from '../format/manifest.ts'
+import type { PinRoot } from '../format/pin-list.ts'
 import type { RestoreDestination } from '../ports.ts'
 import { Batcher } from './batch.ts'
 import { BatchSender } from './batch-sender.ts'
 import type { BlockReader } from './block-reader.ts'
 import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
-import type { PinPlan } from './pin-plan.ts'
+import type { PinPlan, ShardedPin } from './pin-plan.ts'
 import type { PinNote, RestoreProgress } from './report.ts'
 import { missingAtBackup, type StoredContent } from './stored-content.ts'
 
@@ -57,27 +58,35 @@ export class PinRestore implements AsyncDisposable {
     this.sender = new BatchSender({ ...components, onProgress: () => this.#progress() }, signal)
   }
 
-  /** The roots of sharded content come first, because the leader removes shards that have none. */
-  async run(plan: PinPlan): Promise<void> {
-    const roots = plan.sharded.map(({ root }) => root)
+  /** The roots of sharded content come first, because the leader removes shards that have none. @param erasedIn - finds an erased block of a pin */
+  async run(plan: PinPlan, erasedIn: (pin: PinRoot) => string | undefined): Promise<void> {
+    const { sharded, leftOut } = this.#withoutErased(plan.sharded, erasedIn)
+    const isAllowed = (pin: ListedPin): boolean => {
+      if (pin.part === undefined || !leftOut.has(pin.cid)) return !this.#isErased(pin, erasedIn(pin))
+      this.#skipped++
+      return false
+    }
+    const roots = sharded.map(({ root }) => root)
     while (roots.length > 0) await this.#add(roots.splice(0, GROUP_PINS))
     await this.#flush()
     const isNeeded = ({ cid, part }: ListedPin): boolean => part !== undefined && plan.neededParts.has(cid)
     for await (const group of plan.pins(GROUP_PINS, this.#signal)) {
       // A part lasts as long as its root, whatever its own line says.
-      await this.#add(group.map((pin) => (hasExpired(pin) && isNeeded(pin) ? withoutExpiry(pin) : pin)))
+      await this.#add(
+        group.filter(isAllowed).map((pin) => (hasExpired(pin) && isNeeded(pin) ? withoutExpiry(pin) : pin))
+      )
     }
     await this.#flush()
     const failed = new Set(this.sender.failed.map(({ cid }) => cid))
-    for (let from = 0; from < plan.sharded.length; from += GROUP_PINS) {
-      const some = plan.sharded.slice(from, from + GROUP_PINS)
+    for (let from = 0; from < sharded.length; from += GROUP_PINS) {
+      const some = sharded.slice(from, from + GROUP_PINS)
       // A root that the cluster had before may reference other shards than those of the backup.
       const isWhole = await this.#parts.destination.has(
         some.map(({ root }) => root.line),
         this.#signal
       )
       for (const [at, { root, parts, lacking }] of some.entries()) {
-        const part = parts.find((cid) => failed.has(cid))
+        const part = parts.find(({ cid }) => failed.has(cid))?.cid
         if (lacking !== undefined) this.sender.failRoot(root, `it is pinned, but the backup lacks content: ${lacking}`)
         else if (part !== undefined) this.sender.failRoot(root, `it is pinned, but its shard ${part} was not restored`)
         else if (isWhole[at] !== true)
@@ -87,6 +96,22 @@ export class PinRestore implements AsyncDisposable {
           )
       }
     }
+  }
+
+  /** All shards of such a root are left out, because they have the blocks below the erased one. Those that another root shares stay. */
+  #withoutErased(
+    all: readonly ShardedPin[],
+    erasedIn: (pin: PinRoot) => string | undefined
+  ): { readonly sharded: readonly ShardedPin[]; readonly leftOut: ReadonlySet<string> } {
+    const sharded = all.filter(({ root, parts }) => !this.#isErased(root, [root, ...parts].map(erasedIn).find(Boolean)))
+    const partsOf = (roots: readonly ShardedPin[]) => new Set(roots.flatMap(({ parts }) => parts.map(({ cid }) => cid)))
+    return { sharded, leftOut: partsOf(all).difference(partsOf(sharded)) }
+  }
+
+  #isErased(pin: ListedPin, block: string | undefined): boolean {
+    if (block !== undefined)
+      this.sender.fail(pin, block === pin.cid ? 'it was erased' : `it contains ${block}, which was erased`)
+    return block !== undefined
   }
 
   async #add(group: readonly ListedPin[]): Promise<void> {

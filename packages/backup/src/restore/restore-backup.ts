@@ -3,6 +3,7 @@
  * run continues where the first has ended.
  */
 
+import { isDenialsLine } from '@quorate/client/api'
 import { BackupError } from '../errors.ts'
 import { checkFormat, MARKER_PATH } from '../format/layout.ts'
 import { type LockOptions, lockTarget } from '../format/lock.ts'
@@ -11,6 +12,7 @@ import type { ExtraKind, RestoreDestination, Target } from '../ports.ts'
 import { BlockReader } from './block-reader.ts'
 import { chooseBackup } from './choose-backup.ts'
 import { DamageLog } from './damage-log.ts'
+import { erasedFinder, newestDenials, restoreDenials, seriesLines } from './denials.ts'
 import { sourceOf } from './extras.ts'
 import { ownersToRestore, restoreOwners } from './owners.ts'
 import { PinPlan } from './pin-plan.ts'
@@ -52,6 +54,7 @@ export async function restoreBackup(
   const extras = new Map<ExtraKind, Manifest>()
   for (const kind of options.extras ?? []) extras.set(kind, await sourceOf(kind, backup, target, signal))
 
+  const denials = await newestDenials(backup, target, signal)
   const content = await StoredContent.load(target, damage, signal)
   const reader = new BlockReader(target, content)
   const selection = new Selection(options.select ?? [])
@@ -67,10 +70,12 @@ export async function restoreBackup(
   }
 
   const isPartial = (options.select ?? []).length > 0
+  const { erased, notes: ofDenials } = await restoreDenials(destination, denials.lines, signal)
+  notes.push(...denials.notes, ...ofDenials)
   const owners = ownersToRestore(backup, plan.owners, isPartial, extras.has('names'))
   notes.push(...(await restoreOwners(destination, owners.first, signal)))
   await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
-  await restore.run(plan)
+  await restore.run(plan, erasedFinder(content, erased))
   const { counts, bytes, failed } = restore.sender
   notes.push(...ofChoice)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
@@ -101,7 +106,7 @@ async function* restoreExtras(
   }
   // The versions need their names. The tokens come last, because the first one may make the cluster ask for credentials.
   yield* restore('names')
-  const series = Array.isArray(backup.extras.series) ? backup.extras.series : []
+  const series = seriesLines(backup).filter((line) => !isDenialsLine(line))
   yield* (await destination.restoreSeries?.(series, isPartial, signal)) ?? []
   yield* restore('services')
   yield* restore('tokens')

@@ -72,6 +72,7 @@ export {
   sizedPinCodec,
   sizeLimits
 } from './routes/sizes.ts'
+export * from './saved-denials.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './text-encoding.ts'

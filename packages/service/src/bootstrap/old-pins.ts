@@ -15,9 +15,10 @@ import { saveOldKeys } from './old-names.ts'
 
 const FILE_NAME = 'pins.txt'
 const OWNERS_FILE_NAME = 'owners.txt'
+const DENIALS_FILE_NAME = 'denied.txt'
 
 /**
- * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names, and the owners.
+ * Writes the pins to `pins.txt` in the backup, and says what to do with it. Likewise the keys of names, the owners, and the denied content.
  *
  * @param backup - the folder `raft.old.0`, with the `state` that belonged to it
  */
@@ -26,12 +27,26 @@ export async function listOldPins(backup: string, log: Logger, options: AbortOpt
   try {
     const aboutKeys = await saveOldKeys(backup, state.names())
     if (aboutKeys !== undefined) log.warn(aboutKeys)
-    const write = (file: string, commands: AsyncIterable<readonly string[]>): Promise<void> =>
+    const write = (
+      file: string,
+      commands: Iterable<readonly string[]> | AsyncIterable<readonly string[]>
+    ): Promise<void> =>
       pipeline(
         Readable.from(commands).map((words: readonly string[]) => `${words.map(quoted).join(' ')}\n`),
         createWriteStream(file, { mode: 0o600 }),
         options
       )
+    if (state.denials.all.size > 0) {
+      const file = join(backup, DENIALS_FILE_NAME)
+      await write(
+        file,
+        state.denials.all.values().map(({ cid, reason }) => [`--reason=${reason}`, cid])
+      )
+      log.warn(
+        `denied content of this peer's old cluster that the new one would serve: ${state.denials.all.size}. It is listed in ${file}. ` +
+          `To deny it in the new cluster: xargs -L 1 quorate-ctl deny add < ${file}`
+      )
+    }
     if (state.owners.all.size > 0) {
       const file = join(backup, OWNERS_FILE_NAME)
       await write(file, ownersCommands(state, options))

@@ -44,7 +44,7 @@ async function exportRunning(
   write: WritePins,
   withoutOwners: boolean
 ): Promise<number> {
-  const { ApiError, createClient } = await import('@quorate/client')
+  const { ApiError, createClient, denialsOfLine, isDenialsLine } = await import('@quorate/client')
   const address = api.restapi?.httpListenMultiaddress[0]
   if (address === undefined) {
     throw new Error(
@@ -64,9 +64,13 @@ async function exportRunning(
   io.err(`The peer is running: asking it at ${address}\n`)
   // A daemon of an older release has no names.
   noteNames((await client.names.list().catch(() => [])).length, io)
-  const owners = await Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner).catch(
-    (error: unknown) => (error instanceof ApiError && error.code === 'route-not-found' ? [] : Promise.reject(error))
-  )
+  const ifKnown = <T>(rows: Promise<T[]>): Promise<T[]> =>
+    rows.catch((error: unknown) =>
+      error instanceof ApiError && error.code === 'route-not-found' ? [] : Promise.reject(error)
+    )
+  const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
+  const series = await ifKnown(Array.fromAsync(client.backup.series()))
+  noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine).length, io)
   if (owners.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
   checkOwners(new Set(owners).size, withoutOwners, io)
   const { readLine } = await import('../api/backup/saved-pins.ts')
@@ -92,6 +96,13 @@ function noteNames(count: number, io: CommandIo): void {
   if (count > 0)
     io.err(
       `The file will not have the IPNS names of the cluster (${count}). Save their keys with: quorate-ctl name export\n`
+    )
+}
+
+function noteDenials(count: number, io: CommandIo): void {
+  if (count > 0)
+    io.err(
+      `Warning: the file will not have the list of denied content (${count}), so another cluster would serve that content. Save the list with: quorate-ctl backup create\n`
     )
 }
 
@@ -126,6 +137,7 @@ async function exportStopped(
     )
   }
   noteNames(stored.nameCount, io)
+  noteDenials(stored.pinset.denials.all.size, io)
   checkOwners(stored.ownerCount, withoutOwners, io)
   const { decodePin } = await import('../state/pin-codec.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
@@ -291,7 +303,8 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
   const { backUpData } = await import('../bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../data-folder/group-file.ts')
   return await withLockedFolder(folder, io, async (config, questions) => {
-    const what = 'This peer will forget the pins, the names and the members of its cluster. A backup is kept.'
+    const what =
+      'This peer will forget the pins, the names, the denied content and the members of its cluster. A backup is kept.'
     if (!force && !(await questions.confirm(what))) return 0
     const backup = await backUpData(config)
     await rm(folderLayout(folder).imports, { recursive: true, force: true })

@@ -38,7 +38,7 @@ export interface BackupState {
   restoreOwners(json: string, signal: AbortSignal): Promise<readonly string[]>
   tokens(signal: AbortSignal): Promise<readonly StoredToken[]>
   restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked' | 'no-owner'>
-  /** JSON for each list of versions and each follow. */
+  /** JSON for each list of versions and each follow, and lines with the denied CIDs. */
   series(signal: AbortSignal): AsyncIterable<string>
   /** Lists its restored pins again. @param isPartial - only some pins were restored. @returns a sentence for each thing that was left out */
   restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>

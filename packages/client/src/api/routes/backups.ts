@@ -29,7 +29,7 @@ export const backupRoutes = {
   backupSeries: route('GET', '/backup/series', {
     role: 'read',
     answer: streamOf(extraCodec),
-    meaning: 'Each list of versions and each follow, for a backup.'
+    meaning: 'Each list of versions, each follow, and the denied CIDs, for a backup.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
@@ -37,7 +37,7 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Restores the list of versions or the follow in the body.'
+    meaning: 'Restores the list of versions, the follow or the denials in the body.'
   }),
   backupOwners: route('GET', '/backup/owners', {
     role: 'read',

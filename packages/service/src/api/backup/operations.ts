@@ -6,6 +6,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import type { BackupApi } from '../../ports.ts'
+import { restoreLine } from './absent-blocks.ts'
 import { ClusterBlocks, type ClusterBlocksComponents } from './cluster-blocks.ts'
 import { Extras, type ExtrasComponents } from './extras.ts'
 import { ManyCopies, type ManyCopiesComponents } from './many-copies.ts'
@@ -89,7 +90,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
     series: (signal) => backupState.series(signal),
     async restoreSeries(json, isPartial, signal) {
       refuseFollower()
-      return await backupState.restoreSeries(json, isPartial, signal)
+      return await restoreLine({ backupState, blocks: blocks.read.bind(blocks) }, json, isPartial, signal)
     }
   }
 }

@@ -1,8 +1,8 @@
 /** Reads and restores the replicated state of a server for backups. `api/backup/` calls it, and so do clients (`client-role/remote-backup-state.ts`). */
 
 import { createHash } from 'node:crypto'
-import { asError, threadTurns } from '@quorate/base'
-import { ApiError, type CidString, checkPin, InvalidPinError, type Pin } from '@quorate/client/api'
+import { asError, orUndefined, threadTurns } from '@quorate/base'
+import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../consensus/feature-levels.ts'
 import { OwnerLog } from '../../consensus/owner-log.ts'
@@ -19,6 +19,7 @@ import { isMarked } from '../../state/stored-claims.ts'
 import { type AllocatePin, isExpired } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
+import { restoreDenials, saveDenials } from './saved-denials.ts'
 import {
   findClaimed,
   restoreClaims,
@@ -34,7 +35,7 @@ const PINS_PER_TURN = 256
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
   readonly consensus: RaftConsensus
-  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners'>
+  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials'>
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
   readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
   readonly allocate: AllocatePin
@@ -191,10 +192,14 @@ export class LocalBackupState implements BackupState {
   async *series(signal: AbortSignal): AsyncGenerator<string> {
     await this.#parts.pins.refresh('linearizable', { signal })
     yield* saveSeries(this.#parts)
+    yield* saveDenials(this.#parts)
   }
 
-  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
-    return restoreSeries(this.#parts, json, isPartial, { signal })
+  async restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
+    const line = orUndefined(() => JSON.parse(json))
+    if (!isDenialsLine(line)) return await restoreSeries(this.#parts, json, isPartial, { signal })
+    await this.#parts.pins.refresh('linearizable', { signal })
+    return await restoreDenials(this.#parts, line, { signal })
   }
 }
 
