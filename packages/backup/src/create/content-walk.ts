@@ -20,7 +20,7 @@ const [NEEDED, ABSENT, CORRUPT, UNKNOWN_HASH, TOO_LARGE] = [1, 2, 3, 4, 5] as co
 
 export const UNREADABLE_LINKS = 'its links cannot be read, because it is malformed or its codec is not supported'
 const REASONS: Readonly<Record<number, string>> = {
-  [ABSENT]: 'no peer that answers has it',
+  [ABSENT]: 'no peer that answers has it, or it is denied and the backup lacks the role admin',
   [CORRUPT]: 'the copy in the cluster does not match its CID',
   [UNKNOWN_HASH]: 'its hash function is not supported',
   [TOO_LARGE]: `it has more than ${MAX_STORED_BLOCK_BYTES} bytes`

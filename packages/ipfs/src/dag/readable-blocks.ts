@@ -2,6 +2,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../connector.ts'
+import type { ReadGuard } from '../deny/read-guard.ts'
 import { type Allowance, BLOCK_WORK, unlimited } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { DAG_PB, inlineBytes, RAW } from './cids.ts'
@@ -20,15 +21,20 @@ export interface ReadableBlocks {
   get(cid: CID): AsyncGenerator<Uint8Array>
   readonly cache?: NodeCache | undefined
   readonly allowance?: Allowance | undefined
+  readonly guard?: ReadGuard | undefined
 }
 
+/** @param guard - refuses denied blocks, also those in the cache */
 export function readableBlocks(
   connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
   signal: AbortSignal,
   cache?: NodeCache,
-  allowance = unlimited
+  allowance = unlimited,
+  guard?: ReadGuard
 ): ReadableBlocks {
   const read = async (cid: CID): Promise<Uint8Array> => {
+    guard?.check(cid)
+    const list = guard?.list()
     const bytes =
       inlineBytes(cid) ??
       (await connector.embedded?.readStored(cid, { signal })) ??
@@ -36,12 +42,15 @@ export function readableBlocks(
     // Decoding a large directory takes 10 ms, and the blocks for many clients can arrive together.
     const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
     await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
+    if (guard?.list() !== list) guard?.check(cid)
+    if (!isLeaf) guard?.remember(cid)
     return bytes
   }
   return {
     read,
     cache,
     allowance,
+    guard,
     async *get(cid) {
       yield await read(cid)
     }

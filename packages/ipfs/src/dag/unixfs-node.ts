@@ -6,6 +6,7 @@
 import { UnixFS } from 'ipfs-unixfs'
 import type { ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
+import type { ReadGuard } from '../deny/read-guard.ts'
 import type { Allowance } from './allowance.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { blockKey, DAG_PB, IDENTITY } from './cids.ts'
@@ -50,6 +51,8 @@ export interface BlockSource extends ReadableStorage {
   /** Blocks that are found here are not read. It never has bytes of a file. */
   readonly cache?: ByteCache<UnixFsNode> | undefined
   readonly allowance?: Allowance | undefined
+  /** Is asked for the blocks that are found in the cache. */
+  readonly guard?: ReadGuard | undefined
 }
 
 export async function readBlock(blocks: BlockSource, cid: CID): Promise<Uint8Array> {
@@ -65,7 +68,11 @@ export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNod
   const cache = cid.multihash.code === IDENTITY ? undefined : blocks.cache
   const key = blockKey(cid)
   const known = cache?.get(key)
-  if (known !== undefined) return known
+  if (known !== undefined) {
+    blocks.guard?.check(cid)
+    blocks.guard?.remember(cid)
+    return known
+  }
   const bytes = await readBlock(blocks, cid)
   const data = plainLeafData(bytes)
   if (data !== undefined) return { type: 'file', isSymlink: false, data, links: [], ends: NO_ENDS, size: data.length }

@@ -42,18 +42,19 @@ async function entryAt(
   }
 }
 
-/** @throws {IpfsRequestError} if the CID is not a file */
+/** @param offset - in bytes @throws {IpfsRequestError} if the CID is not a file */
 export async function* readFile(
   cid: CID,
   read: ReadBlock,
   signal: AbortSignal,
-  allowance?: Allowance
+  allowance?: Allowance,
+  offset = 0
 ): AsyncGenerator<Uint8Array> {
   const entry = await entryAt(cid, read, signal, allowance)
   if (entry.type !== 'file' && entry.type !== 'raw' && entry.type !== 'identity') {
     throw new IpfsRequestError(`cannot read ${cid}: it is a ${entry.type}, not a file`, 'bad-request')
   }
-  yield* contentOf(entry, { signal })
+  yield* contentOf(entry, { signal, offset })
 }
 
 /**

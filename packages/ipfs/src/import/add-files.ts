@@ -3,17 +3,16 @@
  * caller has pinned the root.
  */
 
-import type { AbortOptions } from '@quorate/base'
 import type { BlockCopies, IpfsBlock, IpfsConnector } from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
-import { importFiles, isTopEntry } from './import-files.ts'
+import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
 
 /** Each is a pin of its own, and is kept in memory until the upload is complete. */
 const MAX_TOP_ENTRIES = 100_000
 
-export interface AddFilesInit extends AbortOptions {
+export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>
   readonly options: ImportOptions
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
@@ -42,6 +41,7 @@ export async function* addFiles({
   connector,
   copyTo,
   onBlock,
+  denyList,
   signal
 }: AddFilesInit): AsyncGenerator<ImportOutput, AddedFiles> {
   const queue = new BlockQueue()
@@ -52,7 +52,7 @@ export async function* addFiles({
   putting.catch((error) => queue.fail(error))
   const top = new Set<CidString>()
   let finished = false
-  const importing = importFiles(entries, options, signal === undefined ? {} : { signal })
+  const importing = importFiles(entries, options, { denyList, ...(signal && { signal }) })
   try {
     for (;;) {
       const step = await importing.next()

@@ -7,14 +7,15 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { threadTurns } from '@quorate/base'
-import type { IpfsBlock } from '../connector.ts'
 import { cidText } from '../dag/cid-text.ts'
+import type { DenyListSource } from '../deny/read-guard.ts'
 import type { AddEntry, CidString, FileStat, ImportOptions, ImportOutput, ImportPlace } from '../types.ts'
 import { importCar } from './car.ts'
 import type { NamedNode } from './dag-pb.ts'
 import { Directory } from './directory.ts'
 import { AddError } from './errors.ts'
 import { handOff } from './hand-off.ts'
+import { type ImportEvent, refuseBlocks } from './refuse-blocks.ts'
 import { type DagNode, UnixfsWriter } from './unixfs.ts'
 
 /** Progress is reported after this many bytes. */
@@ -25,19 +26,26 @@ const MAX_PATH_LEVELS = 256
 /** This many small files or directories are one piece of work for `threadTurns`. */
 const STEPS_PER_TURN = 32
 
-export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
+export type { ImportEvent }
+
+export interface ImportCall extends AbortOptions {
+  readonly denyList?: DenyListSource | undefined
+}
 
 /**
  * Returns the root. If the upload has several top-level entries and `wrapWithDirectory` is off, this is the root of the last one.
  * As in Kubo, a directory without a name contains all entries that follow it. Kubo's Go client sends each folder in this way.
  * @throws {AddError} `invalid-parameter` before anything is read, `invalid-content` if the upload cannot be encoded
+ * @throws {DeniedBlockError} if `denyList` has one of its blocks
  */
 export function importFiles(
   entries: AsyncIterable<AddEntry>,
   options: ImportOptions,
-  call: AbortOptions = {}
+  call: ImportCall = {}
 ): AsyncGenerator<ImportEvent, CidString> {
-  return options.format === 'car' ? importCar(entries, options, call) : Importer.run(entries, options, call.signal)
+  const isCar = options.format === 'car'
+  const events = isCar ? importCar(entries, options, call) : Importer.run(entries, options, call.signal)
+  return call.denyList === undefined ? events : refuseBlocks(events, call.denyList, !isCar)
 }
 
 /** Whether an output is a tree of its own, and not a part of another one. */

@@ -3,6 +3,7 @@
 import type { RunDaemonOptions } from '../config/daemon-options.ts'
 import type { Pool } from '../members/pool.ts'
 import type { ClusterPeer } from '../ports.ts'
+import { refusingConnector } from '../takedown/refusing-connector.ts'
 import type { Endpoints } from './listeners/endpoints.ts'
 import type { ReloadedDisks } from './node/reloaded-disks.ts'
 import type { RoleParts } from './role.ts'
@@ -39,7 +40,8 @@ export async function startRole(
   parts.use(node.disks?.follow(ipfsNode.connector))
   let ownRecord: RoleParts['ownRecord']
   const names = parts.use(createNames(config, ipfsNode.connector, (id) => ownRecord?.(id)))
-  const ipfs = { ...ipfsNode, names, connector: resolvingNames(ipfsNode.connector, names) }
+  const refusing = resolvingNames(refusingConnector(ipfsNode.connector, endpoints.denyList), names)
+  const ipfs = { ...ipfsNode, names, refusing, connector: resolvingNames(ipfsNode.connector, names) }
   const role = await openRole(ipfs, parts)
   ownRecord = role.ownRecord
   const { pins, members, monitor, leader, holdsPins, denials } = role.sources
@@ -66,7 +68,7 @@ export async function startRole(
       events: peer.events,
       pins,
       leader,
-      connector: ipfs.connector,
+      connector: refusing,
       names,
       publicNodes: () => publicNodes(config, network.id, members, ipfs.swarm),
       ipfsFailure: () => ipfs.swarm.failure()

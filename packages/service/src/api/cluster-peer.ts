@@ -6,6 +6,7 @@
 import { Semaphore } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import { Rooms } from '../owners/room.ts'
 import { MAX_BATCHES } from '../pins/requests/pin-lines.ts'
 import { chosenCopies } from '../pins/status/chosen-copies.ts'
@@ -33,6 +34,9 @@ export interface ClusterPeerComponents
     Pick<BackupOperationsComponents, 'backupState' | 'services' | 'ipfsNodeOf' | 'logger'>,
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector
+  /** The same node without the denied blocks. @default `connector` */
+  readonly refusing?: IpfsConnector
+  readonly denyList?: DenyListSource
   readonly copies: Copies
   readonly trash: TrashApi
   readonly series: SeriesParts
@@ -56,6 +60,7 @@ export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOpe
 /** Also registers the RPC methods that the same operations of other peers call. */
 export function createClusterPeer(components: ClusterPeerComponents, init: ClusterPeerInit): ClusterPeer {
   const { members, pins, connector, copies, rpc, health, workers } = components
+  const { refusing = connector, denyList } = components
   const status = new ClusterStatus(components, init)
   const sharded = new ShardedUploads(components, init.id)
   const holders = new Holders(components, init)
@@ -70,7 +75,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     if (message !== undefined) Reflect.set(error as Error, 'message', message)
     return error
   }
-  const content = new ContentOperations({ pins, connector, copies, sharded, refuseFollower, advised }, init)
+  const content = new ContentOperations({ pins, connector, denyList, copies, sharded, refuseFollower, advised }, init)
   const repositories = new Repositories({ status, holders })
   const backup = backupOperations({ ...components, refuseFollower }, init.id)
   const nameContents = new NameContents({
@@ -102,7 +107,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       }
     },
     names: guardNames(components.names, nameContents, refuseFollower),
-    pins: pinOperations({ pins, status, connector, refuseFollower, advised }),
+    pins: pinOperations({ pins, status, connector: refusing, denyList, refuseFollower, advised }),
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
     content: {
@@ -125,7 +130,16 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     denials: denialOperations({ denials: components.denials, connector, refuseFollower }),
     ofOwner: (owner) =>
       ownerView(
-        { ...forOwners, peer, nameContents, series: components.series, connector, copies, refuseFollower },
+        {
+          ...forOwners,
+          peer,
+          nameContents,
+          series: components.series,
+          connector: refusing,
+          denyList,
+          copies,
+          refuseFollower
+        },
         owner
       ),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]

@@ -11,7 +11,14 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { readableBlocks, readFile, resolvePath as resolveInBlocks } from '@quorate/ipfs/dag'
+import {
+  DeniedBlockError,
+  type DenyListSource,
+  ReadGuard,
+  readableBlocks,
+  readFile,
+  resolvePath as resolveInBlocks
+} from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import { awaitingParts, CarBlocks, CarParts } from '../pins/upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from '../pins/upload/copies.ts'
@@ -30,6 +37,9 @@ const TURN_BYTES = 256 * 1024
 export interface ContentOperationsComponents {
   readonly pins: Pins
   readonly connector: IpfsConnector
+  readonly denyList?: DenyListSource | undefined
+  /** An upload had this denied block. The blocks before it may have been stored. */
+  readonly onRefused?: ((cid: CidString) => void) | undefined
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -93,6 +103,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     try {
       yield* this.#add(entries, asked, call)
     } catch (error) {
+      if (error instanceof DeniedBlockError) this.#parts.onRefused?.(error.cid.toString())
       throw this.#parts.advised(error)
     }
   }
@@ -107,11 +118,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     this.#parts.refuseFollower()
     // `local`: this peer is the first choice for a copy.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
-    const { connector, copies } = this.#parts
+    const { connector, copies, denyList } = this.#parts
     const files = inTurns(entries)
     await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
-      yield* this.#parts.sharded.add(files, options, call)
+      yield* this.#parts.sharded.add(files, options, { ...call, denyList })
       return
     }
     const plan = options.noPin ? undefined : await copies.plan(options, call, keeper?.maxCopies)
@@ -123,7 +134,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
         watch?.(block.bytes.length)
         return keeper?.admit(block)
       })
-    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, ...call })
+    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, denyList, ...call })
     const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
     try {
@@ -239,16 +250,24 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *cat(path: string, { elsewhere, ...call }: CatCall = {}): AsyncIterable<Uint8Array> {
     const { connector } = this.#parts
     const { allowance, signal = new AbortController().signal } = call
-    // Kubo reads the DAG in its own process.
-    if (elsewhere === undefined && (connector.embedded === undefined || allowance === undefined))
-      return yield* connector.cat(await resolvePath(connector, path, call), call)
-    const { read } = readableBlocks(
-      elsewhere ? withoutFetching(connector, elsewhere, signal) : connector,
-      signal,
-      undefined,
-      allowance
-    )
-    yield* readFile(await resolveInBlocks(path, read, signal), read, signal, allowance)
+    const guard = new ReadGuard(this.#parts.denyList)
+    let sentBytes = 0
+    // Kubo reads the DAG in its own process, but does not know what is denied.
+    if (
+      elsewhere === undefined &&
+      (connector.embedded === undefined || allowance === undefined) &&
+      guard.list().isEmpty
+    ) {
+      for await (const piece of connector.cat(await resolvePath(connector, path, call), call)) {
+        if (!guard.list().isEmpty) break
+        sentBytes += piece.length
+        yield piece
+      }
+      if (guard.list().isEmpty) return
+    }
+    const source = elsewhere ? withoutFetching(connector, elsewhere, signal) : connector
+    const { read } = readableBlocks(source, signal, undefined, allowance, guard)
+    yield* readFile(await resolveInBlocks(path, read, signal), read, signal, allowance, sentBytes)
   }
 
   /** An upload is a write, so it waits for an election as other writes do. */

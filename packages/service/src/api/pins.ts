@@ -1,14 +1,16 @@
 /** The operations of the API on the pinset and on the status of its copies. */
 
 import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
-import { type CidString, PinNotFoundError, type PinPage, type PinSearch } from '@quorate/client/api'
+import { type CidString, PinNotFoundError, type PinPage, type PinRequest, type PinSearch } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import { MAX_BATCHES, pinLines } from '../pins/requests/pin-lines.ts'
 import type { ClusterStatus } from '../pins/status/cluster-status.ts'
 import type { Pins, PinsApi } from '../ports.ts'
 import { cidToBytes, idOfCid } from '../state/pin-codec.ts'
 import { matcherOf, SEARCH_RESULT_BYTES } from '../state/pin-search.ts'
 import { approximateBytes } from '../state/recent-list.ts'
+import { refusalOf, refuseDenied } from '../takedown/refusing-connector.ts'
 import { resolvePath } from './resolve-path.ts'
 
 /** A search by status ends after this time, and the next one continues. */
@@ -22,6 +24,7 @@ export interface PinOperationsComponents {
   /** As in `pinLines`. @default its own */
   readonly batchSlots?: Semaphore
   readonly connector: Pick<IpfsConnector, 'resolve'>
+  readonly denyList?: DenyListSource | undefined
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseFollower: () => void
   /** Returns the error, with a remedy in its message if there is one. */
@@ -30,9 +33,17 @@ export interface PinOperationsComponents {
 
 export function pinOperations(components: PinOperationsComponents): PinsApi {
   const { pins, status, connector, refuseFollower, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
+  const { denyList } = components
+  async function pinAllowed(requests: readonly PinRequest[], call: AbortOptions) {
+    const refusals = requests.map(({ cid }) => refusalOf(denyList, cid))
+    const allowed = requests.filter((_request, at) => refusals[at] === undefined)
+    const results = (allowed.length === 0 ? [] : await pins.pinMany(allowed, call)).values()
+    return refusals.map((refusal) => refusal ?? results.next().value)
+  }
   const api: PinsApi = {
     async pin(cid, options, call = {}) {
       refuseFollower()
+      refuseDenied(denyList, cid)
       try {
         return await pins.pin(cid, options, call)
       } catch (error) {
@@ -41,7 +52,7 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
     },
     async *pinMany(lines, call = {}) {
       refuseFollower()
-      yield* pinLines(lines, (requests) => pins.pinMany(requests, call), batchSlots)
+      yield* pinLines(lines, (requests) => pinAllowed(requests, call), batchSlots)
     },
     pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
     async unpin(cid, call = {}) {

@@ -11,11 +11,13 @@ import {
   NotEnoughAllocationsError,
   type PinOptions
 } from '@quorate/client/api'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import { checkVersionOptions } from '../names/versions/local-versions.ts'
 import { type ChainComponents, chainOf } from '../pins/status/shard-chain.ts'
 import { leastCopies } from '../pins/upload/copies.ts'
 import type { Follows, Members, Pins, PinsApi, VersionStore, VersionsApi } from '../ports.ts'
 import { ownerIn, withoutOwner } from '../state/stored-name.ts'
+import { refuseDenied } from '../takedown/refusing-connector.ts'
 import type { ContentOperations } from './content.ts'
 
 const FIRST_PAUSE_MS = 50
@@ -48,6 +50,7 @@ export async function copiesOf(counters: CopyCounters, cid: CidString, call: Abo
 
 export interface VersionOperationsComponents extends CopyCounters {
   readonly versions: VersionStore
+  readonly denyList?: DenyListSource | undefined
   readonly content: Pick<ContentOperations, 'add'>
   /** @throws {ApiError} if this peer must not change the cluster */
   readonly refuseFollower: () => void
@@ -109,6 +112,7 @@ export function versionOperations(components: VersionOperationsComponents): Vers
     async publish(which, cid, { keep, pin }, call = {}) {
       refuseFollower()
       checkVersionOptions(pin)
+      refuseDenied(components.denyList, cid)
       const { name } = await store.list(which, call)
       const view = viewFor(name)
       if (view !== undefined) return labelled(name, await view.publish(withoutOwner(name), cid, { keep, pin }, call))

@@ -55,7 +55,13 @@ export function errorResponse(error: unknown): ErrorResponse {
   return {
     status,
     code,
-    headers: { 'Content-Type': 'application/json', [errorCodeHeader]: code, ...retryAfter(error, status) },
+    headers: {
+      'Content-Type': 'application/json',
+      [errorCodeHeader]: code,
+      ...retryAfter(error, status),
+      // Caches keep this status by default, but a denial can be removed.
+      ...(status === 410 && { 'Cache-Control': 'no-store' })
+    },
     body: `${JSON.stringify({ code: status, message: hideTokenSecrets(message) })}\n`
   }
 }

@@ -248,7 +248,7 @@ export class FetchWorker extends LoopWorker {
  */
 function failureOf(error: unknown, waitedMs: number | undefined): string | undefined {
   if (error instanceof NoRoomError) return error.isShared ? undefined : error.message
-  if (error instanceof IpfsRequestError && /^(?:unsupported|corrupt|bad-request)$/.test(error.code))
+  if (error instanceof IpfsRequestError && /^(?:unsupported|corrupt|bad-request|denied)$/.test(error.code))
     return error.message
   if (error instanceof ApiError && error.code === 'too-large') return error.message
   const isMissing =

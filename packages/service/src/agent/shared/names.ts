@@ -8,7 +8,11 @@ import { NameResolver, type OwnRecords } from '../../names/resolve/name-resolver
 import { forwardTo } from '../../ports/forward-to.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
-export type ResolvingIpfsNode = IpfsNode & { readonly names: NameResolver }
+export type ResolvingIpfsNode = IpfsNode & {
+  readonly names: NameResolver
+  /** `connector` for the callers of the APIs, which refuses denied blocks. */
+  readonly refusing: IpfsConnector
+}
 
 /** Undefined on a private node. */
 export function nameRoutingOf({ ipfsConnector }: ServiceConfig, connector: IpfsConnector): NameRouting | undefined {

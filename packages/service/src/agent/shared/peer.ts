@@ -60,6 +60,7 @@ import type { Endpoints } from '../listeners/endpoints.ts'
 import { createChecks } from './checks.ts'
 import { type AllCopyCalls, type CopyCallsComponents, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
+import type { ResolvingIpfsNode } from './names.ts'
 import { noteMetric } from './swarm-news.ts'
 
 /** How long a peer may be down before its pins move to others; undefined: they never do. */
@@ -128,7 +129,7 @@ export interface Peer {
   start(): Promise<AsyncDisposable>
 }
 
-export function createPeer(node: PeerComponents, ipfs: IpfsNode, sources: PeerSources): Peer {
+export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, sources: PeerSources): Peer {
   const { config, logger } = node
   const { id } = node.network
   const { clusterId, members, pins, holdsPins } = sources
@@ -284,7 +285,7 @@ function keptPinsOf(
 
 function createApi(
   node: PeerComponents,
-  ipfs: IpfsNode,
+  ipfs: ResolvingIpfsNode,
   sources: PeerSources,
   { tracker, calls, workers, onCollected }: Holder & { readonly workers: Workers; readonly onCollected: () => void }
 ): ClusterPeer {
@@ -318,6 +319,8 @@ function createApi(
       health,
       tracker,
       connector,
+      refusing: ipfs.refusing,
+      denyList: node.endpoints.denyList,
       rpc,
       directory,
       copies,

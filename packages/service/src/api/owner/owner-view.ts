@@ -3,6 +3,7 @@
 import type { Semaphore } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { Rooms } from '../../owners/room.ts'
 import type { AskCopies } from '../../pins/status/chosen-copies.ts'
 import type { Copies } from '../../pins/upload/copies.ts'
@@ -21,7 +22,9 @@ export interface OwnerViewComponents {
   readonly askCopies: AskCopies
   /** For the bulk requests of all owners, so that those of the operators do not wait for them. */
   readonly batchSlots: Semaphore
+  /** It refuses denied blocks. */
   readonly connector: IpfsConnector
+  readonly denyList?: DenyListSource | undefined
   readonly copies: Copies
   readonly nameContents: NameContents
   readonly rooms: Rooms

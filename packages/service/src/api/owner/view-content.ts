@@ -192,7 +192,7 @@ class OwnerUpload implements UploadKeeper {
       leafBytes: (cid) => this.#leaves.get(packCid(cid)),
       getBlock: (cid, call) =>
         this.#parts.connector.getBlock(cid, { ...call, isLocal: true }).catch((cause: unknown) => {
-          if (!(cause instanceof IpfsRequestError)) throw cause
+          if (!(cause instanceof IpfsRequestError) || cause.code === 'denied') throw cause
           const message = `the DAG of ${root.cid} lacks block ${cid}. An owner must send each DAG whole, in one upload`
           throw new MissingBlockError(message, { cause })
         }),

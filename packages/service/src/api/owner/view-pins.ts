@@ -41,6 +41,7 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
   const { ownerClaims } = peer
   return pinOperations({
     connector,
+    denyList: parts.denyList,
     refuseFollower,
     batchSlots,
     // The remedies are for the operators.

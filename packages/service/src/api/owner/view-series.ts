@@ -38,6 +38,7 @@ export function ownerVersions(parts: OwnerViewComponents, owner: string): Versio
   return versionOperations({
     ...ownerCounters(parts, owner),
     refuseFollower,
+    denyList: parts.denyList,
     content: { add: (...call) => peer.ofOwner(owner).content.add(...call) },
     versions: {
       list: (which, call) => answer(series.versions.list(stored(which), call)),

@@ -81,6 +81,8 @@ export class ContentAnswer extends Responder {
       return this.#followRule(rule)
     }
     const cid = walked.path.at(-1)!
+    // Some answers, such as 304, do not read it.
+    this.blocks.guard?.check(cid)
     this.#pathHeaders = {
       'x-ipfs-path': [start, ...names.map(escapeName)].join('/') + (address.isDirectoryPath ? '/' : ''),
       'x-ipfs-roots': walked.path.map(cidText).join(',')

@@ -7,7 +7,7 @@
 
 import { type Logger, Turns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { ByteCache, blockKey, readableBlocks } from '@quorate/ipfs/dag'
+import { ByteCache, blockKey, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { GatewaySection } from '../../config/sections/api.ts'
 import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
@@ -74,10 +74,17 @@ function register(
 ): void {
   const { stopping, report } = context
   holdDuringStart(app, parts, () => 'content')
-  const caches: Caches = {
+  let caches: Caches = {
     nodes: new ByteCache(NODE_CACHE_BYTES),
     types: new ByteCache(TYPE_CACHE_BYTES),
     answers: new SmallAnswers()
+  }
+  let answersList = parts.denyList?.get()
+  /** Whole answers are sent without a look at their blocks, so they last as long as the list. A request that began before adds to the old ones. */
+  function currentCaches(): Caches {
+    const list = parts.denyList?.get()
+    if (list !== answersList) [caches, answersList] = [{ ...caches, answers: new SmallAnswers() }, list]
+    return caches
   }
   const turns = new Turns(ANSWERS_PER_TURN)
   const hosts = new Hosts(section)
@@ -102,14 +109,20 @@ function register(
     if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
     share.root = blockKey(wanted.root)
-    // An answer from memory needs nothing of the budget.
-    if (readBudget.isShort && caches.answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined)
-      await readBudget.enter(share, signal)
+    const guard = new ReadGuard(parts.denyList)
+    // An answer from memory has passed the list, and needs nothing of the budget.
+    const mustLook = readBudget.isShort || !guard.list().isEmpty
+    if (mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined) {
+      guard.check(wanted.root)
+      if (readBudget.isShort) await readBudget.enter(share, signal)
+    }
     await turns.next()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(parts, wanted.root, signal)))
       return reply.code(412).send()
-    const blocks = readableBlocks(await heldBlocks(parts, near, wanted.root, signal), signal, caches.nodes, share)
-    return new ContentAnswer(caches, reply, wanted, blocks, signal).send(() => isStored(parts, wanted.root, signal))
+    const held = await heldBlocks(parts, near, wanted.root, signal)
+    const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
+    const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
+    return content.send(() => isStored(parts, wanted.root, signal))
   }
 
   app.route({

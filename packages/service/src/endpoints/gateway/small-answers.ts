@@ -1,6 +1,6 @@
 /**
  * Keeps the whole answers for small files, because finding a file and making its headers costs more than sending it. Content never changes, so an
- * answer stays right. `gateway.ts` looks here only after it has checked that the cluster holds the root.
+ * answer stays right until something is denied. `gateway.ts` sends one only after it has checked that the cluster holds the root.
  */
 
 import type { IncomingMessage } from 'node:http'

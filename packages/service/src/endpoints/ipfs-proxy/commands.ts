@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { AccessRole, CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Allowance } from '@quorate/ipfs/dag'
+import type { Allowance, ReadGuard } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { LimitRule } from '../../http/authenticate.ts'
 import type { ClusterPeer, OwnedPin } from '../../ports.ts'
@@ -19,6 +19,8 @@ export interface RawCall {
   readonly signal: AbortSignal
   /** Counts what the command reads from DAGs. @default no limit */
   readonly allowance?: Allowance
+  /** Refuses denied blocks. @default none is */
+  readonly guard?: ReadGuard
 }
 
 export type CidWriter = (cid: CID | string) => string

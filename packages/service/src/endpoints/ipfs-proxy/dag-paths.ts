@@ -71,5 +71,6 @@ export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: s
       rest = rest.slice(1)
     }
   }
+  call.guard?.check(cid)
   return { cid, rest }
 }

@@ -11,6 +11,7 @@ import { request as httpsRequest } from 'node:https'
 import { json } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { errorMessage } from '@quorate/base'
+import { ApiError } from '@quorate/client/api'
 import { authorizationOf, type Endpoint, IpfsUnavailableError, parseEndpoint } from '@quorate/ipfs'
 import { senderOf, whileAdmitted } from '../../http/authenticate.ts'
 
@@ -61,9 +62,19 @@ export class KuboForwarder {
     return undefined
   }
 
-  #post(path: string, signal: AbortSignal): Promise<IncomingMessage> {
+  /** For a command that the proxy answers in place of Kubo. @throws {ApiError} if Kubo would not take it from this caller */
+  async checkAccess(request: IncomingMessage, command: string, signal: AbortSignal): Promise<void> {
+    if (this.#credentials.authorization === undefined || this.#getsCredentials(request)) return
+    const { authorization } = senderOf(request)?.name === '' ? request.headers : {}
+    // Without arguments, no such command changes anything.
+    const answer = await this.#post(`/api/v0/${command}`, signal, authorization === undefined ? {} : { authorization })
+    if (answer.resume().statusCode === 403)
+      throw new ApiError('forbidden', `Kubo does not allow ${command} with these credentials`)
+  }
+
+  #post(path: string, signal: AbortSignal, headers = this.#credentials): Promise<IncomingMessage> {
     const { secure, ...target } = this.#endpoint
-    const options: RequestOptions = { ...target, method: 'POST', path, headers: this.#credentials, signal }
+    const options: RequestOptions = { ...target, method: 'POST', path, headers, signal }
     return new Promise((resolve, reject) =>
       (secure ? httpsRequest : httpRequest)(options, resolve).on('error', reject).end()
     )

@@ -38,14 +38,14 @@ interface Waiting {
 }
 
 /**
- * Yields each root, and once each block below the roots, in any order.
+ * Yields each root, and once each block below the roots, in any order. With a guard, it does not follow the links of a denied block.
  *
  * @param readsAll - whether blocks without links are read too
  */
 export async function* walkHeld(
   peer: ClusterPeer,
   roots: Iterable<CID> | AsyncIterable<CID>,
-  { signal, allowance = unlimited }: Pick<RawCall, 'signal' | 'allowance'>,
+  { signal, allowance = unlimited, guard }: Pick<RawCall, 'signal' | 'allowance' | 'guard'>,
   { readsAll = false } = {}
 ): AsyncGenerator<HeldBlock> {
   const seen = new NodeSet()
@@ -77,7 +77,7 @@ export async function* walkHeld(
       for await (const { cid, bytes } of asked.size === 0 ? [] : peer.backup.blocks([...asked.keys()], signal)) {
         const root = asked.get(cid)
         found.push({ cid, root, size: bytes?.length })
-        const links = bytes === undefined ? [] : packedLinksOf(cid, bytes)
+        const links = bytes === undefined || guard?.denies(cid) ? [] : packedLinksOf(cid, bytes)
         const chunks = links.length === 0 || readsAll ? [] : chunksOf(cid, bytes!)
         for (const [at, link] of links.entries()) push(link, root ?? cid, chunks[at] !== true)
         work += BLOCK_WORK + (links.length === 0 ? 0 : bytes!.length)

@@ -13,6 +13,7 @@ import type { Logger } from '@quorate/base'
 import { Deadline, errorMessage } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import { type AccessRole, ApiError } from '@quorate/client/api'
+import { ReadGuard } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { HttpApiSection, IpfsProxySection } from '../../config/sections/api.ts'
 import { refusalOr, type Sender, senderOf } from '../../http/authenticate.ts'
@@ -21,7 +22,7 @@ import { type ErrorResponse, errorResponse as restErrorResponse } from '../../ht
 import { type EndpointContext, HttpListener, pathOf } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
 import { type Gated, holdDuringStart, markIfStale, requestSignal } from '../../http/start-gate.ts'
-import type { AccessTokens, Names, OwnNames } from '../../ports.ts'
+import type { AccessTokens, CurrentDenyList, Names, OwnNames } from '../../ports.ts'
 import { headersOf } from '../rest/route-server.ts'
 import { answerBytes, answerLines } from '../rest/stream-answer.ts'
 import { addCommands } from './add-command.ts'
@@ -34,6 +35,7 @@ import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
+import { contentCommandsOver, isAboutContent, notForwarded } from './kubo-content.ts'
 import { isLimited, limitedParts } from './limited-parts.ts'
 import { linkCommands } from './link-commands.ts'
 import { nameCommands } from './name-commands.ts'
@@ -51,6 +53,7 @@ const PREFIX = '/api/v0/'
 
 export interface IpfsProxyComponents extends CommandParts, Gated {
   readonly tokens?: AccessTokens
+  readonly denyList?: CurrentDenyList
   /** Without it, `name/resolve` is refused. */
   readonly names?: Names
   /** Without it, the commands for keys are refused, or all go to Kubo. */
@@ -115,13 +118,17 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     errorResponse,
     register(app: FastifyInstance, context: EndpointContext) {
       const usual = { commands, forwarder, extracted, choose }
+      const refusing = { ...usual, commands: { ...commands, ...(forwarder && contentCommandsOver(forwarder, ruled)) } }
+      const unlimited = (): Answering => (parts.denyList?.get().isEmpty === false ? refusing : usual)
       const partsFor = limitedParts(parts, context.stopping)
       const answering = (sender: Sender | undefined): Answering =>
-        isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : usual
+        isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : unlimited()
       const needsPeer = (request: IncomingMessage): boolean =>
         isLimited(senderOf(request)) || findCommand(request, commands) !== undefined
-      // Kubo answers the other commands, whatever this peer waits for.
-      holdDuringStart(app, parts, (request) => (needsPeer(request) ? 'pinset' : undefined))
+      // Content waits for the list of denials. Kubo answers the other commands, whatever this peer waits for.
+      holdDuringStart(app, parts, (request) =>
+        needsPeer(request) ? 'pinset' : isAboutContent(request) ? 'content' : undefined
+      )
       register(app, context, answering, parts)
     }
   }
@@ -233,8 +240,19 @@ function register(
         if (extracted !== undefined) reply.headers(await extracted.read())
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
-        await run(found.found, { ...found, request: request.raw, signal, allowance }, reply)
+        const guard = new ReadGuard(parts.denyList)
+        await run(found.found, { ...found, request: request.raw, signal, allowance, guard }, reply)
       } else if (forwarder !== undefined) {
+        using watching = new DisposableStack()
+        if (parts.denyList !== undefined && isAboutContent(request.raw)) {
+          if (!parts.denyList.get().isEmpty) throw notForwarded(request.raw)
+          // The proxy cannot tell which blocks a running answer has.
+          watching.defer(
+            parts.denyList.watch(
+              () => parts.denyList!.get().isEmpty || allowance.controller.abort(notForwarded(request.raw))
+            )
+          )
+        }
         reply.hijack()
         await forwarder.forward(request.raw, reply.raw, signal)
       } else {

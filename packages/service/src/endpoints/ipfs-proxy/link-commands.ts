@@ -75,7 +75,8 @@ export function linkCommands({ connector }: CommandParts): Commands {
           const links = linksOf(root, blocks, call.signal)
           for await (const link of stream ? links : sorted(links, blocks)) {
             const cid = unpackCid(link.packed)
-            const stat = cid.code === DAG_PB && (size || hasTypes) ? statOf(cid, await blocks.read(cid)) : undefined
+            const isRead = cid.code === DAG_PB && (size || hasTypes) && !call.guard?.denies(cid)
+            const stat = isRead ? statOf(cid, await blocks.read(cid)) : undefined
             yield {
               Name: link.name.toWellFormed(),
               Hash: call.cidText(cid),
@@ -120,8 +121,8 @@ export function linkCommands({ connector }: CommandParts): Commands {
         async function* entries(): AsyncGenerator<object> {
           for await (const link of links) {
             const cid = unpackCid(link.packed)
-            const found = call.options.long ? await stat(cid) : undefined
-            const [Type, Hash] = [found?.type === 'directory' ? 1 : 0, found === undefined ? '' : call.cidText(cid)]
+            const found = call.options.long && !call.guard?.denies(cid) ? await stat(cid) : undefined
+            const [Type, Hash] = [found?.type === 'directory' ? 1 : 0, call.options.long ? call.cidText(cid) : '']
             yield { Name: link.name.toWellFormed(), Type, Size: found?.size ?? 0, Hash }
           }
         }

@@ -3,6 +3,7 @@
 import { Deadline, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type ContentPath, formatContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import { DeniedBlockError } from '@quorate/ipfs/dag'
 import { senderOf } from '../../http/authenticate.ts'
 import type { Names, OwnNames } from '../../ports.ts'
 import { allowedName, checkRecordTimes } from '../publish-rights.ts'
@@ -105,6 +106,7 @@ async function checkExists(connector: IpfsConnector, path: string, outer: AbortS
     await connector.getBlock(await connector.resolve(path, { signal }), { signal })
   } catch (cause) {
     outer.throwIfAborted()
+    if (cause instanceof DeniedBlockError) throw cause
     const reason = timeout.aborted ? `it was not found in ${RESOLVE_TIMEOUT_MS / 1000} seconds` : errorMessage(cause)
     throw new BadRequestError(`cannot resolve ${path}: ${reason}. --resolve=false publishes it anyway`, { cause })
   }

@@ -34,6 +34,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
         // IPFS Cluster's proxy has `type`.
         const mode = options.recursive && call.query.get('type') !== 'direct' ? 'recursive' : 'direct'
         const cids = await cidsAt(connector, call)
+        for (const cid of cids) call.guard?.check(parseCid(cid))
         if (call.isOffline && mode === 'recursive') await requireHeld(cids, call)
         for (const cid of mode === 'direct' ? cids : []) {
           if ((await pinOf(peer, cid, signal))?.mode === 'recursive')

@@ -24,7 +24,7 @@ const MAX_BAD_NODES = 1_000
 const LISTED_BYTES = 128
 
 /** What a walk needs. `onBlock` is called for each pin and each block, and may end the walk by an error. */
-type Search = Pick<RawCall, 'signal' | 'allowance'> & { readonly onBlock?: () => void }
+type Search = Pick<RawCall, 'signal' | 'allowance' | 'guard'> & { readonly onBlock?: () => void }
 
 interface Listed {
   readonly cid: CidString

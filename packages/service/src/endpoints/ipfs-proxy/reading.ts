@@ -63,7 +63,7 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
     }
   }
   const getBlock = call.isOffline ? getNear : timeoutOf(call.query) === 0 ? getInReach : undefined
-  return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance)
+  return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance, call.guard)
 }
 
 /** @returns the last block of a path below `/ipfs/`, `/ipld/` or `/ipns/`, and the names that lead to a value inside it */
@@ -76,7 +76,9 @@ export async function resolveWithRest(
   const [, namespace, root, ...names] = ipfsPath(path).split('/')
   try {
     const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
-    return await resolveToBlock([first, ...names].join('/'), blocksOf(connector, call).read, signal)
+    const end = await resolveToBlock([first, ...names].join('/'), blocksOf(connector, call).read, signal)
+    call.guard?.check(end.cid)
+    return end
   } catch (error) {
     throw inKubosWords(error)
   }

@@ -5,6 +5,7 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
+import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { RestApiSection } from '../../config/sections/api.ts'
 import type { HttpAgent, HttpDatacenters } from '../../datacenters/http-datacenters.ts'
@@ -69,6 +70,7 @@ export interface RestApiComponents extends Gated {
   readonly tokens?: AccessTokens | undefined
   /** Without them the routes `/names` are not served. */
   readonly ownNames?: OwnNames | undefined
+  readonly denyList?: DenyListSource
   readonly events?: ClusterEvents | undefined
   readonly logger: Logger
   /** Returns why requests for pins cannot be answered yet; undefined if the peer is ready. */
@@ -156,7 +158,7 @@ function register(
   versionRoutes(server, parts.peer)
   sizeRoutes(server, parts.peer)
   ipfsRoutes(server, parts.peer, stopping)
-  backupRoutes(server, parts.peer)
+  backupRoutes(server, parts.peer, parts.denyList)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   ownerRoutes(server, parts.peer)
   denialRoutes(server, parts.peer)

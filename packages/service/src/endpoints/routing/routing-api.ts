@@ -14,6 +14,7 @@ import {
   parsePeerId,
   UnauthorizedError
 } from '@quorate/client/api'
+import { type DenyListSource, ReadGuard } from '@quorate/ipfs/dag'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { CID } from 'multiformats/cid'
 import type { HttpApiSection } from '../../config/sections/api.ts'
@@ -39,6 +40,7 @@ const STALE_SECONDS = 48 * 3600
 
 export interface RoutingComponents extends Gated, HeldContentComponents {
   readonly names: Pick<Names, 'record' | 'put'>
+  readonly denyList?: DenyListSource
   /** The IPFS nodes that callers may learn of. @default none */
   readonly publicNodes?: () => readonly PublicNode[]
 }
@@ -116,6 +118,7 @@ async function providersOf(
   { raw }: FastifyRequest,
   signal: AbortSignal
 ): Promise<PeerRecord[]> {
+  if (new ReadGuard(parts.denyList).denies(cid)) return []
   try {
     await heldBlocks(parts, near, cid, signal)
   } catch (error) {

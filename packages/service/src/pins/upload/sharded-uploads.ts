@@ -14,7 +14,6 @@
  */
 
 import { encode } from '@ipld/dag-cbor'
-import type { AbortOptions } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
@@ -26,7 +25,7 @@ import {
 } from '@quorate/client/api'
 import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import { blockKey, DAG_CBOR, hashFunctionOf, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
-import { AddError, BlockQueue, importFiles, isTopEntry } from '@quorate/ipfs/import'
+import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { Pins, PinsetRequest } from '../../ports.ts'
@@ -63,7 +62,7 @@ export class ShardedUploads {
   }
 
   /** Yields the output for the caller. The root is the last item, when all shards have enough copies and the root is pinned. */
-  async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: AbortOptions): AsyncGenerator<AddedOutput> {
+  async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: ImportCall): AsyncGenerator<AddedOutput> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
     const upload = new Upload(this.#parts, { self: this.#self, taken: this.#taken, options, signal })

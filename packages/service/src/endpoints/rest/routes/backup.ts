@@ -19,7 +19,7 @@ import {
   routes,
   textFrame
 } from '@quorate/client/api'
-import { markOnlyUse, returnPiece } from '@quorate/ipfs/dag'
+import { type DenyListSource, markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { checkStillAdmitted, confirmAdmitted, type Sender, whileAdmitted } from '../../../http/authenticate.ts'
 import { chunkGroups } from '../../../http/chunk-groups.ts'
@@ -35,7 +35,7 @@ const UNSENT_BYTES = 1024 * 1024
 /** An unfinished list of CIDs holds up to 6 MB. */
 const MAX_LISTS = 32
 
-export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
+export function backupRoutes(server: RouteServer, peer: ClusterPeer, denyList?: DenyListSource): void {
   /** The operators of another datacenter must not learn the owners, or the names and metadata of their pins. */
   async function keepOwnersHere(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
     if (sender?.datacenter === undefined) return
@@ -59,13 +59,16 @@ export function backupRoutes(server: RouteServer, peer: ClusterPeer): void {
 
   server.raw(routes.backupBlocks, async ({ sender, signal }, request, reply) => {
     const cids = await readCids(request.raw, sender, (bytes) => CID.decode(bytes))
+    // An admin could remove the denial anyway. For all others the block is missing, so that the rest is still backed up.
+    const guard = new ReadGuard(sender?.role === 'admin' && sender.datacenter === undefined ? undefined : denyList)
     const response = reply.raw
     const start = (): void => {
       if (!response.headersSent) response.writeHead(200, { ...headersOf(reply), 'Content-Type': blockFramesType })
     }
     async function* frames(): AsyncGenerator<BlockFrame> {
       try {
-        for await (const { cid, bytes } of peer.backup.blocks(cids, signal)) yield { cid: cid.bytes, bytes }
+        for await (const { cid, bytes } of peer.backup.blocks(cids, signal))
+          yield { cid: cid.bytes, bytes: guard.denies(cid) ? undefined : bytes }
       } catch (error) {
         if (!response.headersSent || signal.aborted) throw error
         server.report(request, error)
