@@ -6,8 +6,8 @@
 
 export * from '../deny/deny-list.ts'
 export * from '../deny/parse-denylist.ts'
-export { type RuleTable, releaseTables } from '../deny/rule-table.ts'
 export * from '../deny/read-guard.ts'
+export { type RuleTable, releaseTables } from '../deny/rule-table.ts'
 export * from './allowance.ts'
 export { mapBlockBuffers, markOnlyUse, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'

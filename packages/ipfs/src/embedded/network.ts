@@ -14,6 +14,7 @@ import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
 import type { PublicStatus, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
+import { DenyList } from '../deny/deny-list.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
@@ -67,6 +68,8 @@ export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
   readonly keeper: BlockKeeper
+  /** Only trusted nodes get these blocks. */
+  readonly denyList: () => DenyList
   readonly logger: Logger
 }
 
@@ -141,7 +144,8 @@ export class Network {
       accept: mayRead,
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
-    serveBlocks(this.#rpc, components.served)
+    const deniedTo = (peer: string): DenyList => (swarm.isTrusted(peer) ? DenyList.empty : components.denyList())
+    serveBlocks(this.#rpc, components.served, deniedTo)
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
     this.#reader = new RemoteReader(this.#rpc)
@@ -159,7 +163,7 @@ export class Network {
     const suppliers = new Suppliers({
       strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isSource(remotePeer.toString())),
       isSource,
-      isNowhere: async (cid) => swarm.isComplete() && (await this.#client.isNowhere(cid)) && swarm.isComplete(),
+      isNowhere: (cid) => this.isNowhere(cid),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
     this.#suppliers = suppliers
@@ -182,6 +186,7 @@ export class Network {
     this.exchange = new Exchange({
       libp2p: this.#privateHost?.libp2p ?? publicHost(libp2p, this.#bitswap!),
       blocks,
+      deniedTo,
       askSources: (cid, signal) => this.#client.ask(cid, signal),
       answersDirectly: (peer) => this.#client.answers(peer.toString()),
       hasOtherPeers: isPublic ? undefined : () => this.#client.hasOthers()
@@ -345,6 +350,11 @@ export class Network {
   /** Whether a source says that it has the block. */
   isNear(cid: CID): Promise<boolean> {
     return this.#client.isNear(cid)
+  }
+
+  /** Whether all sources say that they lack the block. */
+  async isNowhere(cid: CID): Promise<boolean> {
+    return this.#swarm.isComplete() && (await this.#client.isNowhere(cid)) && this.#swarm.isComplete()
   }
 
   /** See `EmbeddedFeatures.isOutOfReach`. */

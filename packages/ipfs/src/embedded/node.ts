@@ -32,6 +32,7 @@ import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { DenyList } from '../deny/deny-list.ts'
+import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
 import { releaseTables } from '../deny/rule-table.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { NodeAddresses } from '../network-features.ts'
@@ -235,7 +236,13 @@ export class EmbeddedNode {
       this.#collector.start()
       void this.#upkeep.settled().then(() => this.sizes.worker.start())
       this.#network = await Network.start(
-        { blocks: this.#blocks, served: this.#served, keeper: this.#uploads, logger: this.#logger },
+        {
+          blocks: this.#blocks,
+          served: this.#served,
+          keeper: this.#uploads,
+          denyList: () => this.#denyList,
+          logger: this.#logger
+        },
         this.#init
       )
     } catch (error) {
@@ -271,7 +278,12 @@ export class EmbeddedNode {
     this.#announcer = new Announcer(
       {
         dht: this.#net.dht,
-        content: new AnnouncedContent({ strategy: announce, blocks: this.#blocks, pins: this.#pins }),
+        content: new AnnouncedContent({
+          strategy: announce,
+          blocks: this.#blocks,
+          pins: this.#pins,
+          denyList: () => this.#denyList
+        }),
         loadState: () => loadSweep(this.#database),
         saveState: (state) => saveSweep(this.#blocks, state),
         logger: this.#logger
@@ -545,7 +557,7 @@ export class EmbeddedNode {
   async findProviders(text: CidString, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
     const cid = parseCid(text)
     const { directory, peerId, routing } = this.#net
-    const own = this.#blocks.has(cid) ? [await directory.describe(peerId)] : []
+    const own = this.#blocks.has(cid) && !isDenied(this.#denyList, cid) ? [await directory.describe(peerId)] : []
     return [...own, ...((await routing?.findProviders(cid, count - own.length, signal)) ?? [])]
   }
 
@@ -556,7 +568,8 @@ export class EmbeddedNode {
     if (inlineBytes(cid) !== undefined) return
     if (!this.#blocks.has(cid))
       throw new IpfsRequestError(`block ${cid} not found locally, cannot provide`, 'not-found')
-    await provide({ dht: this.#net.dht, blocks: this.#blocks, pins: this.#pins }, cid, isRecursive, signal)
+    const store = { blocks: this.#blocks, pins: this.#pins, denyList: () => this.#denyList }
+    await provide({ dht: this.#net.dht, ...store }, cid, isRecursive, signal)
   }
 
   swarmPeers(): PeerIdString[] {
@@ -603,6 +616,8 @@ export class EmbeddedNode {
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
   async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: AskStrangers): Promise<Uint8Array> {
     this.#assertNotErased(cid)
+    // Members copy a denied block from each other, but a pin does not bring one into the cluster.
+    if (!isRepair && isDenied(this.#denyList, cid) && (await this.#net.isNowhere(cid))) throw new DeniedBlockError(cid)
     const data = await this.#net.exchange.want(cid, signal, supply ?? this.#net.supplyOfReads)
     await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data

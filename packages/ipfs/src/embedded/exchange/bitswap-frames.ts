@@ -87,5 +87,32 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
   }
 }
 
+/**
+ * Replaces the blocks and offers for which `isWithheld` is true by the answer that this node lacks them.
+ *
+ * @param frame - a message of this node, with its length before it
+ */
+export function withholding(frame: Uint8Array, isWithheld: (cid: CID) => boolean): Uint8Array {
+  const fields: Uint8Array[] = []
+  let isChanged = false
+  for (const [number, value] of fieldsOf(new ByteReader(frame).bytes())) {
+    const field = typeof value === 'number' ? varintField(number, value) : bytesField(number, value)
+    const cid = offeredIn(field)
+    if (cid === undefined || !isWithheld(cid)) fields.push(field)
+    else {
+      fields.push(bytesField(PRESENCE, bytesField(PRESENCE_CID, cid.bytes), flags(PRESENCE_TYPE)))
+      isChanged = true
+    }
+  }
+  return isChanged ? new ByteWriter().bytes(Buffer.concat(fields)).finish() : frame
+}
+
+/** The CID of a field that is a block or a presence, in the version that was asked for. */
+function offeredIn(field: Uint8Array): CID | undefined {
+  const [block] = valuesOf(field, PAYLOAD)
+  const [{ cid } = { cid: undefined }] = block === undefined ? decodePresences(field) : decodeBlocks(field)
+  return block !== undefined && lastValue(block, PREFIX)[0] === 0 ? cid?.toV0() : cid
+}
+
 const lastValue = (message: Uint8Array, number: number): Uint8Array =>
   valuesOf(message, number).reduce((_earlier, value) => value, new Uint8Array(0))

@@ -12,6 +12,7 @@ import type { CID } from 'multiformats/cid'
 import { markOnlyUse, returnPiece } from '../../dag/block-buffers.ts'
 import { blockKey, inlineBytes } from '../../dag/cids.ts'
 import { isLeafCodec, linksOf } from '../../dag/links.ts'
+import type { DenyList } from '../../deny/deny-list.ts'
 import { decodeCids, encodeRecord } from './block-frames.ts'
 import type { ServedBlocks } from './served-blocks.ts'
 
@@ -23,12 +24,27 @@ const AHEAD_BLOCKS = 1000
 /** The most blocks of one response that are read at a time. */
 const MESSAGE_BLOCKS = 128
 
-export function serveBlocks(rpc: RpcEndpoint, blocks: ServedBlocks): void {
-  rpc.handle('get', (request, { signal }) => answer(blocks, decodeCids(request), signal))
-  rpc.handle('has', (request) => Uint8Array.from(decodeCids(request), (cid) => (blocks.has(cid) ? 1 : 0)))
+type Served = Pick<ServedBlocks, 'has' | 'sizeOf' | 'read'>
+
+/** @param deniedTo - the blocks that count as missing for a node */
+export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): void {
+  const servedTo = (peer: string): Served => {
+    const isAllowed = (cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
+    return {
+      has: (cid) => isAllowed(cid) && all.has(cid),
+      sizeOf: (cid) => (isAllowed(cid) ? all.sizeOf(cid) : undefined),
+      // A slow reader may have asked before the block was denied.
+      read: async (cid, signal) => (isAllowed(cid) ? await all.read(cid, signal) : undefined)
+    }
+  }
+  rpc.handle('get', (request, { peer, signal }) => answer(servedTo(peer), decodeCids(request), signal))
+  rpc.handle('has', (request, { peer }) => {
+    const { has } = servedTo(peer)
+    return Uint8Array.from(decodeCids(request), (cid) => (has(cid) ? 1 : 0))
+  })
 }
 
-async function* answer(blocks: ServedBlocks, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const ahead = new BlocksAhead(blocks, cids)
   // A block that was stored after its size was looked up might not fit into the message.
   const read = async ({ cid, bytes }: SizedBlock) => ({
@@ -63,13 +79,13 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 
 /** The blocks of one response: the requested ones, and then level by level those below them. */
 class BlocksAhead {
-  readonly #blocks: ServedBlocks
+  readonly #blocks: Served
   readonly #known: Set<string>
   readonly #nextLevel: SizedBlock[]
   #bytes = 0
   #count = 0
 
-  constructor(blocks: ServedBlocks, requested: readonly CID[]) {
+  constructor(blocks: Served, requested: readonly CID[]) {
     this.#blocks = blocks
     this.#known = new Set(requested.map(blockKey))
     this.#nextLevel = requested.map((cid) => ({ cid, bytes: blocks.sizeOf(cid) }))

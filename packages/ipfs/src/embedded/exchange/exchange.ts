@@ -24,6 +24,7 @@ import { Backoff, backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { blockKey, hashFunctionOf, MAX_BLOCK_BYTES, matchesCid } from '../../dag/cids.ts'
+import type { DenyList } from '../../deny/deny-list.ts'
 import { abortReason, IpfsUnavailableError } from '../../errors.ts'
 import { bitswapHost } from './bitswap-host.ts'
 
@@ -85,6 +86,8 @@ export interface ExchangeComponents {
   readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
   /** Whether a node answers the requests of `askSources`. */
   readonly answersDirectly: (peer: PeerId) => Promise<boolean>
+  /** The blocks that a node does not get. */
+  readonly deniedTo: (peer: string) => DenyList
   /** Whether peers are connected that `askSources` cannot ask. Undefined if `@helia/bitswap` must request nothing. */
   readonly hasOtherPeers: (() => boolean) | undefined
 }
@@ -119,11 +122,11 @@ export class Exchange {
   }
 
   async start(): Promise<void> {
-    const { libp2p, blocks, answersDirectly } = this.#components
+    const { libp2p, blocks, answersDirectly, deniedTo } = this.#components
     let mixin: Mixin | undefined
     const parts = {
       status: 'starting',
-      libp2p: bitswapHost(libp2p, answersDirectly, () => {
+      libp2p: bitswapHost(libp2p, answersDirectly, deniedTo, () => {
         this.#isBitswapUsed = true
       }),
       logger: libp2p.logger,

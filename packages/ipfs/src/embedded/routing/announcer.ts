@@ -13,7 +13,6 @@ import { setMaxListeners } from 'node:events'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, Backoff, errorMessage, pause, Tasks } from '@quorate/base'
 import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
-import { inlineBytes } from '../../dag/cids.ts'
 import type { StoredPin } from '../store/pin-store.ts'
 import type { AnnouncedContent } from './announced-content.ts'
 import type { DhtClient } from './dht-client.ts'
@@ -48,7 +47,10 @@ export type AnnouncerDht = Pick<DhtClient, 'addresses' | 'closestPeers' | 'addPr
 
 export interface AnnouncerComponents {
   readonly dht: AnnouncerDht
-  readonly content: Pick<AnnouncedContent, 'strategy' | 'listAll' | 'mayHaveInside' | 'listInside'>
+  readonly content: Pick<
+    AnnouncedContent,
+    'strategy' | 'listAll' | 'mayHaveInside' | 'listInside' | 'isOffered' | 'takeAllowed'
+  >
   readonly loadState: () => SweepState | undefined
   /** Writes take effect in the order of the calls. */
   readonly saveState: (state: SweepState) => Promise<void>
@@ -190,7 +192,7 @@ export class Announcer implements BackgroundWorker {
     // The content of one large pin leaves room for the roots of others.
     const maxKeys = this.#hasAddress ? 2 * this.#init.keysInMemory : MAX_PINS_WITHOUT_ADDRESS
     if (this.#newKeys.size >= maxKeys) this.#owe()
-    else if (inlineBytes(pin.cid) === undefined) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
+    else if (this.#components.content.isOffered(pin.cid)) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
     if (!this.#components.content.mayHaveInside(pin)) return
     if (this.#unlisted.push({ pin, rank }) > MAX_UNLISTED_PINS) {
       this.#unlisted.shift()
@@ -289,6 +291,7 @@ export class Announcer implements BackgroundWorker {
     let endedAtMs = Number.NEGATIVE_INFINITY
     do {
       if (!this.#hasAddress) continue
+      if (this.#components.content.takeAllowed()) this.#owe()
       if (this.#basis().some((part) => !this.#state.basis.includes(part))) this.#owe()
       const { position, isOwed, startedAtMs } = this.#state
       // The clock may have been set back.

@@ -2,6 +2,7 @@
 
 import { each, errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import { DeniedBlockError } from '../../deny/read-guard.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { AnnouncedContent, type AnnouncedContentInit } from './announced-content.ts'
 import type { DhtClient } from './dht-client.ts'
@@ -14,13 +15,15 @@ export interface ProvideComponents extends Omit<AnnouncedContentInit, 'strategy'
   readonly dht: DhtClient
 }
 
-/** Leaves out the blocks below the root that are not stored. @throws {IpfsRequestError} */
+/** Leaves out the blocks below the root that are not stored, or are denied. @throws {IpfsRequestError} */
 export async function provide(
   { dht, ...store }: ProvideComponents,
   cid: CID,
   isRecursive: boolean,
   signal: AbortSignal
 ): Promise<void> {
+  const content = new AnnouncedContent({ ...store, strategy: 'all' })
+  if (!content.isOffered(cid)) throw new DeniedBlockError(cid)
   if (dht.addresses().length === 0) throw new IpfsRequestError('cannot provide: this node has no public address')
   const keys: Uint8Array[] = [cid.multihash.bytes]
   // The listing would drop an `IpfsRequestError`.
@@ -30,7 +33,7 @@ export async function provide(
   }
   try {
     const pin = { cid, mode: isRecursive ? 'recursive' : 'direct' } as const
-    await new AnnouncedContent({ ...store, strategy: 'all' }).listInside(pin, add, signal)
+    await content.listInside(pin, add, signal)
     await each(keys, LOOKUPS_AT_ONCE, async (key) => {
       const { servers } = await dht.closestPeers(key, signal)
       const results = await Promise.allSettled(servers.map((server) => dht.addProvider(server, [key], signal)))

@@ -48,6 +48,8 @@ function start(t: TestContext, dht: AnnouncerDht, disk: Disk, init: Partial<Anno
           for (const multihash of [...disk.contents]) await onBlock(multihash)
         },
         mayHaveInside: () => disk.inside !== undefined,
+        isOffered: () => true,
+        takeAllowed: () => false,
         listInside: async (_pin, onBlock) => {
           for (const multihash of disk.inside ?? []) await onBlock(multihash)
         }
