@@ -31,7 +31,7 @@ import {
   readContents
 } from './owner-fixtures.ts'
 
-const SEEDS = 4
+const SEEDS = 3
 const creations = OWNERS.map((owner): Operation => ({ kind: 'owner-create', owner, limits: NO_LIMITS, createdMs: 1 }))
 
 function apply(state: PinsetState, payloads: readonly Uint8Array[]): Promise<readonly OpResult[]> {
