@@ -16,8 +16,7 @@ export async function readDenials(client: QuorateClient, signal: AbortSignal): P
     return await Array.fromAsync(client.denials.list({ signal }))
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
-    if (error.code === 'route-not-found' || error.code === 'forbidden' || error.code === 'unauthorized')
-      return undefined
+    if (['route-not-found', 'role-missing', 'forbidden', 'unauthorized'].includes(error.code)) return undefined
     if (error.code === 'not-ready' && error.message.includes('upgrade all servers')) return undefined
     throw error
   }

@@ -8,25 +8,32 @@ import { type Denial, denialCodec } from './denial-codec.ts'
 import { encodeJson } from './json.ts'
 import * as s from './shape.ts'
 
-const savedCodec = s.wrapped('the backup', 'denials', s.list(denialCodec))
+/** An older release quotes this when it refuses the line. */
+const VERSION = 'denied content'
+const savedCodec = s.object('line', { version: s.oneOf([VERSION]), denials: s.list(denialCodec) })
 /** Leaves room for what a peer adds to a line. */
 const LINE_BYTES = backupLimits.seriesBytes / 2
 
 export const isDenialsLine = (line: unknown): boolean => typeof line === 'object' && line !== null && 'denials' in line
 
 /** @throws {DecodeError} */
-export const denialsOfLine = (line: unknown): readonly Denial[] => savedCodec.decode(line)
+export const denialsOfLine = (line: unknown): readonly Denial[] => savedCodec.decode(line).denials
+
+interface Line {
+  readonly version: string
+  readonly denials: unknown[]
+}
 
 /** As few lines as fit into the requests of a restore. */
-export function linesOfDenials(denials: Iterable<Denial>): { readonly denials: unknown[] }[] {
-  const lines: { readonly denials: unknown[] }[] = []
+export function linesOfDenials(denials: Iterable<Denial>): Line[] {
+  const lines: Line[] = []
   const encoder = new TextEncoder()
   let bytes = LINE_BYTES
   for (const denial of denials) {
     const json = encodeJson(denialCodec.encode(denial))
     const more = encoder.encode(json).length + 1
     if (bytes + more > LINE_BYTES) {
-      lines.push({ denials: [] })
+      lines.push({ version: VERSION, denials: [] })
       bytes = 0
     }
     lines.at(-1)!.denials.push(JSON.parse(json))

@@ -6,7 +6,7 @@ import { commitDenial, type DenialLog } from '../../consensus/denial-log.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { hashOfCid, newDenial, shownDenial } from '../../state/stored-denial.ts'
 
-const WITHOUT_REASON = 'restored from a backup that was made without the role admin'
+const WITHOUT_REASON = 'restored from a backup that was made without the reasons'
 const MAX_NAMED = 10
 
 export interface SavedDenialsComponents extends DenialLog {
