@@ -1,20 +1,35 @@
-/** `pin search`: lists the pins with a name, metadata or status. Not a command of `ipfs-cluster-ctl`. */
+/** `pin search`: lists the pins with a name, metadata or status, or those that contain a block. Not a command of `ipfs-cluster-ctl`. */
 
-import { type PinSearch, pinCodec } from '@quorate/client'
+import { type PinSearch, parseCid, pinCodec } from '@quorate/client'
+import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command-table.ts'
+import type { Context } from '../context.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPin } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
+import { showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
+
+async function searchContaining(args: Arguments, context: Context): Promise<void> {
+  const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
+  const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
+  if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
+  const { unasked } = await showSearch(context, args.parsed('contains', parseCid))
+  if (unasked.length > 0) throw new QuietExit(exitCodes.failed)
+}
 
 export const pinSearch: Command = {
   options: {
     prefix: { type: 'string', default: '', describe: 'Beginning of the name' },
     metadata: { type: 'string', describe: 'The pin has key=value. Can be repeated' },
     status: { type: 'string', default: '', describe: 'A copy has one of these statuses, as in `status --filter`' },
-    limit: { type: 'string', default: '0', describe: 'Stop after so many pins. 0: list all' }
+    limit: { type: 'string', default: '0', describe: 'Stop after so many pins. 0: list all' },
+    contains: { type: 'string', describe: 'The pins and removed pins with the block of this CID. For admins' }
   },
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
-  run: async (args, { client, signal, print }) => {
+  run: async (args, context) => {
+    if (args.has('contains')) return await searchContaining(args, context)
+    const { client, signal, print } = context
     const limit = args.integer('limit') || Number.POSITIVE_INFINITY
     const search: Omit<PinSearch, 'limit' | 'after'> = {
       name: args.operands[0] ?? '',

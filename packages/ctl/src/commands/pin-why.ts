@@ -16,6 +16,7 @@ export function describeHolder({ holder, id }: PinClaim): string {
     ['owner', `the owner ${id}`],
     ['owner-series', `a version or a follow of the owner ${id}`],
     ['owner-upload', `an upload without a pin of the owner ${id}`],
+    ['owner-request', `a pending or failed pin of the owner ${id}`],
     ['owner-trash', `the trash of the owner ${id}`],
     ['trash', `the trash, after the removal by ${id}`]
   ])
@@ -35,7 +36,7 @@ function layoutClaim(claim: PinClaim): string {
   return `    > ${cells.join(' | ')}`
 }
 
-function layoutClaims({ cid, claims, names }: PinClaims): string {
+export function layoutClaims({ cid, claims, names }: PinClaims): string {
   return [
     claims.length > 0
       ? `${cid} is needed by:`

@@ -50,7 +50,7 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'pin search',
-    describe: 'Find pins by name, metadata or status',
+    describe: 'Find pins by name, metadata or status, or by a block that they contain',
     load: async () => (await import('./pin-search.ts')).pinSearch
   },
   {

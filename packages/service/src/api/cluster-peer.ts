@@ -44,6 +44,7 @@ export interface ClusterPeerComponents
   readonly owners: ClusterPeer['owners']
   readonly ownerClaims: ClusterPeer['ownerClaims']
   readonly denials: Denials
+  readonly search: ClusterPeer['takedown']['search']
   readonly workers: Pick<Workers, 'list'>
 }
 
@@ -108,6 +109,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     },
     names: guardNames(components.names, nameContents, refuseFollower),
     pins: pinOperations({ pins, status, connector: refusing, denyList, refuseFollower, advised }),
+    takedown: { search: components.search },
     sizes: new SizeOperations({ members, pins, connector, rpc }, init.id),
     peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
     content: {

@@ -9,7 +9,7 @@ import type { ClusterHealth } from './monitor.ts'
 import type { OwnNames } from './names.ts'
 import type { OwnerClaims, OwnersApi } from './owners.ts'
 import type { PinsApi, SizesApi } from './pins.ts'
-import type { DenialsApi } from './takedown.ts'
+import type { DenialsApi, TakedownApi } from './takedown.ts'
 import type { TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
 
@@ -30,6 +30,7 @@ export interface ClusterPeer {
   readonly owners: OwnersApi
   readonly ownerClaims: OwnerClaims
   readonly denials: DenialsApi
+  readonly takedown: Pick<TakedownApi, 'search'>
   /** The same peer as one owner sees it (`api/owner/owner-view.ts`). Whatever an owner may not do throws the `ApiError` `forbidden`. */
   ofOwner(owner: string): ClusterPeer
   /** The background work of this peer and of its embedded IPFS node. */

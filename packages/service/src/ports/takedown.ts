@@ -2,6 +2,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, Denial, ErasureReport, SearchReport } from '@quorate/client/api'
+import type { PinRoot } from '@quorate/ipfs'
 import type { DenyList } from '@quorate/ipfs/dag'
 
 export type DenialRequest = Pick<Denial, 'cid' | 'path' | 'reason' | 'by'>
@@ -44,7 +45,7 @@ export interface CurrentDenyList {
 
 /** One step of the search of one peer. */
 export interface SearchProgress {
-  /** Since the last step: roots that contain the block. One may come twice, and one that only the IPFS node has pinned may have no claim. */
+  /** Since the last step: roots that contain the block. One that only the IPFS node has pinned may have no claim. */
   readonly found: readonly CidString[]
   readonly searched: number
   readonly total: number
@@ -52,6 +53,16 @@ export interface SearchProgress {
 
 /** Searches the pins of this peer and of its IPFS node, and the entries of all trashes, in the blocks that the node has. Yields at least every second. */
 export type LocalSearch = (cid: CidString, call?: AbortOptions) => AsyncIterable<SearchProgress>
+
+/** The parts of a search that need the replicated state. A client asks a server. */
+export interface ServerSearch {
+  /** The roots of the entries of all trashes, and of the pins of owners that are pending or have failed. */
+  unlisted(call: AbortOptions): AsyncIterable<readonly PinRoot[]>
+  /** See `TakedownApi.search`. @param here - the search of this peer */
+  everywhere(cid: CidString, here: LocalSearch, call?: AbortOptions): AsyncIterable<SearchReport>
+  /** Only a server has it. */
+  answerClients?(here: LocalSearch): void
+}
 
 export interface TakedownApi {
   /** Asks every member which of its pins and removed pins contain a block. */

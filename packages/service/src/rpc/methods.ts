@@ -52,6 +52,7 @@ import {
   status,
   statusPage
 } from './schemas.ts'
+import { searchMethods } from './search-methods.ts'
 
 /** In one answer of `Ipfs.largest`. */
 export const MAX_LARGEST = 4096
@@ -157,6 +158,7 @@ export const rpcMethods = {
   },
   ...clientMethods,
   owners: ownerMethods,
+  search: searchMethods,
   denials: denialMethods,
   /** A migration from IPFS Cluster (`move-in/ipfs-cluster/migration.ts`). Only migrated servers answer, and only to peers that were trusted. */
   migration: {

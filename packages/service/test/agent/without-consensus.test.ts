@@ -18,6 +18,7 @@ import type {
   Pins,
   PinsetListener,
   SeriesParts,
+  ServerSearch,
   Servers,
   Trash
 } from '../../src/ports.ts'
@@ -123,6 +124,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
           blocks: () => [],
           watch: () => () => undefined
         } as unknown as ClusterPeer['denials'],
+        serverSearch: {} as ServerSearch,
         trash: { lookUp: async (cid) => ({ pin: await pins.get(cid), kept: undefined }) } as Trash,
         backupState: {} as BackupState,
         names: {} as OwnNames,

@@ -169,6 +169,7 @@ function setUp({
       denials: { isKnown: () => true, blocks: () => [], watch: () => () => undefined } as unknown as ReturnType<
         typeof createClusterPeer
       >['denials'],
+      search: () => ReadableStream.from([]),
       ownerClaims: {} as ReturnType<typeof createClusterPeer>['ownerClaims'],
       names: {} as ReturnType<typeof createClusterPeer>['names'],
       series: {} as Parameters<typeof createClusterPeer>[0]['series'],

@@ -3,6 +3,7 @@
 import { globalRepoGcCodec } from '../add-codec.ts'
 import { addOptionsQuery } from '../add-options.ts'
 import { pinClaimsCodec } from '../claims-codec.ts'
+import { searchReportCodec } from '../denial-codec.ts'
 import { BadRequestError } from '../errors.ts'
 import { parseCid } from '../identifiers.ts'
 import { pinCodec } from '../pin-codec.ts'
@@ -195,6 +196,13 @@ export const pinRoutes = {
     params: cidParams,
     answer: objectOf(pinClaimsCodec),
     meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
+  }),
+  pinsContaining: route('GET', '/pins/:cid/containing', {
+    role: 'admin',
+    params: cidParams,
+    answer: streamOf(searchReportCodec),
+    meaning:
+      'Asks all peers for the pins and removed pins that [contain this block](claims.md#pins-that-contain-a-block). The last line has `done`, and the peers that were not searched. Not part of IPFS Cluster’s API.'
   }),
   protect: route('POST', '/pins/:cid/protection', {
     role: 'pin',

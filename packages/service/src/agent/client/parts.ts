@@ -18,6 +18,7 @@ import { remoteDenials } from '../../client-role/remote-denials.ts'
 import { remoteNames } from '../../client-role/remote-names.ts'
 import { remoteOwnerClaims, remoteOwners } from '../../client-role/remote-owners.ts'
 import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
+import { remoteSearch } from '../../client-role/remote-search.ts'
 import { remoteServers } from '../../client-role/remote-servers.ts'
 import { remoteTrash } from '../../client-role/remote-trash.ts'
 import { remoteSeries } from '../../client-role/remote-versions.ts'
@@ -116,6 +117,7 @@ export async function openClientParts(
       owners: remoteOwners({ rpc, link, seen, pins }),
       ownerClaims: remoteOwnerClaims({ rpc, link, seen, pins }),
       denials: remoteDenials({ rpc, link, seen, pins }, denials),
+      serverSearch: remoteSearch(link),
       ownPins: holdsPins ? pins.own() : noPins,
       backupState: remoteBackupState(rpc, link, writeTimeoutMs(config)),
       names: remoteNames({ rpc, link, received: names }, writeTimeoutMs(config)),

@@ -24,6 +24,7 @@ import type { AllocatePin } from '../../pins/requests/local-pins.ts'
 import { KeptContent } from '../../pins/trash/kept-content.ts'
 import { LocalTrash } from '../../pins/trash/local-trash.ts'
 import { withoutOwners } from '../../state/claims.ts'
+import { ClusterSearch } from '../../takedown/cluster-search.ts'
 import type { LocalPinTracker } from '../../tracker/tracker.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleControl, RoleEnd, RoleParts } from '../role.ts'
@@ -113,6 +114,13 @@ export async function openServerParts(
       owners,
       ownerClaims,
       series,
+      serverSearch: new ClusterSearch({
+        ...server,
+        id: network.id,
+        rpc: network.rpc,
+        state: server.stored,
+        connector: ipfs.connector
+      }),
       isRemoved: () => isRemoved,
       pausedFor,
       informers: [

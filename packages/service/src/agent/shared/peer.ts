@@ -45,15 +45,18 @@ import type {
   Denials,
   Informer,
   Kept,
+  LocalSearch,
   Members,
   PinRecordReader,
   Pins,
   ReplicatedPinset,
   SeriesParts,
+  ServerSearch,
   Servers,
   Trash
 } from '../../ports.ts'
 import { rpcMethods } from '../../rpc/methods.ts'
+import { createLocalSearch } from '../../takedown/local-search.ts'
 import { heldPins } from '../../tracker/held-pins.ts'
 import { createTracker, type LocalPinTracker } from '../../tracker/tracker.ts'
 import type { Endpoints } from '../listeners/endpoints.ts'
@@ -92,6 +95,7 @@ export interface PeerSources {
   readonly pins: Pins
   readonly trash: Trash
   readonly trashPages?: CopyCallsComponents['trashPages']
+  readonly serverSearch: ServerSearch
   readonly series: SeriesParts
   readonly names: ClusterPeer['names']
   readonly owners: ClusterPeer['owners']
@@ -140,7 +144,16 @@ export function createPeer(node: PeerComponents, ipfs: ResolvingIpfsNode, source
   const exchange: MetricsExchange = createExchange(node, ipfs, sources, tracker)
   const workers = new Workers(() => node.endpoints.denyFiles.statuses())
   const onCollected = (): void => exchange.refresh(config.informer.disk?.metricType ?? '')
-  const api = createApi(node, ipfs, sources, { tracker, calls, workers, onCollected })
+  const searchHere = createLocalSearch({
+    ...sources,
+    id,
+    rpc: node.network.rpc,
+    connector,
+    tracker,
+    folder: config.folder
+  })
+  sources.serverSearch.answerClients?.(searchHere)
+  const api = createApi(node, ipfs, sources, { tracker, calls, searchHere, workers, onCollected })
   // Begins with the latest changes, which are in memory.
   const { leader, followPins = async (listener) => pins.follow(listener, 0) } = sources
   const events = new EventHub({ peer: api, members, pins, leader, tracker, followPins, logger: logger('events') }, id)
@@ -287,7 +300,13 @@ function createApi(
   node: PeerComponents,
   ipfs: ResolvingIpfsNode,
   sources: PeerSources,
-  { tracker, calls, workers, onCollected }: Holder & { readonly workers: Workers; readonly onCollected: () => void }
+  {
+    tracker,
+    calls,
+    searchHere,
+    workers,
+    onCollected
+  }: Holder & { readonly searchHere: LocalSearch; readonly workers: Workers; readonly onCollected: () => void }
 ): ClusterPeer {
   const { config, network, logger, version } = node
   const { id, libp2p, rpc } = network
@@ -324,6 +343,7 @@ function createApi(
       rpc,
       directory,
       copies,
+      search: (cid, call) => sources.serverSearch.everywhere(cid, searchHere, call),
       services: savedServicesOf(node.endpoints.registry),
       ipfsNodeOf,
       logger: logger('cluster'),

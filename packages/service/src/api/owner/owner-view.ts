@@ -60,6 +60,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string): ClusterPee
     backup: only(owner),
     health: only(owner),
     denials: only(owner),
+    takedown: only(owner),
     owners: only(owner),
     ownerClaims: only(owner)
   })

@@ -138,6 +138,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       blocks: () => [],
       watch: () => () => undefined
     } as unknown as ClusterPeer['denials'],
+    takedown: { search: () => ReadableStream.from([{ found: [], searched: 1, total: 1, unasked: [], done: true }]) },
     ownerClaims: {} as ClusterPeer['ownerClaims'],
     ofOwner: () => ({}) as ClusterPeer,
     versions: {} as ClusterPeer['versions'],
@@ -256,6 +257,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     sizes,
     owners: flat.owners,
     denials: flat.denials,
+    takedown: flat.takedown,
     ownerClaims: flat.ownerClaims,
     ofOwner: flat.ofOwner,
     pins: flat,

@@ -28,6 +28,7 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
     server.object(route, ({ params, sender, signal, by }) => pins(sender).unpinPath(params.path, { signal, by }))
   }
 
+  server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(params.cid, { signal }))
   server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
   server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))
   server.object(routes.unprotect, ({ params, sender, signal }) => pins(sender).protect(params.cid, false, { signal }))

@@ -1,0 +1,25 @@
+import { pause } from '@quorate/base'
+
+const STEP_MS = 500
+
+/** Runs long work, and yields at its start and then twice a second, so that the caller can report progress. The work is aborted if the caller stops. */
+export async function* stepsOf(
+  work: (signal: AbortSignal) => Promise<void>,
+  signal: AbortSignal | undefined
+): AsyncGenerator<void> {
+  const ended = new AbortController()
+  const aborted = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
+  const running = work(aborted).finally(() => ended.abort())
+  // The error is thrown below.
+  running.catch(() => undefined)
+  try {
+    do yield
+    while (await pause(STEP_MS, aborted))
+    signal?.throwIfAborted()
+    // The work may have found something before it failed.
+    yield
+    await running
+  } finally {
+    ended.abort()
+  }
+}
