@@ -72,7 +72,7 @@ export class DenyList {
     if (this.isEmpty) return 'allowed'
     if (this.data.isPending) return 'denied'
     const listed = this.data.blocks.get(blockKey(cid))
-    return listed ?? (this.hasFileRules && this.#rules.denies({ kind: 'block', cid }, '') ? 'denied' : 'allowed')
+    return listed ?? (this.hasFileRules && this.#rules.denies({ kind: 'block', cid }, []) ? 'denied' : 'allowed')
   }
 
   /** Judges a path as it is written, with the block at its root. The caller asks for each further block, and for the target of a name. */
@@ -85,6 +85,11 @@ export class DenyList {
         : ({ kind: 'block', cid: typeof root === 'string' ? parseCid(root) : root } as const)
     const verdict = start?.kind === 'block' ? this.block(start.cid) : 'allowed'
     if (verdict !== 'allowed' || start === undefined || !this.hasFileRules) return verdict
-    return this.#rules.denies(start, segments.filter((name) => name !== '').join('/')) ? 'denied' : 'allowed'
+    return this.#rules.denies(
+      start,
+      segments.filter((name) => name !== '')
+    )
+      ? 'denied'
+      : 'allowed'
   }
 }

@@ -6,7 +6,9 @@ import { hashFunctionOf, packCid, SHA2_256 } from '../dag/cids.ts'
 import { type RuleTable, rankIn } from './rule-table.ts'
 import { clearDigest, legacyTexts, modernText, type Root } from './rule-texts.ts'
 
-const MAX_ANSWERS = 4096
+/** Each costs hashes of its whole path, and the sender chooses the depth. */
+const MAX_FOLDERS = 32
+const MAX_RANKS = 4096
 const MAX_KEY_CHARACTERS = 256
 
 const isDenying = (rank: number): boolean => rank > 0 && rank % 2 === 0
@@ -16,8 +18,8 @@ export class FileRules {
   readonly #hashCodes: readonly number[]
   readonly #prefixLengths: readonly number[]
   readonly #hasClearRules: boolean
-  /** Each answer costs several hashes, and most requests begin with the same blocks. */
-  readonly #answers = new BoundedMap<string, boolean>(MAX_ANSWERS)
+  /** Each search costs several hashes, and most requests begin with the same blocks. */
+  readonly #ranks = new BoundedMap<string, number>(MAX_RANKS)
 
   /** @param tables - a later one overrides the earlier ones */
   constructor(tables: readonly RuleTable[]) {
@@ -27,20 +29,29 @@ export class FileRules {
     this.#hasClearRules = tables.some(({ hasClearRules }) => hasClearRules)
   }
 
-  /** @param path - without a slash at either end. Empty for the root itself */
-  denies(root: Root, path: string): boolean {
-    const key = `${root.kind} ${root.kind === 'domain' ? root.domain : packCid(root.cid)}/${path}`
-    let answer = this.#answers.get(key)
-    if (answer === undefined) {
-      // A denied name denies all its paths, unless a later rule allows one.
-      const ofName = root.kind !== 'block' && path !== '' ? this.#rankOf(root, '') : 0
-      answer = isDenying(Math.max(this.#rankOf(root, path), isDenying(ofName) ? ofName : 0))
-      if (key.length <= MAX_KEY_CHARACTERS) this.#answers.set(key, answer)
+  /** A denied name or folder denies the paths through it, unless a later rule allows one. @param names - none is empty */
+  denies(root: Root, names: readonly string[]): boolean {
+    const id = `${root.kind} ${root.kind === 'domain' ? root.domain : packCid(root.cid)}/`
+    let rank = this.#rankOf(id, root, names.join('/'))
+    for (let depth = 0; depth < Math.min(names.length, MAX_FOLDERS); depth++) {
+      const above = this.#rankOf(id, root, names.slice(0, depth).join('/'))
+      if (isDenying(above)) rank = Math.max(rank, above)
     }
-    return answer
+    return isDenying(rank)
   }
 
-  #rankOf(root: Root, path: string): number {
+  /** @param id - of the root */
+  #rankOf(id: string, root: Root, path: string): number {
+    const key = id + path
+    let rank = this.#ranks.get(key)
+    if (rank === undefined) {
+      rank = this.#search(root, path)
+      if (key.length <= MAX_KEY_CHARACTERS) this.#ranks.set(key, rank)
+    }
+    return rank
+  }
+
+  #search(root: Root, path: string): number {
     const digests = [...this.#clearDigests(root, path), ...this.#doubleHashes(root, path)]
     for (let at = this.#tables.length - 1; at >= 0; at--) {
       let rank = 0

@@ -57,7 +57,8 @@ describe('the listed blocks', () => {
 describe('a rule', () => {
   const cases: readonly (readonly [rules: string, denied: readonly string[], allowed: readonly string[]])[] = [
     [`/ipfs/${A.toV0()}`, [`/ipfs/${cidOf('a', RAW)}`, `/ipld/${A}/x`], [`/ipfs/${B}`, `/ipns/${A}`]],
-    [`/ipfs/${A}/x/`, [`/ipfs/${A}/x`, `/ipfs/${A}//x/`], [`/ipfs/${A}`, `/ipfs/${A}/xy`, `/ipfs/${A}/x/y`]],
+    [`/ipfs/${A}/x/`, [`/ipfs/${A}/x`, `/ipfs/${A}//x/`, `/ipfs/${A}/x/y`], [`/ipfs/${A}`, `/ipfs/${A}/xy`]],
+    [`/ipfs/${A}/x*\n!/ipfs/${A}/x/y`, [`/ipfs/${A}/x/z`], [`/ipfs/${A}/x/y`]],
     [`/ipfs/${A}/x/*`, [`/ipfs/${A}/x`, `/ipfs/${A}/xy`, `/ipfs/${A}/x/y`], [`/ipfs/${A}/y`, `/ipfs/${B}/x`]],
     [`/ipfs/${A}/a%20b+%C3%A4%2A`, [`/ipfs/${A}/a b+ä*`], [`/ipfs/${A}/a b+äx`]],
     [`/ipfs/${A}/%E4`, [`/ipfs/${A}/\udce4`], [`/ipfs/${A}/\udce5`]],
@@ -69,7 +70,7 @@ describe('a rule', () => {
     [`/ipns/${base58(KEY)}`, [`/ipns/${KEY}`, `/ipns/${KEY.toString(base36)}/x`], [`/ipfs/${KEY}`]],
     [legacy(`${A}/`), [`/ipfs/${A.toV0()}`, `/ipfs/${cidOf('a', RAW)}`], [`/ipfs/${B}`]],
     [legacy(`${cidOf('a', DAG_CBOR)}/`).toUpperCase(), [`/ipfs/${cidOf('a', RAW)}`], []],
-    [legacy(`${A}/x`), [`/ipfs/${A.toV0()}/x`], [`/ipfs/${A}`, `/ipfs/${A}/x/y`]],
+    [legacy(`${A}/x`), [`/ipfs/${A.toV0()}/x`], [`/ipfs/${A}`, `/ipfs/${A}/xy`]],
     [`${legacy('a.example/')}\n${legacy(`${KEY}/`)}`, ['/ipns/a.example/x', `/ipns/${base58(KEY)}`], []],
     [modern(`${base58(A)}/x`, 'blake3'), [`/ipfs/${A}/x`], [`/ipfs/${A}`]],
     [
@@ -122,11 +123,15 @@ describe('a rule', () => {
         })
       )
       const list = await listOf(...texts.map((lines) => lines.join('\n')))
+      const rules = files.flat()
       for (const asked of requests) {
-        const last = files.flat().findLast(({ root, path, form }) => {
-          const isAtRoot = form.startsWith('any') || root === asked.root
-          return isAtRoot && (form.endsWith('prefix') ? asked.path.startsWith(path) : asked.path === path)
-        })
+        const [ofFolder = -1, ofPath = -1] = [asked.path.split('/')[0]!, asked.path].map((part) =>
+          rules.findLastIndex(({ root, path, form }) => {
+            const isAtRoot = form.startsWith('any') || root === asked.root
+            return isAtRoot && (form.endsWith('prefix') ? part.startsWith(path) : part === path)
+          })
+        )
+        const last = rules[rules[ofFolder]?.allows === false ? Math.max(ofFolder, ofPath) : ofPath]
         assert.equal(denies(list, `/ipfs/${asked.root}/${asked.path}`), last?.allows === false)
       }
     })

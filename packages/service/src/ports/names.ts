@@ -8,6 +8,8 @@ export interface ResolveOptions extends AbortOptions {
   readonly isFresh?: boolean
   /** Uses only the IPNS records that this peer has. @default false */
   readonly isLocal?: boolean
+  /** `resolve` calls it before it looks up each name on the way, with the segments that follow that name. It may throw. */
+  readonly onName?: (path: ContentPath) => void
 }
 
 /** A name stands for `/ipfs/<root>/<segments>`. */

@@ -25,7 +25,7 @@ import { quoted } from './errors.ts'
 import { endWith, piecesFor } from './file-body.ts'
 import { extensionOf, hasType, mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
 import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from './redirects-file.ts'
-import type { ContentRequest } from './request.ts'
+import { type ContentRequest, refuseBelow } from './request.ts'
 import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 import { loadUnixfs, type Walked, walk } from './walk.ts'
@@ -66,6 +66,8 @@ export class ContentAnswer extends Responder {
     if (known !== undefined) return this.#sendAtOnce(200, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
     const { form } = address
+    // The list may have changed while the request waited, and this answer may be kept.
+    this.#refuse(names)
     // The other forms have fixed types, which browsers do not run.
     this.#isInert = form === 'file' && !(await isStored())
     if (this.#isInert) this.reply.headers(INERT_HEADERS)
@@ -110,7 +112,7 @@ export class ContentAnswer extends Responder {
     if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
     const { openEntry } = await loadUnixfs()
     const entry = await openEntry(cid, this.blocks)
-    if (entry.type === 'directory') return this.#sendDirectory(cid)
+    if (entry.type === 'directory') return this.#sendDirectory(cid, names)
     return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', cid)
   }
 
@@ -139,15 +141,21 @@ export class ContentAnswer extends Responder {
     const find = async (path: string) => ({ path, cid: await this.#find([...base, ...path.split('/')]) })
     const [written, asUrl] = pagesOf(rule)
     const { path, cid } = await find(written).catch(ifMissing(() => find(asUrl)))
+    const target = path.split('/')
+    this.#refuse(target)
     const entry = await (await loadUnixfs()).openEntry(cid, this.blocks)
     if (entry.type !== 'directory') {
       const otherName = status === 200 ? (names.at(-1) ?? '') : 'index.html'
       return this.#sendFile(entry, hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName, cid, status)
     }
-    if (status === 200) return this.#sendDirectory(cid, status)
-    const page = await this.#indexOf(cid)
+    if (status === 200) return this.#sendDirectory(cid, target, status)
+    const page = await this.#indexOf(cid, target)
     if (page === undefined) throw new Error(`_redirects leads to ${path}, which is not a page`)
     return this.#sendFile(page, 'index.html', page.cid, status)
+  }
+
+  #refuse(names: readonly string[]): void {
+    refuseBelow(this.blocks.guard?.list(), this.wanted, names)
   }
 
   async #find(names: readonly string[]): Promise<CID> {
@@ -226,7 +234,7 @@ export class ContentAnswer extends Responder {
   }
 
   /** Sends the `index.html` of a directory, or a list of its entries. */
-  async #sendDirectory(cid: CID, rewritten?: number): Promise<FastifyReply> {
+  async #sendDirectory(cid: CID, at: readonly string[], rewritten?: number): Promise<FastifyReply> {
     const { start, names, hasOwnHost } = this.wanted
     const { path, search, query, isDirectoryPath } = this.wanted.address
     // `go get` reads the page at the address of a module.
@@ -234,7 +242,7 @@ export class ContentAnswer extends Responder {
       // One slash at the beginning, because two would be the beginning of a host name.
       return this.reply.redirect(`/${path.replace(/^[/\\]+/, '')}/${search}`, 301)
     }
-    const index = await this.#indexOf(cid)
+    const index = await this.#indexOf(cid, at)
     if (index !== undefined) return this.#sendFile(index, 'index.html', cid, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
@@ -256,10 +264,12 @@ export class ContentAnswer extends Responder {
     return this.sendPage(etag, await directoryPage(listing, this.blocks.allowance))
   }
 
-  async #indexOf(directory: CID): Promise<OpenFile | undefined> {
+  /** @param at - the path of the directory */
+  async #indexOf(directory: CID, at: readonly string[]): Promise<OpenFile | undefined> {
     const { followPath, openEntry } = await loadUnixfs()
     try {
       const path = await followPath(directory, ['index.html'], this.blocks)
+      this.#refuse([...at, 'index.html'])
       const entry = await openEntry(path.at(-1)!, this.blocks)
       return entry.type === 'directory' || entry.type === 'object' ? undefined : entry
     } catch (error) {

@@ -14,6 +14,7 @@ import { type EndpointContext, HttpListener } from '../../http/http-listener.ts'
 import { readBudget } from '../../http/read-budget.ts'
 import { holdDuringStart } from '../../http/start-gate.ts'
 import type { AccessTokens, BackupApi, Names } from '../../ports.ts'
+import { refuseName } from '../denied-paths.ts'
 import { type RoutingComponents, registerRouting } from '../routing/routing-api.ts'
 import { answerSignal } from './answer-signal.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
@@ -23,7 +24,7 @@ import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { Locator } from './locate.ts'
 import { NearBlocks } from './near-blocks.ts'
-import { readAddress, uriTarget } from './request.ts'
+import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { SmallAnswers } from './small-answers.ts'
 
 /** A pin needs several turns of the event loop, and waits for the answers of each. */
@@ -88,7 +89,7 @@ function register(
   }
   const turns = new Turns(ANSWERS_PER_TURN)
   const hosts = new Hosts(section)
-  const locator = new Locator(parts.names, stopping)
+  const locator = new Locator(parts.names, stopping, parts.denyList)
   const near = new NearBlocks((cids, signal) => parts.peer.backup.blocks(cids, signal), stopping)
   const cors = publicHeaders(section)
   registerRouting(app, context, parts, near, section)
@@ -103,8 +104,10 @@ function register(
     const located = locator.locate(request, hosts.read(request.headers.host), address, signal)
     const wanted = located instanceof Promise ? await located : located
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
-    if ('recordOf' in wanted)
+    if ('recordOf' in wanted) {
+      refuseName(parts.denyList?.get(), wanted.recordOf)
       return sendRecord(reply, address, wanted.recordOf, await parts.names.record(wanted.recordOf, { signal }))
+    }
     const { 'service-worker': worker, 'cache-control': cacheControl = '' } = request.headers
     if (worker === 'script' && !wanted.hasOwnHost && wanted.names.length === 0 && !address.isDirectoryPath)
       throw new ApiError('bad-request', 'a service worker cannot be registered for all content of the gateway')
@@ -114,6 +117,7 @@ function register(
     const mustLook = readBudget.isShort || !guard.list().isEmpty
     if (mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined) {
       guard.check(wanted.root)
+      refuseBelow(guard.list(), wanted, wanted.names)
       if (readBudget.isShort) await readBudget.enter(share, signal)
     }
     await turns.next()

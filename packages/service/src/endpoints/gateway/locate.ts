@@ -7,11 +7,12 @@
 import { isIP } from 'node:net'
 import { BoundedMap } from '@quorate/base'
 import { ApiError, BadRequestError, RouteNotFoundError } from '@quorate/client/api'
-import { cidText } from '@quorate/ipfs/dag'
+import { cidText, type NamedPath } from '@quorate/ipfs/dag'
 import type { FastifyRequest } from 'fastify'
 import { codeOf } from '../../http/error-response.ts'
 import { clientOf, ignoredHost, mayBeForwarded } from '../../http/forwarded.ts'
-import type { Names, ResolvedName } from '../../ports.ts'
+import type { CurrentDenyList, Names, ResolvedName } from '../../ports.ts'
+import { refusePath } from '../denied-paths.ts'
 import { quoted } from './errors.ts'
 import { checkedLabel, domainOf, type Host, keyOf, labelOfCid, labelOfName } from './hosts.ts'
 import { type Address, type ContentRequest, parseRoot, withoutDots } from './request.ts'
@@ -26,13 +27,19 @@ export type Located =
   | { readonly redirect: string; readonly status: 301 | 302 }
   | { readonly recordOf: string }
 
+interface Resolved extends ResolvedName {
+  readonly via: readonly NamedPath[]
+}
+
 export class Locator {
   readonly #names: Pick<Names, 'resolve'>
   readonly #stopping: AbortSignal
+  readonly #denyList: Pick<CurrentDenyList, 'get'> | undefined
   /** For hosts without a DNSLink, when to ask again, by `performance.now()`. For the others, `site`. */
   readonly #known = new BoundedMap<string, number | 'site'>(MAX_HOSTS)
 
-  constructor(names: Pick<Names, 'resolve'>, stopping: AbortSignal) {
+  constructor(names: Pick<Names, 'resolve'>, stopping: AbortSignal, denyList?: Pick<CurrentDenyList, 'get'>) {
+    this.#denyList = denyList
     this.#names = names
     this.#stopping = stopping
   }
@@ -78,7 +85,7 @@ export class Locator {
   ): Promise<Located> {
     try {
       if (address.form !== 'ipns-record')
-        return ofName(name, await this.#names.resolve(name, { signal }), names, address, hasOwnHost)
+        return ofName(name, await this.#resolve(name, names, signal), names, address, hasOwnHost)
     } catch (cause) {
       // Only a record can say what a key names, so the lack of one does not prove that there is nothing.
       if (codeOf(cause) !== 'content-not-found' || keyOf(name) === undefined) throw cause
@@ -86,6 +93,17 @@ export class Locator {
     }
     if (names.length > 0 || keyOf(name) === undefined) throw notRecord(`/ipns/${[name, ...names].join('/')}`)
     return { recordOf: name }
+  }
+
+  /** A denied name is not looked up. */
+  async #resolve(name: string, below: readonly string[], signal: AbortSignal): Promise<Resolved> {
+    const via: NamedPath[] = []
+    const onName = (step: NamedPath): void => {
+      const list = this.#denyList?.get()
+      if (list?.hasFileRules === true) refusePath(list, step, withoutDots(below))
+      via.push(step)
+    }
+    return { ...(await this.#names.resolve(name, { signal, onName })), via }
   }
 
   /**
@@ -113,12 +131,13 @@ export class Locator {
     address: Address,
     signal: AbortSignal
   ): Promise<Located> {
-    let resolved: ResolvedName
+    let resolved: Resolved
     try {
-      resolved = await this.#names.resolve(host.name, { signal })
+      resolved = await this.#resolve(host.name, address.parts, signal)
     } catch (error) {
       signal.throwIfAborted()
       const code = codeOf(error)
+      if (code === 'content-denied') throw error
       const isAbsent = code === 'content-not-found' || code === 'bad-request'
       // A gateway keeps working while DNS does not, but a site does not turn into a gateway.
       const mayBeSite = code === 'rate-limited' || (!isAbsent && this.#known.get(host.name) === 'site')
@@ -168,17 +187,18 @@ function byCid(id: string, names: readonly string[], address: Address, hasOwnHos
     names: withoutDots(names),
     start: `/ipfs/${cidText(root)}`,
     hasOwnHost,
-    ttlMs: undefined
+    ttlMs: undefined,
+    via: []
   }
 }
 
 function ofName(
   name: string,
-  { root, segments, ttlMs }: ResolvedName,
+  { root, segments, ttlMs, via }: Resolved,
   names: readonly string[],
   address: Address,
   hasOwnHost: boolean
 ): ContentRequest {
   const start = `/ipns/${encodeURIComponent(name)}`
-  return { address, root: parseRoot(root), base: segments, names: withoutDots(names), start, hasOwnHost, ttlMs }
+  return { address, root: parseRoot(root), base: segments, names: withoutDots(names), start, hasOwnHost, ttlMs, via }
 }

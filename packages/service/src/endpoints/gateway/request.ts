@@ -3,8 +3,9 @@
 import type { IncomingMessage } from 'node:http'
 import { unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError, cidToBytes } from '@quorate/client/api'
-import { ByteCache } from '@quorate/ipfs/dag'
+import { ByteCache, type DenyList, type NamedPath } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
+import { refusePath } from '../denied-paths.ts'
 import { quoted } from './errors.ts'
 
 /** By the value of the parameter `format`. */
@@ -50,6 +51,18 @@ export interface ContentRequest {
   readonly hasOwnHost: boolean
   /** How long a name keeps its value. Undefined for a CID. */
   readonly ttlMs: number | undefined
+  /** The IPNS names and domains that have led to `root`. */
+  readonly via: readonly NamedPath[]
+}
+
+/** Refuses a path below the content of a request, under its CID and each of its names. @throws {ApiError} `content-denied` */
+export function refuseBelow(
+  list: DenyList | undefined,
+  { via, root, base }: ContentRequest,
+  names: readonly string[]
+): void {
+  for (const start of via) refusePath(list, start, names)
+  refusePath(list, { namespace: 'ipfs', root, segments: base }, names)
 }
 
 /** @throws {BadRequestError} if the path is wrong */

@@ -31,6 +31,7 @@ import { cidCommands } from './cid-commands.ts'
 import type { BytesAnswer, CommandAnswer, CommandParts, Commands, Declared, JsonAnswer, RawCall } from './commands.ts'
 import { contentCommands } from './content-commands.ts'
 import { dagCommands } from './dag-commands.ts'
+import { refuseArguments } from './denied-arguments.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
@@ -241,7 +242,7 @@ function register(
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
         const guard = new ReadGuard(parts.denyList)
-        await run(found.found, { ...found, request: request.raw, signal, allowance, guard }, reply)
+        await run(found.found, { ...found, request: request.raw, signal, allowance, guard }, reply, parts)
       } else if (forwarder !== undefined) {
         using watching = new DisposableStack()
         if (parts.denyList !== undefined && isAboutContent(request.raw)) {
@@ -253,6 +254,7 @@ function register(
             )
           )
         }
+        await refuseArguments(parts, commandOf(request.raw), { ...argumentsOf(request.raw), signal })
         reply.hijack()
         await forwarder.forward(request.raw, reply.raw, signal)
       } else {
@@ -278,13 +280,15 @@ function register(
 /** Timers cannot wait for more than 24 days. */
 const LONGEST_TIMEOUT_MS = 20 * 86_400_000
 
-async function run(declared: Declared, raw: RawCall, reply: FastifyReply): Promise<void> {
+async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts: IpfsProxyComponents): Promise<void> {
   const limitMs = Math.min(timeoutOf(raw.query), LONGEST_TIMEOUT_MS) || Number.POSITIVE_INFINITY
   // Programs look for these words of Go.
   using deadline = new Deadline(limitMs, raw.signal, () => new ApiError('ipfs-timeout', 'context deadline exceeded'))
   const { signal } = deadline
   try {
-    await send(reply, await declared.run(await readCall(declared, { ...raw, signal })), signal)
+    const call = await readCall(declared, { ...raw, signal })
+    await refuseArguments(parts, commandOf(raw.request), call)
+    await send(reply, await declared.run(call), signal)
   } catch (error) {
     throw signal.aborted ? signal.reason : error
   }

@@ -17,6 +17,7 @@ import { atOnce, type EndpointContext, HttpListener, pathOf } from '../../http/h
 import { type Gated, holdDuringStart, markIfStale, type Need } from '../../http/start-gate.ts'
 import type { AccessTokens, ClusterEvents, ClusterPeer, OwnNames } from '../../ports.ts'
 import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
+import type { DeniedPathsComponents } from '../denied-paths.ts'
 import { headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './route-server.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
@@ -62,7 +63,7 @@ function needOf(path: string): Need | undefined {
   return 'pinset'
 }
 
-export interface RestApiComponents extends Gated {
+export interface RestApiComponents extends Gated, DeniedPathsComponents {
   readonly peer: ClusterPeer
   /** Answers about the group of nodes. Without it, these routes are not served. */
   readonly agent?: HttpAgent | undefined
@@ -151,13 +152,13 @@ function register(
   nodeServer.refuseOtherMethods()
   const server = new RouteServer(app, stopping, report, parts.start)
   peerRoutes(server, parts.peer, parts.agent)
-  pinRoutes(server, parts.peer)
+  pinRoutes(server, parts.peer, parts)
   pinManyRoute(server, parts.peer)
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
-  versionRoutes(server, parts.peer)
+  versionRoutes(server, parts.peer, parts)
   sizeRoutes(server, parts.peer)
-  ipfsRoutes(server, parts.peer, stopping)
+  ipfsRoutes(server, parts.peer, parts, stopping)
   backupRoutes(server, parts.peer, parts.denyList)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   ownerRoutes(server, parts.peer)

@@ -23,6 +23,7 @@ import { codeOf } from '../../http/error-response.ts'
 import { atOnce, type EndpointContext, pathOf } from '../../http/http-listener.ts'
 import { type Gated, requestSignal } from '../../http/start-gate.ts'
 import type { Names, PublicNode } from '../../ports.ts'
+import { refuseName } from '../denied-paths.ts'
 import { formsOf, type HeldContentComponents, heldBlocks, isOnThisNode } from '../gateway/held-content.ts'
 import type { NearBlocks } from '../gateway/near-blocks.ts'
 import { filterRecords } from './filters.ts'
@@ -173,7 +174,7 @@ function sendRecords(
 }
 
 async function sendNameRecord(
-  { names }: RoutingComponents,
+  { names, denyList }: RoutingComponents,
   request: FastifyRequest,
   reply: FastifyReply,
   signal: AbortSignal
@@ -181,6 +182,7 @@ async function sendNameRecord(
   const accept = request.headers.accept?.toLowerCase() ?? ''
   if (!accept.includes(RECORD_TYPE) && !accept.includes('*/*'))
     throw new BadRequestError(`ask for the record with "Accept: ${RECORD_TYPE}"`, { status: 406 })
+  refuseName(denyList?.get(), keyOf(request, String))
   const record = await names.record(keyOf(request, String), { signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'content-not-found') throw error
     return error as Error

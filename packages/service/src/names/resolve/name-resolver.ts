@@ -58,6 +58,7 @@ export class NameResolver implements Names, Disposable {
     let untilMs = Number.POSITIVE_INFINITY
     for (let next = name; !seen.has(next) && seen.size < MAX_NAMES; ) {
       seen.add(next)
+      options.onName?.({ namespace: 'ipns', root: next, segments: [...segments] })
       const { value, freshUntilMs, sequence } = await this.#targetOf(next, options)
       if (sequence !== undefined) sequences.set(keyIn(next), sequence)
       segments.unshift(...value.segments)

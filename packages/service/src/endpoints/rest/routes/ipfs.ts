@@ -5,13 +5,19 @@ import { parseCid } from '@quorate/ipfs/dag'
 import { peerFor } from '../../../http/authenticate.ts'
 import { readBudget } from '../../../http/read-budget.ts'
 import type { CatCall, ClusterPeer } from '../../../ports.ts'
+import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
 import { INERT_HEADERS } from '../../gateway/answer.ts'
 import { NearBlocks } from '../../gateway/near-blocks.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
 import { headersOf, type RouteServer } from '../route-server.ts'
 import { answerBytes } from '../stream-answer.ts'
 
-export function ipfsRoutes(server: RouteServer, peer: ClusterPeer, stopping: AbortSignal): void {
+export function ipfsRoutes(
+  server: RouteServer,
+  peer: ClusterPeer,
+  rules: DeniedPathsComponents,
+  stopping: AbortSignal
+): void {
   const near = new NearBlocks((cids, signal) => peer.backup.blocks(cids, signal), stopping)
   const elsewhere: CatCall['elsewhere'] = (cid, signal) => near.get(parseCid(cid), signal)
 
@@ -22,6 +28,7 @@ export function ipfsRoutes(server: RouteServer, peer: ClusterPeer, stopping: Abo
   })
 
   server.raw(routes.content, async ({ params, sender, signal: outer }, _request, reply) => {
+    await refuseWithTargets(rules, params.path, { signal: outer })
     const response = reply.raw
     const allowance = readBudget.open(response)
     const signal = AbortSignal.any([outer, allowance.controller.signal])

@@ -3,12 +3,13 @@
 import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
 import { peerFor, type Sender } from '../../../http/authenticate.ts'
 import type { ClusterPeer, PinsApi } from '../../../ports.ts'
+import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
 import type { RouteServer } from '../route-server.ts'
 
 /** How many CIDs of one request are looked up at a time. Concurrent calls to the IPFS node and to other peers share messages. */
 const CONCURRENT_CIDS = 16
 
-export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
+export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
   server.stream(routes.allocations, ({ query, sender, signal }) =>
     ofTypes(pins(sender).allocations(query.consistency, { signal }), query.filter)
@@ -21,7 +22,10 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer): void {
 
   server.object(routes.pin, ({ params, query, sender, signal }) => pins(sender).pin(params.cid, query, { signal }))
   for (const route of [routes.pinIpfs, routes.pinIpns, routes.pinIpld]) {
-    server.object(route, ({ params, query, sender, signal }) => pins(sender).pinPath(params.path, query, { signal }))
+    server.object(route, async ({ params, query, sender, signal }) => {
+      await refuseWithTargets(rules, params.path, { signal })
+      return await pins(sender).pinPath(params.path, query, { signal })
+    })
   }
   server.object(routes.unpin, ({ params, sender, signal, by }) => pins(sender).unpin(params.cid, { signal, by }))
   for (const route of [routes.unpinIpfs, routes.unpinIpns, routes.unpinIpld]) {

@@ -3,11 +3,12 @@
 import { routes } from '@quorate/client/api'
 import { peerFor } from '../../../http/authenticate.ts'
 import type { ClusterPeer, VersionsApi } from '../../../ports.ts'
+import { type DeniedPathsComponents, refuseWithTargets } from '../../denied-paths.ts'
 import { allowedName, checkRecordTimes } from '../../publish-rights.ts'
 import type { Call, RouteServer } from '../route-server.ts'
 import { uploadRoute } from './add.ts'
 
-export function versionRoutes(server: RouteServer, peer: ClusterPeer): void {
+export function versionRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   /** The versions as the sender sees them, and the name of the request if the sender may use it. */
   async function allowed({
     params,
@@ -38,9 +39,10 @@ export function versionRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.stream(routes.follows, async function* ({ sender, signal }) {
     yield* await peerFor(peer, sender).follows.list({ signal })
   })
-  server.object(routes.follow, ({ params, query, sender, signal, by }) =>
-    peerFor(peer, sender).follows.add(params.path, query, { signal, by })
-  )
+  server.object(routes.follow, async ({ params, query, sender, signal, by }) => {
+    await refuseWithTargets(rules, params.path, { signal })
+    return await peerFor(peer, sender).follows.add(params.path, query, { signal, by })
+  })
   server.none(routes.unfollow, ({ params, sender, signal, by }) =>
     peerFor(peer, sender).follows.end(params.path, { signal, by })
   )
