@@ -18,6 +18,7 @@ import { measureNames, runClusterBench } from './cluster/run.ts'
 import { coldNames, runColdBench } from './cold/run.ts'
 import { runCtlStartBench } from './ctl-start.ts'
 import { runDatacentersBench } from './datacenters/run.ts'
+import { runDenylistBench } from './denylist.ts'
 import { runDnsBench } from './dns.ts'
 import { runImportBench } from './import.ts'
 import { runInstallBench, shortInstall } from './install.ts'
@@ -44,6 +45,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   clients: (short) => runClientsBench(short ? shortClients : {}),
   datacenters: (short) => runDatacentersBench(short),
   backup: (short) => runBackupBench(short, init.runs),
+  denylist: (short) => (short ? runDenylistBench(10_000, 1) : runDenylistBench()),
   dns: (short) => runDnsBench(short ? 1 : undefined),
   page: (short) => (short ? runPageBench(1_000, 1_000) : runPageBench()),
   install: (short) => runInstallBench(short ? shortInstall : {})
