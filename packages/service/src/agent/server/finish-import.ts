@@ -4,12 +4,14 @@ import type { Logger } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { RaftConsensus } from '../../consensus/raft-consensus.ts'
 import { commitStagedPins, type ImportTarget, isStaged } from '../../state/imported-pins.ts'
+import { decodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import { hashOfCid } from '../../state/stored-denial.ts'
 
 export interface FinishImportInit {
   /** Where the command left them. */
   readonly folder: string
-  readonly state: Pick<PinsetState, 'recordsWithoutOwners'>
+  readonly state: Pick<PinsetState, 'recordsWithoutOwners' | 'denials'>
   readonly consensus: Pick<RaftConsensus, 'logImport'>
   readonly logger: Logger
 }
@@ -21,7 +23,17 @@ export async function finishImport(
 ): Promise<void> {
   if (!(await isStaged(folder))) return
   logger.info('replacing the pins of the cluster by those of `state import`')
-  const commit: ImportTarget['commit'] = async (batch) => {
+  let erasedCount = 0
+  const isAllowed = (record: Uint8Array): boolean => {
+    if (state.denials.all.size === 0) return true
+    const { cid } = decodePin(record).pin
+    if (!state.denials.all.get(hashOfCid(cid))?.erasedIndex) return true
+    logger.warn({ cid }, 'the import leaves out this pin, because its content was erased')
+    erasedCount++
+    return false
+  }
+  const commit: ImportTarget['commit'] = async (given) => {
+    const batch = { ...given, pins: given.pins.filter(isAllowed) }
     for (;;) {
       signal.throwIfAborted()
       try {
@@ -38,5 +50,5 @@ export async function finishImport(
     { records: (options) => state.recordsWithoutOwners(options), commit },
     { signal }
   )
-  logger.info(outcome, 'the pins of `state import` are in the cluster')
+  logger.info({ ...outcome, pinned: outcome.pinned - erasedCount }, 'the pins of `state import` are in the cluster')
 }
