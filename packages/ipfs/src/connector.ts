@@ -365,6 +365,8 @@ export interface SwarmRoles {
   readonly remotes: readonly PeerIdString[]
   /** Nodes that may read blocks without being trusted. They need not be among the addresses. */
   readonly readers: readonly PeerIdString[]
+  /** The readers that get denied blocks too, as trusted nodes do. @default none */
+  readonly keepers?: readonly PeerIdString[]
   /** Whether every trusted node is among the addresses. */
   readonly isComplete: boolean
 }

@@ -7,7 +7,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@quorate/base'
-import { errorMessage, orUndefined } from '@quorate/base'
+import { errorMessage, orUndefined, pause } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
@@ -15,6 +15,7 @@ import type { CID } from 'multiformats/cid'
 import type { PublicStatus, SwarmRoles } from '../connector.ts'
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
 import { DenyList } from '../deny/deny-list.ts'
+import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BitswapClient } from './exchange/bitswap-client.ts'
 import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
@@ -48,6 +49,8 @@ const MAX_ORIGINS = 10
 const ORIGIN_TIMEOUT_MS = 10_000
 /** How often a node without a DHT server dials those that it remembers. */
 const REJOIN_MS = 30_000
+/** How often the sources are asked whether they all lack a denied block. */
+const DENIED_LOOK_MS = 1000
 
 /** The protocol for blocks between nodes that know each other. `block-frames.ts` defines its messages. */
 const BLOCKS_PROTOCOL = '/quorate/blocks/1'
@@ -68,7 +71,7 @@ export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
   readonly keeper: BlockKeeper
-  /** Only trusted nodes get these blocks. */
+  /** Only trusted nodes and keepers get these blocks. */
   readonly denyList: () => DenyList
   readonly logger: Logger
 }
@@ -144,7 +147,7 @@ export class Network {
       accept: mayRead,
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
-    const deniedTo = (peer: string): DenyList => (swarm.isTrusted(peer) ? DenyList.empty : components.denyList())
+    const deniedTo = (peer: string): DenyList => (swarm.isKeeper(peer) ? DenyList.empty : components.denyList())
     serveBlocks(this.#rpc, components.served, deniedTo)
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
     this.#pushed = new PushedBlocks(this.#rpc, keeper)
@@ -163,7 +166,7 @@ export class Network {
     const suppliers = new Suppliers({
       strangers: () => libp2p.getConnections().filter(({ remotePeer }) => !isSource(remotePeer.toString())),
       isSource,
-      isNowhere: (cid) => this.isNowhere(cid),
+      isNowhere: (cid) => this.#isNowhere(cid),
       onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
     })
     this.#suppliers = suppliers
@@ -353,8 +356,24 @@ export class Network {
   }
 
   /** Whether all sources say that they lack the block. */
-  async isNowhere(cid: CID): Promise<boolean> {
+  async #isNowhere(cid: CID): Promise<boolean> {
     return this.#swarm.isComplete() && (await this.#client.isNowhere(cid)) && this.#swarm.isComplete()
+  }
+
+  /** Members copy a denied block from each other, but it does not come in from strangers. The request for it fails if no source has it. */
+  unlessDenied(supply: AskStrangers | undefined): AskStrangers | undefined {
+    const { denyList } = this.#components
+    if (denyList().isEmpty) return supply
+    // A public node asks a source that runs Kubo together with the strangers.
+    const needsSupply = async (): Promise<boolean> =>
+      this.#public !== undefined &&
+      (await Promise.all(this.#swarm.connectedSources().map((peer) => this.#client.answers(peer)))).includes(false)
+    return async (cid, signal) => {
+      do {
+        if (!isDenied(denyList(), cid) || (await needsSupply())) return await supply?.(cid, signal)
+        if ((await this.#isNowhere(cid)) && !signal.aborted) this.exchange.fail(cid, new DeniedBlockError(cid))
+      } while (await pause(DENIED_LOOK_MS, signal))
+    }
   }
 
   /** See `EmbeddedFeatures.isOutOfReach`. */

@@ -32,7 +32,7 @@ import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown } from '../dag/links.ts'
 import { readFile, resolvePath } from '../dag/unixfs.ts'
 import { DenyList } from '../deny/deny-list.ts'
-import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
+import { isDenied } from '../deny/read-guard.ts'
 import { releaseTables } from '../deny/rule-table.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { NodeAddresses } from '../network-features.ts'
@@ -616,9 +616,8 @@ export class EmbeddedNode {
   /** @param isRepair - the block replaces a lost one. `storage_max` is ignored, because the lost bytes may still count, and a collection may need the block */
   async #fetch(cid: CID, signal: AbortSignal, isRepair = false, supply?: AskStrangers): Promise<Uint8Array> {
     this.#assertNotErased(cid)
-    // Members copy a denied block from each other, but a pin does not bring one into the cluster.
-    if (!isRepair && isDenied(this.#denyList, cid) && (await this.#net.isNowhere(cid))) throw new DeniedBlockError(cid)
-    const data = await this.#net.exchange.want(cid, signal, supply ?? this.#net.supplyOfReads)
+    const ask = supply ?? this.#net.supplyOfReads
+    const data = await this.#net.exchange.want(cid, signal, isRepair ? ask : this.#net.unlessDenied(ask))
     await (isRepair ? this.#put(cid, data) : this.#store(cid, data))
     return data
   }

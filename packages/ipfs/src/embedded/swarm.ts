@@ -62,6 +62,11 @@ export class Swarm {
     return this.isTrusted(peer) || this.#readers.has(peer)
   }
 
+  /** True for the nodes that get denied blocks: the trusted nodes and the keepers. */
+  isKeeper(peer: string): boolean {
+    return this.isTrusted(peer) || this.#roles.keepers?.includes(peer) === true
+  }
+
   /** True for the sources, the readers and the bootstrap nodes. */
   isKnown(peer: string): boolean {
     return this.#links.has(peer) || this.#readers.has(peer)

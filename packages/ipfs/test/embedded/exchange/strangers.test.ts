@@ -8,15 +8,23 @@ import { identify } from '@libp2p/identify'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
+import { ByteReader } from '@quorate/base'
 import fc from 'fast-check'
 import { createLibp2p } from 'libp2p'
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 import { until } from '../../../../base/test/until.ts'
 import type { IpfsBlock, SwarmRoles } from '../../../src/connector.ts'
-import { BITSWAP_PROTOCOL, decodeBlocks, encodeWants } from '../../../src/embedded/exchange/bitswap-frames.ts'
+import { packCid } from '../../../src/dag/cids.ts'
+import { DenyList } from '../../../src/deny/deny-list.ts'
+import {
+  BITSWAP_PROTOCOL,
+  decodeBlocks,
+  decodePresences,
+  encodeWants
+} from '../../../src/embedded/exchange/bitswap-frames.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
-import { randomBlock, randomDag, streamOf } from '../../blocks.ts'
+import { node as dagNode, randomBlock, randomDag, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from '../store/churn.ts'
 
@@ -68,7 +76,7 @@ async function connectOther(t: TestContext, node: EmbeddedNode, { has = [] as re
       if (asked.length > 0) send(withLength(Buffer.concat(asked.map(messageOf)))).catch(() => undefined)
     })
   })
-  const want = (cid: string) => send(encodeWants([CID.parse(cid)]))
+  const want = (cid: string, request?: 'have') => send(encodeWants([CID.parse(cid)], request))
   await libp2p.dial(target)
   if (wants !== '') {
     await want(wants)
@@ -92,6 +100,75 @@ const pin = (node: EmbeddedNode, cid: string, origins: readonly string[] = [], s
 function search(t: TestContext, node: EmbeddedNode, cid: string, origins: readonly string[] = []): void {
   pin(node, cid, origins, t.signal).catch(() => undefined)
 }
+
+const denying = (...blocks: { readonly cid: string }[]): DenyList =>
+  DenyList.of(blocks.map(({ cid }) => ({ cid, erasedIndex: 0 })))
+
+describe('a denied block', { timeout: 60_000 }, () => {
+  it('goes by bitswap to trusted nodes and keepers, but not to a reader, also if it was waiting', async (t) => {
+    const [large, late, last] = [randomBlock(5000), randomBlock(), randomBlock()]
+    const node = await start(t, [large])
+    const others = [await connectOther(t, node), await connectOther(t, node), await connectOther(t, node)] as const
+    const [reader, keeper, trusted] = others
+    await node.connectSwarm([trusted.address], never, {
+      ...complete,
+      readers: [reader.id, keeper.id],
+      keepers: [keeper.id]
+    })
+    // The answer to the second request shows that the first one is waiting.
+    for (const other of others) await other.want(late.cid).then(() => other.want(last.cid, 'have'))
+    await until(() => others.every((other) => other.wasAskedFor(last.cid)))
+    node.setDenyList(denying(large, late))
+    for (const other of others) await other.want(large.cid, 'have')
+    await node.putBlocks(streamOf([late]), 2, never)
+    await until(() => others.every((other) => other.wasAskedFor(large.cid)))
+    await until(() => keeper.got(late) && trusted.got(late) && reader.wasAskedFor(late.cid))
+    const isOffered = ({ heard }: typeof reader): boolean => {
+      for (const frames = new ByteReader(heard()); frames.remaining > 0; )
+        if (decodePresences(frames.bytes()).some(({ has }) => has)) return true
+      return false
+    }
+    assert.deepEqual([reader.got(late), ...others.map(isOffered)], [false, false, true, true])
+  })
+
+  it('is missing for a reader of the block protocol, also among the blocks that are sent ahead', async (t) => {
+    const inner = dagNode([randomBlock()])
+    const root = dagNode([inner])
+    const [node, reader, keeper] = await Promise.all([start(t, [inner, root]), start(t), start(t)])
+    const idOf = (one: EmbeddedNode): string => one.id().id!
+    const [id, { addresses }] = [idOf(node), node.id()]
+    node.setDenyList(denying(inner))
+    await node.connectSwarm([], never, {
+      ...complete,
+      readers: [idOf(reader), idOf(keeper)],
+      keepers: [idOf(keeper)]
+    })
+    for (const other of [reader, keeper]) await other.connectSwarm(addresses, never, { ...complete, remotes: [id] })
+    for (const other of [reader, keeper]) await other.getBlock(root.cid, false, never)
+    await assert.rejects(reader.getBlock(inner.cid, false, AbortSignal.timeout(300)), { name: 'TimeoutError' })
+    assert.deepEqual(await reader.findNear([inner.cid]), [])
+    assert.deepEqual(await Array.fromAsync(reader.readFrom(id, [packCid(CID.parse(inner.cid))], never)), [])
+    await keeper.getBlock(inner.cid, false, never)
+    node.setDenyList(DenyList.empty)
+    await reader.getBlock(inner.cid, false, never)
+  })
+
+  it('is not fetched from the origin of a pin', async (t) => {
+    const dag = randomDag(3)
+    const node = await start(t)
+    const origin = await connectOther(t, node, { has: dag.blocks })
+    const leaf = dag.blocks.find(({ cid }) => cid !== dag.root)!
+    node.setDenyList(denying(leaf))
+    const refused = assert.rejects(pin(node, dag.root, [origin.address]), { code: 'denied' })
+    // Until it knows all sources, the node cannot tell that none has the block.
+    await until(() => origin.wasAskedFor(dag.root))
+    await node.connectSwarm([], never, complete)
+    await refused
+    assert.equal(origin.wasAskedFor(leaf.cid), false)
+    node.setDenyList(DenyList.empty)
+    await pin(node, dag.root, [origin.address])
+  })
+})
 
 describe('a private node', { timeout: 60_000 }, () => {
   it('answers trusted nodes and readers, and neither strangers, remote nodes nor formerly trusted nodes', async (t) => {

@@ -7,8 +7,10 @@ import { UnixFS, type UnixFSOptions } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { sha256 } from 'multiformats/hashes/sha2'
+import { DenyList } from '../../../src/deny/deny-list.ts'
 import { AnnouncedContent, type AnnouncedContentInit } from '../../../src/embedded/routing/announced-content.ts'
 import type { StoredPin } from '../../../src/embedded/store/pin-store.ts'
+import { streamOf } from '../../blocks.ts'
 import { textOf } from './simulated-dht.ts'
 
 const stored = new Map<string, { name: string; bytes: Uint8Array }>()
@@ -54,6 +56,22 @@ const recursive = (cid: CID): StoredPin => ({ cid, mode: 'recursive' })
 it('lists each file and folder, also in shards, but no chunk and no block that is lost or inline', async () => {
   const names = await listed('entities', [recursive(malformed), recursive(root)])
   assert.deepEqual(names, ['malformed', 'root', 'sharded', 'shard', 'small', 'large'])
+})
+
+it('leaves a denied block out, and tells once that it is allowed again', async () => {
+  const denying = (cid: CID): DenyList => DenyList.of([{ cid: cid.toString(), erasedIndex: 0 }])
+  let list = denying(large)
+  const content = new AnnouncedContent({
+    strategy: 'all',
+    blocks: { read: () => assert.fail(), multihashes: () => streamOf([large.multihash.bytes, root.multihash.bytes]) },
+    pins: { list: () => assert.fail() },
+    denyList: () => list
+  })
+  const offered: Uint8Array[] = []
+  await content.listAll((multihash) => void offered.push(multihash), new AbortController().signal)
+  assert.deepEqual([offered, content.takeAllowed()], [[root.multihash.bytes], false])
+  list = denying(shard)
+  assert.deepEqual([content.takeAllowed(), content.takeAllowed()], [true, false])
 })
 
 it('lists only the root of a direct pin, of a file, and for the strategy roots', async () => {

@@ -34,6 +34,8 @@ interface Disk {
   readonly contents: Uint8Array[]
   /** The content of each new pin. */
   inside?: Uint8Array[]
+  /** Blocks that were denied, and become a part of `contents`. */
+  allowed?: Uint8Array[]
   strategy?: string
   saved?: SweepState
 }
@@ -49,7 +51,7 @@ function start(t: TestContext, dht: AnnouncerDht, disk: Disk, init: Partial<Anno
         },
         mayHaveInside: () => disk.inside !== undefined,
         isOffered: () => true,
-        takeAllowed: () => false,
+        takeAllowed: () => disk.contents.length < disk.contents.push(...(disk.allowed?.splice(0) ?? [])),
         listInside: async (_pin, onBlock) => {
           for (const multihash of disk.inside ?? []) await onBlock(multihash)
         }
@@ -87,6 +89,15 @@ describe('the announcer', { timeout: 120_000 }, () => {
     assert.equal(announcer.counts.foundRatio, 1)
     assert.ok(dht.lookups < 400, `${dht.lookups} lookups`)
     assert.ok(dht.calls < 4000, `${dht.calls} calls`)
+  })
+
+  it('sweeps again when a denied block is allowed', async (t) => {
+    const dht = new SimulatedDht(100)
+    const disk: Disk = { contents: many(3) }
+    const announcer = await settled(t, dht, disk)
+    disk.allowed = many(1)
+    await until('all four are announced again', () => announcer.counts.announced >= 7)
+    dht.assertHas(disk.contents)
   })
 
   it('reaches the closest live peers if a third of all are dead, also in slices', async (t) => {

@@ -15,6 +15,7 @@ import { UnixFS } from 'ipfs-unixfs'
 import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
 import type { IpfsConnector } from '../../../src/connector.ts'
+import { DenyList } from '../../../src/deny/deny-list.ts'
 import type { AnnounceStrategy } from '../../../src/embedded/init.ts'
 import { dhtService } from '../../../src/embedded/routing/dht-service.ts'
 import { AMINO_DHT_PROTOCOL } from '../../../src/embedded/routing/public-network.ts'
@@ -110,4 +111,12 @@ it('announces the content of old and new pins, although an earlier release has c
   await announced(recent)
   const state = async () => (await node!.embedded!.publicStatus!())?.announcing?.state
   await until('the node has found its records', async () => (await state()) === 'confirmed')
+
+  const partly = randomFolder()
+  const { cid } = partly.blocks[0]!
+  node!.embedded!.setDenyList!(DenyList.of([{ cid, erasedIndex: 0 }]))
+  await pin(partly)
+  await announced({ ...partly, blocks: partly.blocks.slice(1) })
+  await assert.rejects(node!.embedded!.network!.provide(cid, false), { code: 'denied' })
+  assert.equal(await isStored(cid), false)
 })

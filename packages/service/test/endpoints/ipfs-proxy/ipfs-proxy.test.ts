@@ -9,7 +9,7 @@ import { encode } from '@ipld/dag-pb'
 import { type AddOptions, type Pin, PinNotFoundError } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { IpfsRequestError } from '@quorate/ipfs'
-import { blockKey, matchesCid } from '@quorate/ipfs/dag'
+import { blockKey, DenyList, matchesCid } from '@quorate/ipfs/dag'
 import { importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -40,13 +40,15 @@ async function serve(
   hasKubo: boolean,
   settings = {},
   tokens?: AccessTokens,
-  kuboSecret = ''
+  kuboSecret = '',
+  denyList = DenyList.empty
 ) {
   const parts = {
     peer,
     connector,
     hasKubo,
     kuboSecret,
+    denyList: { get: () => denyList, watch: () => () => undefined },
     logger: silent,
     notReady: () => undefined,
     ...(tokens && { tokens })
@@ -481,4 +483,18 @@ describe('the IPFS proxy in front of Kubo', () => {
     assert.equal(status, 500)
     assert.match(lines()[0].Message, /cannot reach Kubo at \/ip4\/127\.0\.0\.1\/tcp\/1/)
   })
+})
+
+it('answers in place of Kubo only the callers that Kubo admits', async (t) => {
+  const kubo = createServer(({ headers }, response) =>
+    response.writeHead(headers.authorization === 'Bearer key' ? 400 : 403).end()
+  )
+  await once(kubo.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => kubo.close())
+  const settings = { node_multiaddress: `/ip4/127.0.0.1/tcp/${(kubo.address() as AddressInfo).port}` }
+  const denyList = DenyList.of([{ cid: cidV0, erasedIndex: 0 }])
+  const call = await serve({} as ClusterPeer, {} as IpfsConnector, true, settings, undefined, 'bearer:key', denyList)
+  const inline = CID.createV1(0x55, Digest.create(0, Buffer.from('text')))
+  assert.equal((await call(`block/get?arg=${inline}`)).status, 403)
+  assert.equal((await call(`block/get?arg=${inline}`, { headers: { authorization: 'Bearer key' } })).text, 'text')
 })
